@@ -36,6 +36,9 @@ export function portKey({ protocol, publishedPort }: MeshPort): string {
  * 8.3, 8.4). The client keeps its address only towards tasks on nodes that know the way back (`learntKeeping`), and
  * never if the address may be one of this node's (`near`) or of the task's networks (`learntNear`). The segment size
  * is limited, because neither end knows the MTU between them.
+ *
+ * A set with intervals is searched by `ip protocol`. For `meta l4proto`, nft 1.0.6 would swap two bytes of a value that
+ * has one, and newer kernels (7.3) refuse that.
  */
 function sandboxTable({ ingress, wayIn, mtuBytes }: MeshSandbox): string {
   return `  map learntPorts { type inet_proto . inet_service : verdict; }
@@ -61,7 +64,7 @@ ${slotChains()}
     type nat hook postrouting priority srcnat; policy accept;
     oifname != "${ingress.link}" return
     meta protocol . ip saddr @near snat to ${ingress.address}
-    ip daddr . meta l4proto . th dport . ip saddr @learntNear snat to ${ingress.address}
+    ip daddr . ip protocol . th dport . ip saddr @learntNear snat to ${ingress.address}
     ip daddr . meta l4proto . th dport @learntKeeping return
     ct status dnat snat to ${ingress.address}
   }`;
