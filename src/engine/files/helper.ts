@@ -1,6 +1,7 @@
 // The process that works on a container's files. It is started for one task, with the container's root as its own, and
 // a crash leaves nothing mounted. Archives use descriptors 0 and 1, replies 3; 4 is a running container's namespace.
 import { readSync } from "node:fs";
+import { flushCompileCache } from "node:module";
 import { getSystemErrorMessage } from "node:util";
 import { EngineError, type ErrorCode, messageOf } from "../../base/errors.ts";
 import { dieWithParent, mountAt, mountFlags } from "../../kernel/files/mod.ts";
@@ -24,6 +25,8 @@ function main(): void {
   // Parsed before `dieWithParent`, so that importing this file by mistake only gives an error.
   const { task, scratch } = JSON.parse(process.argv[2] ?? "") as FilesRequest;
   dieWithParent(Number(process.argv[3]));
+  // Node would write its compiled code when the process ends, and by then the root is the container's.
+  flushCompileCache();
   process.umask(0);
   perform(task, scratch);
   reply({ kind: "done" });

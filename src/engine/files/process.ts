@@ -3,7 +3,7 @@ import { PassThrough, type Readable, type Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { deferred } from "../../base/async.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
-import { programPath } from "../../base/installation.ts";
+import { isCheckout, programPath } from "../../base/installation.ts";
 import type { FileChange, FilesReply, FilesRequest, PathStat } from "./model.ts";
 
 const largestMessageBytes = 2000;
@@ -31,7 +31,8 @@ export function startHelper(options: HelperOptions, signal: AbortSignal): Helper
   const { request, namespace, input, missing } = options;
   const child = spawn(process.execPath, [programPath("files-helper"), JSON.stringify(request), String(process.pid)], {
     stdio: [input === undefined ? "ignore" : "pipe", "pipe", "pipe", "pipe", namespace ?? "ignore"],
-    env: {},
+    // In a checkout the helper is a source, and most of its time would go into compiling it.
+    env: isCheckout ? { NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] } : {},
     cwd: "/",
     signal,
     killSignal: "SIGKILL",
