@@ -1,5 +1,86 @@
-// Builds a Dockerfile for each feature with weftd and with a real dockerd 28, with the classic builder and with buildx.
-// Both must give the same.
-import { testBuilds } from "./differential/builds/against-dockerd.ts";
+// Builds Dockerfiles with weftd, with the classic builder and with buildx: one for each feature, those of popular
+// projects, and those with mistakes. Messages, configuration, history and files must be those of a real dockerd 28.
+//
+// dockerd is started as soon as a result is not the one that it gave before (differential/builds/answers.ts). With
+// WEFT_ASK_DOCKERD=1 it builds every case, and its answers are written down.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openPlugins } from "../support/buildx.ts";
+import { withDockerd } from "../support/dockerd.ts";
+import { withLab } from "../support/lab.ts";
+import { openAnswers } from "./differential/builds/answers.ts";
+import { type BuildCase, type Builder, readCases } from "./differential/builds/cases.ts";
+import { build, linesThatCount, linesThatDiffer } from "./differential/builds/compare.ts";
+import { importImages } from "./differential/builds/images.ts";
+import { serveFiles } from "./differential/builds/served.ts";
 
-testBuilds("images are built by weftd as by dockerd 28", "wb669", "features");
+const cases = readCases(
+  ...["features", "copying", "variables", "commands", "failures", "checks"],
+  ...["node", "python", "jvm", "go", "rust", "web", "servers"],
+);
+const isAllAsked = process.env["WEFT_ASK_DOCKERD"] === "1";
+
+test("images are built by weftd as by dockerd 28", { timeout: 3_600_000 }, async (t) => {
+  await using plugins = await openPlugins();
+  await using dockerd = dockerdOnDemand();
+  const answers = await openAnswers(cases);
+  const answerOf = async (one: BuildCase, builder: Builder, socket: string, whose: "dockerd" | "weftd") => {
+    const lines = await build(one, builder, { socket, configuration: plugins.path, isDockerd: whose === "dockerd" });
+    return { one, builder, lines: linesThatCount(one, builder, lines) };
+  };
+  await withLab("wb669", 1, async (lab) => {
+    const { socket, namespace } = lab.host(1);
+    await importImages(socket);
+    await using _ = await serveFiles(namespace);
+    for (const one of cases) {
+      for (const builder of one.builders) {
+        await t.test(`${one.name}, ${builder}`, async () => {
+          const ask = async () => {
+            const theirs = await dockerd.socket();
+            for (const base of basesOf(one)) await answerOf(base, builder, theirs, "dockerd");
+            return await answerOf(one, builder, theirs, "dockerd");
+          };
+          const [ours, asked] = await Promise.all([
+            answerOf(one, builder, socket, "weftd"),
+            isAllAsked ? ask() : undefined,
+          ]);
+          if (asked === undefined && answers.has(ours)) return;
+          if (asked === undefined) console.log(`${one.name}, ${builder}: not in answers.txt, so dockerd is asked`);
+          const theirs = asked ?? (await ask());
+          answers.note(theirs);
+          const found = linesThatDiffer(theirs.lines, ours.lines).join("\n");
+          assert.equal(found, "", `dockerd's lines (-), and ours (+):\n${found}`);
+        });
+      }
+    }
+  });
+  if (isAllAsked) await answers.save();
+});
+
+/** The cases whose images a case starts from. dockerd may not have been asked about them. */
+function basesOf({ files }: BuildCase): readonly BuildCase[] {
+  return cases.filter(({ name }) => files.get("Dockerfile")?.includes(`FROM b:${name}\n`));
+}
+
+/** A dockerd with the images and the served files, which starts when its socket is first needed. */
+function dockerdOnDemand(): AsyncDisposable & { socket(): Promise<string> } {
+  const ready = Promise.withResolvers<string>();
+  const closed = Promise.withResolvers<void>();
+  let running: Promise<void> | undefined;
+  return {
+    socket() {
+      running ??= withDockerd({ name: "wb669dk", version: "28" }, async ({ socket, namespace }) => {
+        await importImages(socket);
+        await using _ = await serveFiles(namespace);
+        ready.resolve(socket);
+        await closed.promise;
+      });
+      running.catch(ready.reject);
+      return ready.promise;
+    },
+    async [Symbol.asyncDispose]() {
+      closed.resolve();
+      await running;
+    },
+  };
+}

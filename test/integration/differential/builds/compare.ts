@@ -1,55 +1,32 @@
-// Builds a case on dockerd and on weftd, and compares what came out.
+// Builds a case on dockerd or on weftd, and compares what came out.
 import { spawn } from "node:child_process";
 import { createReadStream, existsSync } from "node:fs";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { command, succeeds } from "../../../support/lab.ts";
-import { linesOnlyIn, type Tolerated } from "../../../support/same-commands.ts";
+import { linesOnlyIn } from "../../../support/same-commands.ts";
 import type { BuildCase, Builder } from "./cases.ts";
 import { fileLines, imageLines, removeImage } from "./result.ts";
 import { buildxLines, classicLines } from "./said.ts";
+import { tolerated } from "./tolerated.ts";
 
-export interface Engines {
-  readonly theirs: string;
-  readonly ours: string;
-  /** A configuration directory for the docker command that contains the plugins. */
-  readonly configuration: string;
+/** The lines that must be the same on both engines, sorted. */
+export function linesThatCount(one: BuildCase, builder: Builder, lines: readonly string[]): readonly string[] {
+  const reasons = tolerated.filter(({ at }) => at?.test(`${builder} ${one.name}`) ?? true);
+  return lines.filter((text) => !reasons.some(({ line }) => line.test(text))).sort();
 }
 
 /** @returns dockerd's lines that weftd lacks (-), and weftd's that dockerd lacks (+). */
-export async function differencesOf(
-  one: BuildCase,
-  builder: Builder,
-  engines: Engines,
-  tolerated: readonly Tolerated[],
-): Promise<readonly string[]> {
-  const { configuration } = engines;
-  const [theirs, ours] = await Promise.all([
-    build(one, builder, { socket: engines.theirs, configuration, isDockerd: true }),
-    build(one, builder, { socket: engines.ours, configuration, isDockerd: false }),
-  ]);
-  return linesThatDiffer(`${builder} ${one.name}`, theirs, ours, tolerated);
-}
-
-/** @param at what `Tolerated.at` is about: `BUILDER NAME`. */
-export function linesThatDiffer(
-  at: string,
-  theirs: readonly string[],
-  ours: readonly string[],
-  tolerated: readonly Tolerated[],
-): readonly string[] {
-  const isUnexplained = (line: string) =>
-    !tolerated.some((entry) => (entry.at?.test(at) ?? true) && entry.line.test(line));
-  const lacking = linesOnlyIn(theirs, ours).filter(isUnexplained);
-  const additional = linesOnlyIn(ours, theirs).filter(isUnexplained);
-  return [...lacking.map((line) => `- ${line}`), ...additional.map((line) => `+ ${line}`)].sort((a, b) =>
-    a.slice(2).localeCompare(b.slice(2)),
-  );
+export function linesThatDiffer(theirs: readonly string[], ours: readonly string[]): readonly string[] {
+  const lacking = linesOnlyIn(theirs, ours).map((line) => `- ${line}`);
+  const additional = linesOnlyIn(ours, theirs).map((line) => `+ ${line}`);
+  return [...lacking, ...additional].sort((a, b) => a.slice(2).localeCompare(b.slice(2)));
 }
 
 interface Place {
   readonly socket: string;
+  /** A configuration directory for the docker command that contains the plugins. */
   readonly configuration: string;
   readonly isDockerd: boolean;
 }
@@ -63,10 +40,14 @@ export async function build(one: BuildCase, builder: Builder, place: Place): Pro
     const other = place.isDockerd && builder === "buildx" ? await dockerfileForDockerd(one, directory) : undefined;
     const image = `b:${one.name}`;
     const settings = [`DOCKER_HOST=unix://${place.socket}`, `DOCKER_CONFIG=${place.configuration}`];
+    // The clients end before their garbage matters.
+    settings.push("GOGC=off");
     if (builder === "classic") settings.push("DOCKER_BUILDKIT=0");
     const flags = other === undefined ? one.flags : `${one.flags} -f ${other}`;
+    // The docker command would start the plugin twice.
+    const client = builder === "classic" ? "docker" : '"$DOCKER_CONFIG/cli-plugins/docker-buildx"';
     // dockerd's two builders have a cache each and ours has one for both, so what it has would not say the same.
-    const line = one.command ?? `docker build --no-cache -t ${image} ${flags} .`;
+    const line = one.command ?? `${client} build --no-cache -t ${image} ${flags} .`;
     await removeImage(place.socket, image);
     const words = ["env", "-C", context, ...settings, "TOKEN=t0ken", "WORD=w0rd", "timeout", "100", "sh", "-c", line];
     const { code, output } = await command(words);

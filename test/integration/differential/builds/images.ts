@@ -1,10 +1,13 @@
 // The images that the Dockerfiles start from, with the names that projects use. None of them is the real one: each has
 // busybox, the usual users, and stand-ins for the programs that Dockerfiles call.
-import { mkdtemp, rm } from "node:fs/promises";
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { command, succeeds } from "../../../support/lab.ts";
+import { ask, json } from "./result.ts";
 
 const home = fileURLToPath(new URL("../../../..", import.meta.url));
 const standIn = fileURLToPath(new URL("stand-in", import.meta.url));
@@ -73,20 +76,24 @@ const make = `
   tar --sort=name --mtime=@1000000000 -cf ../images.tar .
 `;
 
-/** Puts the images into engines. */
-export async function importImages(sockets: readonly string[]): Promise<void> {
+/** All that the images are made of. */
+export const imagesRecipe = JSON.stringify([images, programs, make, readFileSync(standIn, "utf8")]);
+
+/** Puts the images into an engine. */
+export async function importImages(socket: string): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "weft-images-"));
   try {
     const settings = [`HOME_OF_WEFT=${home}`, `STAND_IN=${standIn}`, `PROGRAMS=${programs}`];
     await succeeds("making the images", () => command(["env", "-C", directory, ...settings, "sh", "-ec", make]));
-    const importAll = async (socket: string) => {
-      for (const [name, changes] of Object.entries(images)) {
-        const flags = changes.flatMap((change) => ["--change", change]);
-        const words = ["docker", "-H", `unix://${socket}`, "import", ...flags, join(directory, "images.tar"), name];
-        await succeeds(`docker import ${name}`, () => command(words));
-      }
-    };
-    await Promise.all(sockets.map(importAll));
+    const archive = await readFile(join(directory, "images.tar"));
+    for (const [repo, changes] of Object.entries(images)) {
+      const query = new URLSearchParams({ fromSrc: "-", repo });
+      for (const change of changes) query.append("changes", change);
+      const { status } = await json<{ readonly status?: string }>(
+        await ask(socket, "POST", `/images/create?${query}`, archive),
+      );
+      assert.match(status ?? "", /^sha256:/, `importing ${repo}`);
+    }
   } finally {
     await rm(directory, { recursive: true, force: true });
   }

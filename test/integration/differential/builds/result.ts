@@ -88,15 +88,21 @@ function describe({ type, mode = 0, uid, gid, size, mtime, linkname, devmajor, d
   return `${(mode & 0o7777).toString(8)} ${uid}:${gid} ${content}${time}`;
 }
 
-function ask(socketPath: string, method: string, path: string, body = ""): Promise<IncomingMessage> {
+export function ask(
+  socketPath: string,
+  method: string,
+  path: string,
+  body: string | Buffer = "",
+): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    const headers = { Host: "docker", "Content-Type": "application/json", "Content-Length": Buffer.byteLength(body) };
+    const type = typeof body === "string" ? "application/json" : "application/x-tar";
+    const headers = { Host: "docker", "Content-Type": type, "Content-Length": Buffer.byteLength(body) };
     const sent: ClientRequest = request({ socketPath, method, path: `/v1.47${path}`, headers }, resolve);
     sent.once("error", reject).end(body);
   });
 }
 
-async function json<T>(response: IncomingMessage): Promise<T> {
+export async function json<T>(response: IncomingMessage): Promise<T> {
   const text = (await response.toArray()).join("");
   if ((response.statusCode ?? 500) >= 300) throw new Error(`the engine answered ${response.statusCode}: ${text}`);
   return JSON.parse(text) as T;

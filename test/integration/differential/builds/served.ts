@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { command, eventually, succeeds } from "../../../support/lab.ts";
 
-const make = `
+/** Makes the files. */
+export const servedRecipe = `
   mkdir served work && cd work && mkdir docs && echo served >../served/file.txt
   git() { command git -c user.name=test -c user.email=test@localhost -c init.defaultBranch=main "$@"; }
   export GIT_AUTHOR_DATE='2001-01-01 01:01:01 +0000' GIT_COMMITTER_DATE='2001-01-01 01:01:01 +0000'
@@ -17,27 +18,20 @@ const make = `
   find ../served -exec touch -d @900000000 {} +
 `;
 
-/** Serves the same files in several network namespaces. */
-export async function serveFiles(namespaces: readonly string[]): Promise<AsyncDisposable> {
+/** Serves the files in a network namespace. */
+export async function serveFiles(namespace: string): Promise<AsyncDisposable> {
   const directory = await mkdtemp(join(tmpdir(), "weft-served-"));
-  await succeeds("making files to serve", () => command(["env", "-C", directory, "sh", "-ec", make]));
+  await succeeds("making files to serve", () => command(["env", "-C", directory, "sh", "-ec", servedRecipe]));
+  const inside = `--net=/run/netns/${namespace}`;
   const httpd = ["busybox", "httpd", "-f", "-p", "127.0.0.1:8123", "-h", join(directory, "served")];
-  const servers = namespaces.map((name) =>
-    spawn("nsenter", [`--net=/run/netns/${name}`, ...httpd], { stdio: "ignore" }),
-  );
-  for (const name of namespaces) {
-    const ask = ["nsenter", `--net=/run/netns/${name}`, "curl", "-sf", "http://127.0.0.1:8123/file.txt"];
-    await eventually("the files are served", 20_000, async () => (await command(ask)).code === 0);
-  }
+  const server = spawn("nsenter", [inside, ...httpd], { stdio: "ignore" });
+  const ask = ["nsenter", inside, "curl", "-sf", "http://127.0.0.1:8123/file.txt"];
+  await eventually("the files are served", 20_000, async () => (await command(ask)).code === 0);
   return {
     async [Symbol.asyncDispose]() {
-      await Promise.all(
-        servers.map(async (server) => {
-          const ended = once(server, "exit");
-          server.kill("SIGKILL");
-          await ended;
-        }),
-      );
+      const ended = once(server, "exit");
+      server.kill("SIGKILL");
+      await ended;
       await rm(directory, { recursive: true, force: true });
     },
   };
