@@ -161,6 +161,8 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/633-restart-policies": ["engine/lifecycle"],
   "integration/634-events": ["engine/lifecycle", "api", "daemon/events.ts"],
   "integration/635-disk-full": ["engine/logs", "engine/streams", "engine/lifecycle", "kernel/spool"],
+  "integration/636-log-drivers": ["engine/logs"],
+  "integration/637-journald": ["engine/logs/drivers", "kernel/unix-datagrams.ts"],
   "integration/650-images-pull": ["engine/images"],
   "integration/651-images-local": ["engine/images"],
   "integration/652-images-crash": ["engine/images"],

@@ -191,6 +191,8 @@ setup_all_tests() {
   setup_test_peers
   setup_test_clients
   setup_test_apps
+  # The log driver journald is tested against the real one.
+  need_packages systemd
 }
 
 # Unpacks the store that 'weft demo cluster-store' uses.

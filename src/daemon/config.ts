@@ -416,7 +416,8 @@ function parseProxies(get: Reader): Readonly<Record<string, string>> {
 function parseLogOptions(get: Reader): Readonly<Record<string, string>> {
   const logOptions = get.map("log-opt");
   try {
-    parseLogLimits(get.text("log-driver"), logOptions);
+    // compat: without options nothing is checked, because containers may bring those that the driver needs.
+    if (Object.keys(logOptions).length > 0) parseLogLimits(get.text("log-driver"), logOptions);
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
     throw new SyntaxError(`failed to set log opts: ${error.message}`); // compat:

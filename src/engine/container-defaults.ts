@@ -10,13 +10,15 @@ export function runtimeOf(asked: string, { runtime }: Pick<ContainerDefaults, "r
   return isStockRuntime(runtime) ? {} : { runtime };
 }
 
-/** The log driver and its options. The daemon's options only count for the daemon's driver. */
+/** The log driver and its options. The daemon's options only count for its own driver, except those of the cache. */
 export function logSettingsOf(
   asked: { readonly driver: string; readonly options: Readonly<Record<string, string>> } | undefined,
   defaults: Pick<ContainerDefaults, "logDriver" | "logOptions">,
 ): Pick<HostSpec, "logDriver" | "logOptions"> {
   const logDriver = asked?.driver || defaults.logDriver;
-  const inherited = logDriver === defaults.logDriver ? defaults.logOptions : {};
+  const isInherited = ([name]: readonly [string, string]) =>
+    logDriver === defaults.logDriver || name.startsWith("cache-");
+  const inherited = Object.fromEntries(Object.entries(defaults.logOptions).filter(isInherited));
   return { logDriver, logOptions: { ...inherited, ...asked?.options } };
 }
 

@@ -19,3 +19,4 @@ export { notifyServiceManager } from "./notify.ts";
 export { type HostKernel, openKernel } from "./open.ts";
 export { type KernelOperations, kernelOperations } from "./operations.ts";
 export { linkOfSysctl } from "./plan.ts";
+export { UnixDatagrams } from "./unix-datagrams.ts";

@@ -99,7 +99,11 @@ describe("a swarm of two of our nodes over real TLS", () => {
     assert.match(node.status?.addr ?? "", /^127\./);
     assert.equal(node.description?.engine?.labels["test"], "yes");
     const logDrivers = node.description?.engine?.plugins.filter(({ type }) => type === "Log").map(({ name }) => name);
-    assert.deepEqual(logDrivers, ["json-file", "local"], "services can have each log driver of the engine");
+    assert.deepEqual(
+      logDrivers?.join(" "),
+      "awslogs fluentd gcplogs gelf journald json-file local splunk syslog",
+      "services can have each log driver of the engine",
+    );
     assert.ok((node.description?.tlsInfo?.certIssuerPublicKey.length ?? 0) > 0);
     const ingress = await eventually("ingress on the worker", () => worker.ingress);
     assert.deepEqual(ingress.nodeAddress, { address: parseIp("10.0.0.3"), prefix: 24 });

@@ -123,7 +123,7 @@ function things({ converted, ran }: Facts): readonly Finding[] {
   const running = containers.filter(({ record }) => ran.includes(record.id));
   const brief = running.filter(({ record }) => record.spec.host.autoRemove);
   const paused = running.filter(({ from }) => from.file.State.Paused);
-  const local = containers.filter(({ record }) => record.spec.host.logDriver === "local");
+  const local = containers.filter(({ record }) => !["json-file", "none"].includes(record.spec.host.logDriver));
   return [
     comes("images", `${images.length}, with their names and ids`),
     comes(
@@ -138,7 +138,12 @@ function things({ converted, ran }: Facts): readonly Finding[] {
     ...(paused.length === 0 ? [] : [differs("paused", `${named(paused)} will run again, and not be paused`)]),
     ...(local.length === 0
       ? []
-      : [differs("logs", `${named(local)} begin a new log: Docker's driver "local" has a format of its own`)]),
+      : [
+          differs(
+            "logs",
+            `${named(local)} begin anew in docker logs: only files of Docker's driver "json-file" can come`,
+          ),
+        ]),
   ];
 }
 

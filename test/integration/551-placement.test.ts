@@ -44,7 +44,7 @@ test("services get their places, addresses and ports, or the reason why not", { 
       await manager("node update --label-add zone=east host1");
       await running(lab, "picky", 1);
       assert.equal(await errorOf(lab, "picky"), "");
-      await manager("service create -d --no-resolve-image --name journal --log-driver journald toolbox sleep 1000");
+      await manager("service create -d --no-resolve-image --name journal --log-driver loki toolbox sleep 1000");
       const missing = "no suitable node (missing plugin on 1 node)";
       await eventually("the missing driver", 20_000, async () => (await errorOf(lab, "journal")) === missing);
     });

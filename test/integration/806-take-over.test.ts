@@ -20,7 +20,7 @@ const containers = `set -e
   docker run -d --name anonymous -v /files toolbox sh -c 'echo here > /files/one; ${waits}'
   docker run -d --name linked --link anonymous:db toolbox
   docker run -d --name joined --network container:web app:1
-  docker run -d --name on-host --network host --pid host app:1
+  docker run -d --name on-host --network host --pid host --log-driver gelf --log-opt gelf-address=udp://127.0.0.1:12201 app:1
   docker run -d --name client --restart always -v /var/run/docker.sock:/var/run/docker.sock app:1
   docker run -d --name limited --network two -p 9000-9001:9000-9001 -p 127.0.0.1:53:53/udp --memory 64m --cap-add NET_ADMIN \\
     --tmpfs /scratch --log-opt max-size=1m --health-cmd true --user 1000 --hostname other --stop-signal INT \\

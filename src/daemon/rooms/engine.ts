@@ -62,8 +62,9 @@ export async function openEngine(
   const { config, engineId, meter, listening } = options;
   const { dataRoot, execRoot } = config();
   const runtime = await openRuntimeSettings(() => config().runtime, execRoot, log("engine"));
+  const environment = () => ({ ...process.env, ...config().registry.proxyEnvironment });
   return openContainers(
-    { ...base, ...rooms, dataRoot, execRoot, engineId, meter, listening, runtime, log: log("engine") },
+    { ...base, ...rooms, dataRoot, execRoot, engineId, meter, listening, runtime, environment, log: log("engine") },
     signal,
   );
 }

@@ -47,7 +47,17 @@ export function checkSettings(spec: ContainerSpec): void {
   logAttributes(host.logOptions, noSubject);
 }
 
-const noSubject = { id: "", name: "", imageId: "", imageName: "", labels: {}, env: [] };
+const noSubject = {
+  id: "",
+  name: "",
+  imageId: "",
+  imageName: "",
+  labels: {},
+  env: [],
+  command: "",
+  createdAt: "",
+  hostname: "",
+};
 
 function refuse(text: string): never {
   throw new EngineError("invalid", text);

@@ -242,6 +242,7 @@ export class EngineContainers implements HostContainers {
       await container.io.release();
       container.throttle.resume();
     }
+    await this.#parts.forwarders[Symbol.asyncDispose]();
     this.#parts.watch[Symbol.dispose]();
     this.#parts.taskCalls[Symbol.dispose]();
     removeUnusedCgroups(cgroupParentOf(this.#parts.options.execRoot));

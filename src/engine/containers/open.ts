@@ -43,6 +43,7 @@ async function recoverAll(parts: Parts, signal: AbortSignal): Promise<void> {
   const context = { ...parts.stepContext, directory, lifecycle, steps: parts.steps, places: parts.places, clock, log };
   const toStart = await recover(context, signal);
   recoverVolumes(parts);
+  parts.forwarders.resume();
   lifecycle.startWithDaemon(toStart, options.listening ?? Promise.resolve());
   for (const container of directory.all()) if (container.isRunning) probes.follow(container, true);
 }

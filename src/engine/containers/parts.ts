@@ -24,6 +24,8 @@ import { watchOom } from "../lifecycle/oom.ts";
 import { containerCodec } from "../lifecycle/record.ts";
 import { sandboxRequest } from "../lifecycle/sandbox-request.ts";
 import { environmentOf, type StepContext, StepRunner } from "../lifecycle/steps.ts";
+import type { Environment } from "../logs/drivers/sink.ts";
+import { Forwarders } from "../logs/forwarders.ts";
 import type { ContainerRecord } from "../model.ts";
 import { observeHost } from "../runtime-spec/host.ts";
 import { cgroupDriverFor, type RuntimeSettings } from "../runtime-spec/settings.ts";
@@ -58,6 +60,8 @@ export interface ContainersOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly meter?: Meter;
+  /** The variables in which log drivers find proxies and credentials; by default none. */
+  readonly environment?: () => Environment;
   /** The containerd snapshotter; by default `overlayfs`. */
   readonly snapshotter?: string;
   /** Without it: cgroup files below our own group, the built-in seccomp filter, no AppArmor. */
@@ -101,6 +105,8 @@ export function openParts(options: ContainersOptions, fifos: FifoPool, places: C
   const scope = new Scope({ clock, log });
   const events = new Hub<EngineEvent>();
   const watch = FileWatch.open();
+  const { environment = () => ({}) } = options;
+  const forwarders = new Forwarders(join(options.dataRoot, "unsent-logs"), { clock, random, log, environment });
 
   const emit = ({ record }: LiveContainer, action: string, attributes: Readonly<Record<string, string>> = {}) =>
     events.emit({
@@ -113,7 +119,7 @@ export function openParts(options: ContainersOptions, fifos: FifoPool, places: C
     });
   const save = (container: LiveContainer, change: (record: ContainerRecord) => ContainerRecord) =>
     storeRecord({ records, directory }, container, change);
-  const live = (record: ContainerRecord) => makeLive(record, { ...options, places, watch });
+  const live = (record: ContainerRecord) => makeLive(record, { ...options, places, watch, forwarders });
 
   const stepContext = stepContextOf(options, { fifos, records, runtime, directory });
   const steps = new StepRunner(stepContext);
@@ -207,6 +213,7 @@ export function openParts(options: ContainersOptions, fifos: FifoPool, places: C
     events,
     scope,
     watch,
+    forwarders,
     meter,
     stepContext,
     steps,
@@ -254,14 +261,16 @@ function makeLive(
   context: Pick<ContainersOptions, "containerd" | "clock" | "log"> & {
     readonly places: ContainerPlaces;
     readonly watch: FileWatch;
+    readonly forwarders: Forwarders;
   },
 ): LiveContainer {
-  const { containerd, places, clock, watch, log } = context;
+  const { containerd, places, clock, watch, forwarders, log } = context;
   const live = new LiveContainer({
     record,
     places,
     clock,
     watch,
+    forwarders,
     onLogTrouble: (id, error) =>
       log.warn("cannot rotate or compress a container's log: it takes more space", { container: id, error }),
     onLoss: (id, error) => log.error("cannot write a container's log: this output is lost", { container: id, error }),

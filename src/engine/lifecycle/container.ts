@@ -1,13 +1,18 @@
-import { existsSync, statSync } from "node:fs";
+import { existsSync, rmSync, statSync } from "node:fs";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { type Deferred, deferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
-import { EngineError } from "../../base/errors.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
 import type { FileWatch } from "../../kernel/spool/mod.ts";
-import { logAttributes } from "../logs/attributes.ts";
+import { destinationOf, type LogSubject, logAttributes } from "../logs/attributes.ts";
+import { sentPath } from "../logs/backlog.ts";
 import { LogCompressor } from "../logs/compress.ts";
+import { isSender, type SenderName } from "../logs/drivers/options.ts";
+import type { ForwardedLog, Forwarder } from "../logs/forwarder.ts";
+import type { Forwarders } from "../logs/forwarders.ts";
 import { JsonFileLog, type LogStream } from "../logs/json-file.ts";
-import { type LogLimits, parseLogLimits } from "../logs/limits.ts";
+import { isReadable, type LogLimits, parseLogLimits, rotatedPath } from "../logs/limits.ts";
 import { LogPosition } from "../logs/position.ts";
 import type { LogSource } from "../logs/reader.ts";
 import type { ContainerRecord } from "../model.ts";
@@ -65,6 +70,9 @@ export class LiveContainer {
   readonly #clock: Clock;
   readonly #onLoss: (id: string, error: unknown) => void;
   readonly #onLogTrouble: (id: string, error: unknown) => void;
+  readonly #forwarders: Forwarders;
+  /** Set if the log driver sends the output elsewhere. */
+  readonly #forwarder: Forwarder | undefined;
   #position: LogPosition | undefined;
   #log: JsonFileLog | undefined;
   #compressor: LogCompressor | undefined;
@@ -80,6 +88,7 @@ export class LiveContainer {
     readonly places: ContainerPlaces;
     readonly clock: Clock;
     readonly watch: FileWatch;
+    readonly forwarders: Forwarders;
     readonly closeInput: (id: string) => Promise<void>;
     /** Called when output could not be written to the log. */
     readonly onLoss: (id: string, error: unknown) => void;
@@ -92,6 +101,9 @@ export class LiveContainer {
     this.#onLogTrouble = options.onLogTrouble;
     this.dataDirectory = join(options.places.data, options.record.id);
     this.execDirectory = join(options.places.exec, options.record.id);
+    const { logDriver } = options.record.spec.host;
+    this.#forwarders = options.forwarders;
+    this.#forwarder = isSender(logDriver) ? options.forwarders.add(this.#forwardedLog(logDriver)) : undefined;
     this.throttle = new Throttle({
       containerId: options.record.id,
       clock: options.clock,
@@ -139,37 +151,53 @@ export class LiveContainer {
     return join(this.dataDirectory, `${this.id}-json.log`);
   }
 
+  /** Whether clients can read earlier output. */
   get hasLog(): boolean {
-    return this.record.spec.host.logDriver !== "none";
+    const { logDriver, logOptions } = this.record.spec.host;
+    return isReadable(logDriver, logOptions);
+  }
+
+  /** Whether the log driver sends the output elsewhere. */
+  get isLogSent(): boolean {
+    return this.#forwarder !== undefined;
+  }
+
+  /** @throws {EngineError} if the log driver lacks something on this host. */
+  async checkLogDriver(): Promise<void> {
+    try {
+      await this.#forwarder?.check();
+    } catch (error) {
+      // compat:
+      const text = `failed to create task for container: failed to initialize logging driver: ${messageOf(error)}`;
+      throw new EngineError("internal", text, { cause: error });
+    }
+  }
+
+  /** Called before the container's files are removed. */
+  keepUnsentLog(): void {
+    if (this.#forwarder !== undefined) this.#forwarders.keepUnsent(this.#forwarder);
   }
 
   /** Called before a run's output is read, for new runs and after a restart of the daemon. */
   openLog(run: "new" | "resumed"): void {
     const path = join(this.dataDirectory, "output-position");
-    this.#position =
-      run === "new" ? LogPosition.begin(path) : LogPosition.resume(path, this.hasLog ? this.logPath : undefined);
-    if (!this.hasLog) return;
-    const limits = this.#logLimits();
-    if (limits.compress) {
-      this.#compressor ??= new LogCompressor({
-        files: { path: this.logPath, rotations: () => this.#logRotations },
-        maximumFiles: limits.maximumFiles,
-        onError: (error) => this.#onLogTrouble(this.id, error),
-      });
-    }
+    const { logDriver, logOptions } = this.record.spec.host;
+    const logPath = logDriver === "none" ? undefined : this.logPath;
+    this.#position = run === "new" ? LogPosition.begin(path) : LogPosition.resume(path, logPath);
+    if (logPath === undefined) return;
     this.#log = new JsonFileLog({
-      attributes: this.#logAttributes(),
+      attributes: this.isLogSent ? undefined : logAttributes(logOptions, this.#logSubject()),
       position: this.#position,
       onLoss: (error) => this.#onLoss(this.id, error),
       onOversize: (error) => this.#onLogTrouble(this.id, error),
       path: this.logPath,
       clock: this.#clock,
-      limits,
+      limits: this.#logLimits(),
       onWrite: () => this.#logChanged(),
       onRotate: () => {
         this.#logRotations += 1;
         for (const follower of this.#logFollowers) follower();
-        this.#compressor?.add();
+        if (!this.isLogSent) this.#compress(this.#logRotations - 1);
       },
     });
   }
@@ -257,10 +285,41 @@ export class LiveContainer {
     }
   }
 
-  #logAttributes(): Readonly<Record<string, string>> | undefined {
-    const { id, name, imageId, process, spec } = this.record;
-    const subject = { id, name, imageId, imageName: spec.image, labels: spec.labels, env: process.env };
-    return logAttributes(spec.host.logOptions, subject);
+  #logSubject(): LogSubject {
+    const { id, name, imageId, createdAt, process, spec } = this.record;
+    const command = [process.path, ...process.args].join(" ");
+    const facts = { id, name, imageId, imageName: spec.image, createdAt, command, hostname: hostname() };
+    return { ...facts, labels: spec.labels, env: process.env };
+  }
+
+  /** With `cache-disabled` the files are only a queue, and are deleted as soon as they are sent. */
+  #forwardedLog(driver: SenderName): ForwardedLog {
+    const { maximumFiles } = this.#logLimits();
+    const remove = (age: number) => rmSync(rotatedPath(this.logPath, age), { force: true });
+    return {
+      ...{ id: this.id, path: this.logPath, maximumFiles },
+      rotations: () => this.#logRotations,
+      destination: () => destinationOf({ driver, options: this.record.spec.host.logOptions }, this.#logSubject()),
+      isOpen: () => this.#log !== undefined,
+      onSent: (number) => (this.hasLog ? this.#compress(number) : remove(this.#logRotations - number)),
+      onDone: () => {
+        if (this.hasLog) return;
+        remove(0);
+        rmSync(sentPath(this.logPath), { force: true });
+      },
+      hold: (isHeld) => this.io.hold(isHeld && this.record.spec.host.logOptions["mode"] !== "non-blocking"),
+    };
+  }
+
+  #compress(number: number): void {
+    const { compress, maximumFiles } = this.#logLimits();
+    if (!compress) return;
+    this.#compressor ??= new LogCompressor({
+      files: { path: this.logPath, rotations: () => this.#logRotations },
+      maximumFiles,
+      onError: (error) => this.#onLogTrouble(this.id, error),
+    });
+    this.#compressor.add(number);
   }
 
   #logLimits(): LogLimits {
@@ -272,5 +331,6 @@ export class LiveContainer {
     this.#logVersion += 1;
     this.#logWaiters.resolve();
     this.#logWaiters = deferred();
+    this.#forwarder?.wake();
   }
 }

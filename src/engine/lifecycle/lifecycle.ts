@@ -220,7 +220,7 @@ export class Lifecycle {
       return undefined;
     }
     // Output that still waits for the log need not be read, because the log is removed too.
-    if (container.throttle.isBehind) container.io.discard();
+    if (container.throttle.isBehind && !container.isLogSent) container.io.discard();
     await updateRecord(this.#context, container, { stoppedByUser: true });
     await signalTask(this.#context, container, sigkill);
     await this.#thaw(container);

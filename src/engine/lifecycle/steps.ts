@@ -119,7 +119,10 @@ export class StepRunner {
         await this.#context.imageViews.removeAll(container.record);
         await this.removeSnapshot(container.id);
       },
-      "files.remove": async ({ container }) => removeDirectories(container),
+      "files.remove": async ({ container }) => {
+        container.keepUnsentLog();
+        removeDirectories(container);
+      },
       "volumes.remove": (input) => this.#removeVolumes(input.container),
       "record.remove": ({ container }) => this.#context.records.delete(container.id),
     };

@@ -36,6 +36,7 @@ export class Tasks {
   async create(container: LiveContainer, request: TaskRequest): Promise<void> {
     const { fifos, log } = this.#context;
     const { id, io } = container;
+    await container.checkLogDriver();
     let refusal: string | undefined;
     for (const runtime of request.runtimes) {
       await io.prepare(fifos);

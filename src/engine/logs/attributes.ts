@@ -1,13 +1,20 @@
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { expandTemplate, type TemplateFunction } from "../../base/go-template.ts";
+import type { SenderName } from "./drivers/options.ts";
+import type { Destination } from "./drivers/sink.ts";
 
 /** The facts about a container that a log's attributes can contain. */
-interface LogSubject {
+export interface LogSubject {
   readonly id: string;
   readonly name: string;
   readonly imageId: string;
   readonly imageName: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly env: readonly string[];
+  readonly command: string;
+  readonly createdAt: string;
+  /** The name of the host, not of the container. */
+  readonly hostname: string;
 }
 
 type Options = Readonly<Record<string, string>>;
@@ -18,19 +25,33 @@ type Options = Readonly<Record<string, string>>;
  * @throws {EngineError} `invalid` for an invalid pattern or tag.
  */
 export function logAttributes(options: Options, subject: LogSubject): Readonly<Record<string, string>> | undefined {
+  const attributes = chosenAttributes(options, subject);
+  const tag = expandTag(options["tag"] ?? "", subject);
+  if (tag !== "") attributes["tag"] = tag;
+  return Object.keys(attributes).length === 0 ? undefined : attributes;
+}
+
+/** Collects the facts for a driver that sends a container's output. */
+export function destinationOf(
+  { driver, options }: { readonly driver: SenderName; readonly options: Options },
+  subject: LogSubject,
+): Destination {
+  const { labels: _labels, env: _env, ...facts } = subject;
+  const tag = expandTag(options["tag"] || (driver === "awslogs" ? "{{.FullID}}" : "{{.ID}}"), subject);
+  return { ...facts, driver, options, tag, attributes: chosenAttributes(options, subject) };
+}
+
+function chosenAttributes(options: Options, subject: LogSubject): Record<string, string> {
   const environment = Object.fromEntries(
     subject.env.map((variable) => {
       const at = variable.indexOf("=");
       return at < 0 ? [variable, ""] : [variable.slice(0, at), variable.slice(at + 1)];
     }),
   );
-  const attributes = {
+  return {
     ...chosen(subject.labels, options["labels"], options["labels-regex"]),
     ...chosen(environment, options["env"], options["env-regex"]),
   };
-  const tag = expandTag(options["tag"] ?? "", subject);
-  if (tag !== "") attributes["tag"] = tag;
-  return Object.keys(attributes).length === 0 ? undefined : attributes;
 }
 
 function chosen(
@@ -43,37 +64,33 @@ function chosen(
   return Object.fromEntries(Object.entries(from).filter(([name]) => wanted.has(name) || matching?.test(name) === true));
 }
 
-function regularExpression(text: string): RegExp {
+/** Reads a pattern that was written for Go, where flags such as `(?i)` stand at its beginning. */
+export function regularExpression(text: string): RegExp {
+  const [start = "", flags] = /^\(\?([ims]+)\)/.exec(text) ?? [];
   try {
-    return new RegExp(text);
+    return new RegExp(text.slice(start.length), flags);
   } catch (error) {
     throw new EngineError("invalid", `error parsing regexp: ${messageOf(error)}`, { cause: error });
   }
 }
 
-/** Replaces the fields of Docker's template. Other expressions are refused. */
 function expandTag(template: string, subject: LogSubject): string {
-  const fields: Readonly<Record<string, string>> = {
-    ID: subject.id.slice(0, 12),
-    FullID: subject.id,
-    Name: subject.name,
-    ImageID: subject.imageId.replace(/^sha256:/, "").slice(0, 12),
-    ImageFullID: subject.imageId,
-    ImageName: subject.imageName,
-    DaemonName: "docker",
+  const { id, name, imageId, imageName } = subject;
+  const fields = {
+    ...{ ID: id.slice(0, 12), FullID: id, ContainerID: id, Name: name, ContainerName: `/${name}` },
+    ...{ ImageID: imageId.replace(/^sha256:/, "").slice(0, 12), ImageFullID: imageId, ContainerImageID: imageId },
+    ...{ ImageName: imageName, ContainerImageName: imageName, Command: subject.command },
+    ...{ ContainerLabels: new Map(Object.entries(subject.labels)), Hostname: subject.hostname, DaemonName: "docker" },
   };
-  return template.replace(/\{\{(.*?)(?:\}\}|$)/g, (expression, inside: string) => {
-    const field = fields[/^-?\s*\.(\w+)\s*-?$/.exec(inside)?.[1] ?? ""];
-    if (field !== undefined && expression.endsWith("}}")) return field;
-    throw new EngineError("invalid", `log option tag: cannot expand ${expression}; use ${knownFields(fields)}`);
-  });
+  return expandTemplate(template, { fields, functions: tagFunctions });
 }
 
-function knownFields(fields: Readonly<Record<string, string>>): string {
-  return Object.keys(fields)
-    .map((name) => `{{.${name}}}`)
-    .join(" ");
-}
+const tagFunctions: Readonly<Record<string, TemplateFunction>> = {
+  lower: ([text = ""]) => text.toLowerCase(),
+  upper: ([text = ""]) => text.toUpperCase(),
+  title: ([text = ""]) => text.replace(/\b[a-z]/g, (letter) => letter.toUpperCase()),
+  truncate: ([text = "", length]) => text.slice(0, Number(length)),
+};
 
 /** The attributes as `--details` shows them: sorted, and encoded as in a URL. */
 export function detailsText(attributes: Readonly<Record<string, string>>): string {

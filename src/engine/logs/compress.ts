@@ -25,9 +25,8 @@ export class LogCompressor {
     this.#onError = options.onError;
   }
 
-  /** Called when a file has just been rotated. */
-  add(): void {
-    const number = this.#files.rotations() - 1;
+  /** Compresses a rotated file; by default the one that has just been rotated. */
+  add(number = this.#files.rotations() - 1): void {
     this.#last = this.#last.then(() => this.#compress(number)).catch(this.#onError);
   }
 

@@ -1,6 +1,7 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { EngineError } from "../../base/errors.ts";
 import { notGoBool, parseGoBool, parseGoSize } from "../../base/go-values.ts";
+import { isSender, type OptionRules, type Options, senders } from "./drivers/options.ts";
 
 /** How much of a container's output is kept. */
 export interface LogLimits {
@@ -12,12 +13,11 @@ export interface LogLimits {
   readonly compress: boolean;
 }
 
-interface Driver {
+interface Driver extends OptionRules {
   readonly limits: LogLimits;
-  /** Docker's message for an unknown option of this driver. */
-  readonly unknown: (option: string) => string;
-  readonly options: readonly string[];
 }
+
+const localLimits: LogLimits = { maximumBytes: 20 * 1000 * 1000, maximumFiles: 5, compress: true };
 
 const drivers: Readonly<Record<string, Driver>> = {
   "json-file": {
@@ -26,20 +26,22 @@ const drivers: Readonly<Record<string, Driver>> = {
     options: ["max-size", "max-file", "compress", "labels", "labels-regex", "env", "env-regex", "tag"],
   },
   local: {
-    limits: { maximumBytes: 20 * 1000 * 1000, maximumFiles: 5, compress: true },
+    limits: localLimits,
     unknown: (option) => `unknown log opt '${option}' for log driver local`,
     options: ["max-size", "max-file", "compress"],
   },
+  ...Object.fromEntries(Object.entries(senders).map(([name, rules]) => [name, { ...rules, limits: localLimits }])),
 };
 
 /** The drivers that keep output. `none` is missing here, as in Docker's lists. */
-export const logDrivers: readonly string[] = Object.keys(drivers);
+export const logDrivers: readonly string[] = Object.keys(drivers).sort((a, b) => (a < b ? -1 : 1));
 
-/** The options of all drivers for slow destinations. Files are never that slow, so no line is dropped. */
+/** The options of all drivers. `max-buffer-size` has no effect, because output always waits in files. */
 const common = ["mode", "max-buffer-size", "cache-disabled", "cache-max-size", "cache-max-file", "cache-compress"];
 
 /**
- * Parses the options `--log-opt` of a log driver.
+ * Parses the options `--log-opt` of a log driver. For one that sends output elsewhere, the limits are those of the
+ * local copy.
  * @throws {EngineError} `invalid` in Docker's words, also for an unknown driver.
  */
 export function parseLogLimits(driverName: string, options: Readonly<Record<string, string>>): LogLimits {
@@ -58,9 +60,15 @@ export function parseLogLimits(driverName: string, options: Readonly<Record<stri
       throw new EngineError("invalid", driver.unknown(name));
     }
   }
-  const size = options["max-size"];
-  const files = options["max-file"];
-  const compress = options["compress"];
+  driver.check?.(options);
+  const prefix = isSender(driverName) ? "cache-" : "";
+  const disabled = options["cache-disabled"];
+  if (prefix !== "" && disabled && parseGoBool(disabled) === undefined) {
+    throw new EngineError("invalid", `invalid value for option cache-disabled: ${disabled}`); // compat:
+  }
+  const size = options[`${prefix}max-size`];
+  const files = options[`${prefix}max-file`];
+  const compress = options[`${prefix}compress`];
   const maximumBytes = size === undefined ? driver.limits.maximumBytes : parseSize(size);
   const maximumFiles = files === undefined ? driver.limits.maximumFiles : parseCount(files);
   const isAsked = compress !== undefined && parseFlag(compress);
@@ -69,7 +77,7 @@ export function parseLogLimits(driverName: string, options: Readonly<Record<stri
     throw new EngineError(
       "invalid",
       // compat:
-      driverName === "local"
+      driverName !== "json-file"
         ? "compression cannot be enabled when max file count is 1"
         : "compress cannot be true when max-file is less than 2 or max-size is not set",
     );
@@ -79,6 +87,12 @@ export function parseLogLimits(driverName: string, options: Readonly<Record<stri
     maximumFiles,
     compress: canCompress && (compress === undefined ? driver.limits.compress : isAsked),
   };
+}
+
+/** Whether output is kept for `docker logs`. compat: Docker reads the journal, so journald needs no cache there. */
+export function isReadable(driver: string, options: Options): boolean {
+  if (!isSender(driver) || driver === "journald") return driver !== "none";
+  return parseGoBool(options["cache-disabled"] ?? "") !== true;
 }
 
 function checkMode(options: Readonly<Record<string, string>>): void {

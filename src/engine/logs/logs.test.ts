@@ -445,6 +445,7 @@ test("attributes of a log: labels, variables and the tag, encoded as in a URL", 
     imageName: "nginx:1",
     labels: { a: "1", b: "x y", "org.c": "&=" },
     env: ["FOO=bar", "FO2=b=c", "OTHER"],
+    ...{ command: "sh", createdAt: "", hostname: "host" },
   };
   assert.equal(logAttributes({}, subject), undefined);
   const attributes = logAttributes(
@@ -466,6 +467,11 @@ test("attributes of a log: labels, variables and the tag, encoded as in a URL", 
     tag: "web/0123456789ab/fedcba987654",
   });
   assert.equal(detailsText({ b: "x y", a: "(é&=)" }), "a=%28%C3%A9%26%3D%29,b=x+y");
+  const byLabel = '{{index .ContainerLabels "org.c"}} {{upper (truncate .Name 2)}}@{{.Hostname}}';
+  assert.deepEqual(logAttributes({ tag: byLabel, "env-regex": "(?i)^foo" }, subject), {
+    FOO: "bar",
+    tag: "&= WE@host",
+  });
   for (const tag of ["{{", "{{.Nope}}", "{{json .}}"])
     assert.throws(() => logAttributes({ tag }, subject), /cannot expand/);
   assert.throws(() => logAttributes({ "env-regex": "(" }, subject), /error parsing regexp/);

@@ -24,6 +24,7 @@ export class OutputHub {
   readonly #onData: (chunk: Buffer) => void;
   #source: OutputSource | undefined;
   #patient = true;
+  #isHeld = false;
 
   constructor(onData: (chunk: Buffer) => void) {
     this.#onData = onData;
@@ -59,6 +60,14 @@ export class OutputHub {
     });
     this.#readers.add(readable);
     return readable;
+  }
+
+  /** Stops reading for the log's sake, as for a slow client, or goes on. */
+  hold(isHeld: boolean): void {
+    if (isHeld === this.#isHeld) return;
+    this.#isHeld = isHeld;
+    if (isHeld && this.#patient) this.#source?.pause();
+    else if (this.#full.size === 0) this.#source?.resume();
   }
 
   /** Stops waiting for slow clients, because the process has ended and little is left in the pipe. */
@@ -97,10 +106,10 @@ export class OutputHub {
     for (const readable of this.#readers) {
       if (!readable.push(chunk) && this.#patient) this.#full.add(readable);
     }
-    if (this.#full.size > 0) this.#source?.pause();
+    if (this.#full.size > 0 || (this.#isHeld && this.#patient)) this.#source?.pause();
   }
 
   #drained(readable: Readable): void {
-    if (this.#full.delete(readable) && this.#full.size === 0) this.#source?.resume();
+    if (this.#full.delete(readable) && this.#full.size === 0 && !this.#isHeld) this.#source?.resume();
   }
 }

@@ -104,6 +104,11 @@ export class ProcessIo {
     if (canEnd) await this.#ended;
   }
 
+  /** Leaves the output in its files while the log cannot take more. The end of the process overrides this. */
+  hold(isHeld: boolean): void {
+    for (const hub of Object.values(this.#hubs)) hub.hold(isHeld);
+  }
+
   /** Stops reading, because nobody needs more output. Clients still get what was read before. */
   discard(): void {
     for (const hub of Object.values(this.#hubs)) hub.stop();

@@ -1,5 +1,6 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../base/errors.ts";
+import { expandTemplate } from "../../base/go-template.ts";
 import { tryParseIp } from "../../base/ip.ts";
 import {
   type ContainerDefaults,
@@ -17,7 +18,6 @@ import {
 import { isProxyTask } from "../../http-routing/mod.ts";
 import { taskName } from "../../swarm/state/tasks.ts";
 import { type TaskNode, taskScope } from "../../swarm/templates/task-scope.ts";
-import { expandTemplate } from "../../swarm/templates/templates.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_Isolation, type ContainerSpec as WireContainer } from "../../wire/gen/swarm_specs_pb.ts";
 import {

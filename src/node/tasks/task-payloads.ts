@@ -1,6 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
+import { expandTemplate } from "../../base/go-template.ts";
 import { type TaskNode, taskScope } from "../../swarm/templates/task-scope.ts";
-import { expandTemplate } from "../../swarm/templates/templates.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { FileTarget } from "../../wire/gen/swarm_types_pb.ts";
 import type { DependencyKind, Payload } from "./dependencies.ts";

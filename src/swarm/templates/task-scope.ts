@@ -1,6 +1,6 @@
+import type { TemplateScope } from "../../base/go-template.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { slotName, taskName } from "../state/tasks.ts";
-import type { TemplateScope } from "./templates.ts";
 
 /** The task's node, for templates and labels. */
 export interface TaskNode {

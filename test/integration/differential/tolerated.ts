@@ -14,7 +14,7 @@ const own: readonly Tolerated[] = [
   {
     at: /docker info/,
     line: /(CDISpecDirs|Address|Expected|DriverStatus|ID|KernelMemoryTCP|Name|NFd|NGoroutines|Plugins\.Log|Runtimes|Version|FirewallBackend|DockerRootDir)/,
-    why: "about the engine itself and its host; fewer log drivers",
+    why: "about the engine itself and its host; Debian's dockerd has no gcplogs",
   },
   {
     at: /docker version/,

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { messageOf } from "../../../base/errors.ts";
+import { expandTemplate } from "../../../base/go-template.ts";
 import { taskNodeOf, taskScope } from "../../../swarm/templates/task-scope.ts";
-import { expandTemplate } from "../../../swarm/templates/templates.ts";
 import { TaskSchema } from "../../../wire/gen/swarm_objects_pb.ts";
 import type { ContainerSpec } from "../../../wire/gen/swarm_specs_pb.ts";
 import type { Mount } from "../../../wire/gen/swarm_types_pb.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { hasCode } from "../../base/errors.ts";
-import { expandTemplate, type TemplateScope } from "./templates.ts";
+import { expandTemplate, type TemplateScope } from "../../base/go-template.ts";
 
 const scope: TemplateScope = {
   fields: {

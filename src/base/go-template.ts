@@ -1,4 +1,4 @@
-import { EngineError } from "../../base/errors.ts";
+import { EngineError } from "./errors.ts";
 
 /** The values available in a template: texts and groups of them. */
 export type TemplateValue = string | { readonly [name: string]: TemplateValue } | ReadonlyMap<string, string>;
@@ -17,7 +17,7 @@ type Token =
   | { readonly kind: "open" | "close" };
 
 /**
- * The part of Go's templates that services use: `{{.Task.Slot}}`, `{{index .Service.Labels "x"}}`, `{{join "-"
+ * The part of Go's templates that services and log tags use: `{{.Task.Slot}}`, `{{index .Service.Labels "x"}}`, `{{join "-"
  * .Service.Name .Task.Slot}}` and the functions of `scope`. Pure.
  * @throws {EngineError} `invalid` for other expressions.
  */
@@ -97,7 +97,8 @@ class Action {
     }
     const texts = args.map((value) => this.#asText(value));
     if (name === "join") return texts.slice(1).join(texts[0] ?? "");
-    const call = this.#scope.functions?.[name];
+    const { functions = {} } = this.#scope;
+    const call = Object.hasOwn(functions, name) ? functions[name] : undefined;
     if (call === undefined) throw refuse(this.#text, `function "${name}" not defined`);
     return call(texts);
   }
@@ -125,7 +126,7 @@ function ownField(value: TemplateValue, name: string): TemplateValue | undefined
 }
 
 const tokenPattern =
-  /\s*(?:((?:\.[A-Za-z_][A-Za-z0-9_]*)+)|("(?:[^"\\\n]|\\.)*")|`([^`]*)`|([A-Za-z_][A-Za-z0-9_]*)|([()]))/y;
+  /\s*(?:((?:\.[A-Za-z_][A-Za-z0-9_]*)+)|("(?:[^"\\\n]|\\.)*")|`([^`]*)`|(\d+)|([A-Za-z_][A-Za-z0-9_]*)|([()]))/y;
 
 function tokensOf(text: string, action: string): readonly Token[] {
   const tokens: Token[] = [];
@@ -135,10 +136,11 @@ function tokensOf(text: string, action: string): readonly Token[] {
     const from = tokenPattern.lastIndex;
     const match = tokenPattern.exec(action);
     if (match === null) throw refuse(text, `unexpected ${JSON.stringify(action.slice(from).trim())}`);
-    const [, field, quoted, raw, word, paren] = match;
+    const [, field, quoted, raw, number, word, paren] = match;
     if (field !== undefined) tokens.push({ kind: "field", path: field.slice(1).split(".") });
     else if (quoted !== undefined) tokens.push({ kind: "text", value: unquote(text, quoted) });
     else if (raw !== undefined) tokens.push({ kind: "text", value: raw });
+    else if (number !== undefined) tokens.push({ kind: "text", value: number });
     else if (word !== undefined) tokens.push({ kind: "word", value: word });
     else tokens.push({ kind: paren === "(" ? "open" : "close" });
   }
