@@ -82,6 +82,12 @@ export class FakeImages implements Images {
     options.progress({ status: `The push refers to repository [${reference}]` });
     options.progress({ aux: { Tag: "latest" } });
   }
+  saveIndex(members: Parameters<Images["saveIndex"]>[0]) {
+    return this.save(members.map(({ id }) => id));
+  }
+  async pushIndex() {
+    return "";
+  }
   async commit(record: ContainerRecord) {
     return { id: record.imageId, reference: "" };
   }

@@ -27,6 +27,7 @@ export function fakeRooms(settings: Partial<ApiSettings> = {}): FakeRooms {
     images: new FakeImages(),
     builds: {
       build: async () => "",
+      buildPlatforms: async () => undefined,
       describe: async () => ({ text: "", advice: [], plan: undefined, fault: undefined }),
       prune: async () => 0,
       cache: async () => undefined,

@@ -79,6 +79,18 @@ export interface Images {
     options: { readonly platform?: string },
     signal: AbortSignal,
   ): Promise<AsyncIterable<Uint8Array>>;
+  /** Writes images as one for several platforms: a tar with an OCI layout. */
+  saveIndex(members: readonly IndexMember[], signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+  /** Pushes images as one for several platforms. @returns the digest of their index. */
+  pushIndex(
+    reference: string,
+    options: {
+      readonly members: readonly IndexMember[];
+      readonly auth?: RegistryAuth;
+      readonly progress: (p: Progress) => void;
+    },
+    signal: AbortSignal,
+  ): Promise<string>;
   /** A reference without a tag pushes every tag of the repository. */
   push(
     reference: string,
@@ -209,4 +221,10 @@ export interface EngineEvent {
   readonly attributes: Readonly<Record<string, string>>;
   readonly scope: "local" | "swarm";
   readonly timeMs: number;
+}
+
+/** An image as a part of one for several platforms. */
+export interface IndexMember {
+  readonly id: string;
+  readonly platform: { readonly os: string; readonly architecture: string; readonly variant: string };
 }

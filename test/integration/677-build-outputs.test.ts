@@ -1,12 +1,28 @@
 // Tests where a build's results and its cache can go: a registry, an OCI archive, and images for several platforms.
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { hash } from "node:crypto";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openPlugins } from "../support/buildx.ts";
 import { command, succeeds, withLab } from "../support/lab.ts";
 import { withLabRegistry } from "../support/lab-registry.ts";
+
+const ownArchitecture = process.arch === "x64" ? "amd64" : process.arch;
+
+interface Index {
+  readonly manifests: readonly {
+    readonly digest: string;
+    readonly platform?: { readonly os: string; readonly architecture: string; readonly variant?: string };
+  }[];
+}
+
+function platformsIn(index: string): readonly string[] {
+  return (JSON.parse(index) as Index).manifests.map(({ platform }) =>
+    [platform?.os, platform?.architecture, ...(platform?.variant === undefined ? [] : [platform.variant])].join("/"),
+  );
+}
 
 test("what becomes of a build", { timeout: 900_000 }, async (t) => {
   await using plugins = await openPlugins();
@@ -18,6 +34,8 @@ test("what becomes of a build", { timeout: 900_000 }, async (t) => {
     const docker = (...args: readonly string[]) => succeeds(`docker ${args.join(" ")}`, () => run(...args));
     await writeFile(join(context, "file"), "content");
     const write = (text: string) => writeFile(join(context, "Dockerfile"), text);
+    const platforms = ["--platform", `linux/${ownArchitecture},linux/arm/v7`];
+    const labelOf = (image: string) => lab.ok(1, "image", "inspect", "--format", "{{.Config.Labels.for}}", image);
     const once = "FROM toolbox\nRUN cat /proc/sys/kernel/random/uuid > /once\n";
 
     await withLabRegistry(lab, { port: 5000 }, async (registry) => {
@@ -39,6 +57,44 @@ test("what becomes of a build", { timeout: 900_000 }, async (t) => {
           assert.equal(await onceIn("again"), first);
         });
       }
+
+      await t.test("images for several platforms are pushed as one, and only this host's stays", async () => {
+        await write("FROM scratch\nARG TARGETARCH\nLABEL for=$TARGETARCH\nCOPY file /for-$TARGETARCH\n");
+        const before = await lab.ok(1, "images", "-qa", "--filter", "dangling=true");
+        await docker("build", ...platforms, "-t", `${name}:both`, "--push", "--metadata-file", "about", ".");
+        const accept = ["-H", "Accept: application/vnd.oci.image.index.v1+json"];
+        const index = await registry.curl(...accept, `http://${registry.host}/v2/app/manifests/both`);
+        assert.deepEqual(platformsIn(index), [`linux/${ownArchitecture}`, "linux/arm/v7"]);
+        const about = JSON.parse(await readFile(join(context, "about"), "utf8")) as Record<string, string>;
+        assert.equal(about["containerimage.digest"], `sha256:${hash("sha256", index)}`);
+        assert.equal(await labelOf(`${name}:both`), ownArchitecture);
+        assert.equal(await lab.ok(1, "images", "-qa", "--filter", "dangling=true"), before);
+        await lab.ok(1, "pull", "--platform", "linux/arm/v7", `${name}:both`);
+        assert.equal(await labelOf(`${name}:both`), "arm");
+      });
+
+      await t.test("if one platform fails, nothing is pushed and nothing stays", async () => {
+        await write("FROM scratch\nARG TARGETARCH\nCOPY only-$TARGETARCH /\n");
+        await writeFile(join(context, "only-arm"), "");
+        const before = await lab.ok(1, "images", "-qa");
+        const failed = await run("build", ...platforms, "-t", `${name}:half`, "--push", ".");
+        assert.match(failed.output, new RegExp(`only-${ownArchitecture}": not found`));
+        assert.doesNotMatch(await registry.curl(`http://${registry.host}/v2/app/tags/list`), /half/);
+        assert.equal(await lab.ok(1, "images", "-qa"), before);
+      });
+    });
+
+    await t.test("an OCI archive for several platforms has one index, from which the engine loads each", async () => {
+      await write("FROM scratch\nARG TARGETARCH\nLABEL for=$TARGETARCH in=archive\nCOPY file /\n");
+      await docker("build", ...platforms, "--output", "type=oci,dest=both.tar", ".");
+      const read = async (path: string) => (await command(["tar", "-xOf", join(context, "both.tar"), path])).stdout;
+      const { manifests } = JSON.parse(await read("index.json")) as Index;
+      assert.equal(manifests.length, 1);
+      const index = await read(`blobs/${manifests[0]?.digest.replace(":", "/")}`);
+      assert.deepEqual(platformsIn(index), [`linux/${ownArchitecture}`, "linux/arm/v7"]);
+      assert.equal(await lab.ok(1, "images", "-qa", "--filter", "label=in=archive"), "");
+      const loaded = await docker("load", "--platform", "linux/arm/v7", "-i", "both.tar");
+      assert.equal(await labelOf(loaded.replace(/.* /s, "")), "arm");
     });
 
     await t.test("an OCI archive, which the engine loads", async () => {
@@ -56,12 +112,11 @@ test("what becomes of a build", { timeout: 900_000 }, async (t) => {
 
     await t.test("files for several platforms, each in a directory of its own", async () => {
       await write("FROM scratch\nARG TARGETARCH\nCOPY file /for-$TARGETARCH\n");
-      const platforms = ["--platform", "linux/amd64,linux/s390x"];
-      await docker("build", ...platforms, "--output", "type=local,dest=several", ".");
+      await docker("build", "--platform", "linux/amd64,linux/s390x", "--output", "type=local,dest=several", ".");
       const written = await command(["find", join(context, "several"), "-type", "f", "-printf", "%P\n"]);
       assert.deepEqual(written.stdout.trim().split("\n").sort(), ["linux_amd64/for-amd64", "linux_s390x/for-s390x"]);
       const refused = await run("build", ...platforms, ".");
-      assert.match(refused.output, /an image here has one platform: build one after another, or write the files/);
+      assert.match(refused.output, /an image here has one platform: use --push, --output type=oci/);
     });
 
     await t.test("a platform that the kernel cannot run is refused by name", async () => {

@@ -179,7 +179,7 @@ class BuildService {
     }
   }
 
-  /** @returns the image that was made; undefined if only files were. */
+  /** @returns the image that was made; undefined if only files were, or images for several platforms. */
   async #run(
     build: Solving,
     { frontend, options, results = new Map() }: Wanted,
@@ -191,16 +191,25 @@ class BuildService {
     const { progress } = build;
     const signal = AbortSignal.any([context.signal, this.#signal]);
     const platforms = platformsOf(options);
-    let id: string | undefined;
+    const isOneOfSeveral = platforms.length > 1;
+    const listener = (event: BuildEvent) => progress.tell(event);
+    const buildFor = async (platform: string) => {
+      const own = { options: { ...options, platform }, results, isOneOfSeveral };
+      const { asked, session } = await this.#asked(build, own, signal);
+      const tell = isOneOfSeveral ? toldFor(platform, listener) : listener;
+      return { request: asked, context: contextOf(options, { session, tell }, signal), tell };
+    };
     try {
-      for (const platform of platforms) {
-        const own = { options: { ...options, platform }, results, isOneOfSeveral: platforms.length > 1 };
-        const { asked, session, tags } = await this.#asked(build, own, signal);
-        const listener = (event: BuildEvent) => progress.tell(event);
-        const tell = platforms.length > 1 ? toldFor(platform, listener) : listener;
-        id = await this.#rooms.builds.build(asked, contextOf(options, { session, tell }, signal), tell, signal);
-        if (id !== undefined) build.described = describe(id, tags);
+      const [first = "", ...others] = platforms;
+      const one = await buildFor(first);
+      const { builds } = this.#rooms;
+      if (isOneOfSeveral) {
+        const digest = await builds.buildPlatforms([one, ...(await Promise.all(others.map(buildFor)))], signal);
+        if (digest !== undefined) build.described = describe(digest, one.request.tags);
+        return undefined;
       }
+      const id = await builds.build(one.request, one.context, one.tell, signal);
+      if (id !== undefined) build.described = { "containerimage.config.digest": id, ...describe(id, one.request.tags) };
       return id;
     } catch (error) {
       build.failure = error;
@@ -229,7 +238,7 @@ class BuildService {
       outputs: outputsOf(exporters, session, isOneOfSeveral),
       pushed,
     };
-    return { asked, session, tags };
+    return { asked, session };
   }
 
   /** Answers `docker build --call`. */
@@ -264,7 +273,7 @@ function exportersOf(
 }
 
 /** The facts that clients write for `--iidfile`, `--metadata-file` and `-q`. */
-function describe(id: string, tags: readonly string[]): Readonly<Record<string, string>> {
+function describe(digest: string, tags: readonly string[]): Readonly<Record<string, string>> {
   const names = tags.length === 0 ? {} : { "image.name": tags.map(fullName).join(",") };
-  return { "containerimage.config.digest": id, "containerimage.digest": id, ...names };
+  return { "containerimage.digest": digest, ...names };
 }

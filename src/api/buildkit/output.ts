@@ -15,7 +15,7 @@ const ownExporters = ["", "moby", "image"];
  * The results that a build has to give: an image here, or files for the client. Without any exporter it is an image, because another
  * build may need it.
  *
- * @param isOneOfSeveral whether there are builds for other platforms. Only directories can have the files of several.
+ * @param isOneOfSeveral whether there are builds for other platforms. An image among the engine's own has only one.
  * @throws {EngineError} `unsupported` for outputs of other builders.
  */
 export function outputsOf(
@@ -23,8 +23,10 @@ export function outputsOf(
   session: ClientSession,
   isOneOfSeveral = false,
 ): readonly BuildOutput[] {
-  if (isOneOfSeveral && (exporters.length === 0 || exporters.some(({ type }) => type !== "local"))) {
-    const remedy = "build one after another, or write the files with --output type=local";
+  const holdsSeveral = ({ type, attributes }: Exporter) =>
+    ["local", "oci"].includes(type) || (ownExporters.includes(type) && attributes["push"] === "true");
+  if (isOneOfSeveral && (exporters.length === 0 || !exporters.every(holdsSeveral))) {
+    const remedy = "use --push, --output type=oci or --output type=local, or build one after another";
     throw new EngineError("unsupported", `an image here has one platform: ${remedy}`);
   }
   if (exporters.length === 0) return ["image"];

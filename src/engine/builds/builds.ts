@@ -26,8 +26,9 @@ import { Outputs } from "./outputs.ts";
 import { type Advice, Adviser } from "./plan/advice.ts";
 import type { ImageSource, MissingImage, Plan } from "./plan/plan.ts";
 import { planBuild } from "./plan/planner.ts";
+import { buildPlatforms } from "./platforms.ts";
 import { Receiver, type ReceiverOfBuild } from "./received.ts";
-import type { BuildRequest } from "./request.ts";
+import type { BuildRequest, PlatformBuild } from "./request.ts";
 import { Caches } from "./run/caches.ts";
 import { type BuildNetworkDeps, BuildNetworks } from "./run/network.ts";
 import { Sources } from "./sources.ts";
@@ -43,6 +44,14 @@ export interface Builds {
     request: BuildRequest,
     context: BuildContext,
     tell: BuildListener,
+    signal: AbortSignal,
+  ): Promise<string | undefined>;
+  /**
+   * Builds the same for several platforms. What is pushed or written as an OCI archive is one image with all of them.
+   * @returns the digest of the index; undefined if none is pushed.
+   */
+  buildPlatforms(
+    builds: readonly [PlatformBuild, ...PlatformBuild[]],
     signal: AbortSignal,
   ): Promise<string | undefined>;
   /** Reads a Dockerfile and says what there is to know about it, without building. */
@@ -80,12 +89,6 @@ export interface Description {
   readonly plan: Plan | undefined;
   /** Why a build would fail at once. */
   readonly fault: EngineError | undefined;
-}
-
-interface Asked {
-  readonly request: BuildRequest;
-  readonly context: BuildContext;
-  readonly tell: BuildListener;
 }
 
 /** The things that belong to a single build. */
@@ -166,11 +169,15 @@ class EngineBuilds implements Builds, AsyncDisposable {
       tags.push(familiarString(withDefaultTag(parseReference(tag))));
     }
     await tell({ kind: "built", id, tags });
-    for (const pushed of request.pushed ?? []) {
-      const name = canonicalString(withDefaultTag(parseReference(pushed)));
-      await this.#outputs.push(name, { request, tell, title: `pushing ${name}` }, signal);
-    }
+    for (const name of request.pushed ?? []) await this.#outputs.push(name, { request, tell }, signal);
     return id;
+  }
+
+  buildPlatforms(...[builds, signal]: Parameters<Builds["buildPlatforms"]>): Promise<string | undefined> {
+    const build = ({ request, context, tell }: PlatformBuild, until: AbortSignal) =>
+      this.build(request, context, tell, until);
+    const deps = { images: this.#options.images, outputs: this.#outputs, build };
+    return this.#inWork(({ work }, until) => buildPlatforms(builds, { ...deps, work }, until), signal);
   }
 
   describe(request: BuildRequest, context: BuildContext, about: Subject, signal: AbortSignal): Promise<Description> {
@@ -225,7 +232,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
   }
 
   /** Builds the target, and gives it to all outputs. */
-  async #build(asked: Asked, place: Place, signal: AbortSignal): Promise<string | undefined> {
+  async #build(asked: PlatformBuild, place: Place, signal: AbortSignal): Promise<string | undefined> {
     const { request, tell } = asked;
     const { work } = place;
     this.#threads.warm();
@@ -261,7 +268,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
   }
 
   /** Opens the context and finds the Dockerfile. */
-  async #open({ request, context, tell }: Asked, place: Place, signal: AbortSignal) {
+  async #open({ request, context, tell }: PlatformBuild, place: Place, signal: AbortSignal) {
     const { environment } = this.#options;
     const { seccompProfile, apparmorProfile = async () => undefined, crun = () => undefined } = this.#options.runtime;
     const runtime = { seccompProfile, apparmorProfile, crun };
@@ -276,7 +283,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
 
   /** Plans until all base images are known. */
   async #plan(
-    { request, tell }: Asked,
+    { request, tell }: PlatformBuild,
     recipe: { readonly text: string; readonly sources: Sources; readonly hasAllStages?: boolean },
     signal: AbortSignal,
   ): Promise<Plan> {

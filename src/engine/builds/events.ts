@@ -6,7 +6,7 @@ import type { Advice } from "./plan/advice.ts";
  * The events of a build. Tasks of different stages may overlap. A listener that gets an event uses its own clock, so
  * events are told when they happen.
  *
- * `classic-text.ts` makes the output of the classic builder from them, and `api/buildkit/progress.ts` that of BuildKit.
+ * `classic-text.ts` makes the output of the classic builder from them, and `api/buildkit/task-progress.ts` that of BuildKit.
  */
 export type BuildEvent =
   /** The Dockerfile, for messages that quote it. */
@@ -69,4 +69,10 @@ export async function during<T>(task: BuildTask, tell: BuildListener, act: () =>
     await tell({ kind: "fail", task, error: error as Error });
     throw error;
   }
+}
+
+/** Tells the progress of a pull or a push as that of a task. */
+export function transfersOf(task: BuildTask, tell: BuildListener): (progress: Progress) => void {
+  // A client that has gone ends the build by its signal.
+  return (progress) => void Promise.resolve(tell({ kind: "transfer", task, progress })).catch(() => {});
 }

@@ -1,14 +1,21 @@
-import { createHash } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { mkdir, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { hasCode } from "../../base/errors.ts";
-import { type BuiltImage, type BuiltLayer, hostPlatform, parseReference } from "../images/mod.ts";
-import type { Images, Progress } from "../mod.ts";
+import {
+  type BuiltImage,
+  type BuiltLayer,
+  canonicalString,
+  digestOf,
+  hostPlatform,
+  parseReference,
+  withDefaultTag,
+} from "../images/mod.ts";
+import type { Images, IndexMember } from "../mod.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { cacheField } from "./cache-images.ts";
-import { type BuildListener, during, internalTask } from "./events.ts";
+import { type BuildListener, during, internalTask, transfersOf } from "./events.ts";
 import type { FilesThreads } from "./files/threads.ts";
 import type { Tree } from "./files/tree.ts";
 import { type ImageParts, imageDocument } from "./image.ts";
@@ -16,6 +23,7 @@ import type { Plan } from "./plan/plan.ts";
 import type { BuildRequest, CacheExport, FilesOutput } from "./request.ts";
 import type { BuiltStage, HistoryLine, StageFiles } from "./stages.ts";
 import type { DoneStep, StepStore } from "./step-store.ts";
+import { TemporaryImages } from "./temporary-images.ts";
 
 /** The result of a build, while its files are still open. */
 export interface Made {
@@ -139,20 +147,28 @@ export class Outputs {
   }
 
   /** Pushes an image with the client's login. */
-  async push(
+  push(name: string, pusher: Pusher, signal: AbortSignal): Promise<void> {
+    return pushing(name, pusher, (to, options) => this.#deps.images.push(to, options, signal), signal);
+  }
+
+  /** Pushes images as one for several platforms. @returns the digest of the index. */
+  pushIndex(
     name: string,
-    { request, tell, title }: Pick<Made, "request" | "tell"> & { readonly title: string },
+    { members, ...pusher }: Pusher & { readonly members: readonly IndexMember[] },
     signal: AbortSignal,
-  ): Promise<void> {
-    const task = internalTask(title);
-    await during(task, tell, async () => {
-      const auth = await request.credentials(parseReference(name).domain, signal);
-      const progress = (step: Progress) => {
-        // A client that has gone ends the build by its signal.
-        void Promise.resolve(tell({ kind: "transfer", task, progress: step })).catch(() => {});
-      };
-      await this.#deps.images.push(name, { progress, ...(auth === undefined ? {} : { auth }) }, signal);
-    });
+  ): Promise<string> {
+    return pushing(
+      name,
+      pusher,
+      (to, options) => this.#deps.images.pushIndex(to, { ...options, members }, signal),
+      signal,
+    );
+  }
+
+  /** Writes images into a file, as one for several platforms. @returns its path. */
+  async saveIndex(members: readonly IndexMember[], path: string, signal: AbortSignal): Promise<string> {
+    await pipeline(await this.#deps.images.saveIndex(members, signal), createWriteStream(path), { signal });
+    return path;
   }
 
   /**
@@ -185,15 +201,29 @@ export class Outputs {
   /** Writes the image into a file. It only stays among the images if it was there before. */
   async #save(made: Made, place: string, signal: AbortSignal): Promise<void> {
     const { images } = this.#deps;
-    const before = new Set((await images.list()).map(({ id }) => id));
-    const id = await this.addImage(made, signal);
-    try {
-      await pipeline(await images.save([id], {}, signal), createWriteStream(place), { signal });
-    } finally {
-      const unused = { force: false, noPrune: false, usedBy: () => [] };
-      if (!before.has(id)) await images.remove(id, unused);
-    }
+    await using temporary = await TemporaryImages.open(images);
+    const id = temporary.add(await this.addImage(made, signal));
+    await pipeline(await images.save([id], {}, signal), createWriteStream(place), { signal });
   }
+}
+
+/** The build that pushes. Without a title, its task is named after the image. */
+type Pusher = Pick<Made, "request" | "tell"> & { readonly title?: string };
+
+/** Runs a push as a task of the build, with the client's login. */
+function pushing<T>(
+  name: string,
+  { request, tell, title }: Pusher,
+  push: (name: string, options: Parameters<Images["push"]>[1]) => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  const reference = withDefaultTag(parseReference(name));
+  const task = internalTask(title ?? `pushing ${canonicalString(reference)}`);
+  return during(task, tell, async () => {
+    const auth = await request.credentials(reference.domain, signal);
+    const options = { progress: transfersOf(task, tell), ...(auth === undefined ? {} : { auth }) };
+    return await push(canonicalString(reference), options);
+  });
 }
 
 /** A layer of a stage, and those below it. */
@@ -226,10 +256,6 @@ function mountsOf(tree: Tree): readonly SnapshotMount[] {
 function diffIdsOf(document: Readonly<Record<string, unknown>> | undefined): readonly string[] {
   const { diff_ids: diffIds = [] } = (document?.["rootfs"] ?? {}) as { readonly diff_ids?: readonly string[] };
   return diffIds;
-}
-
-function digestOf(bytes: Uint8Array): string {
-  return `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
 }
 
 async function isHere(id: string, images: Images): Promise<boolean> {

@@ -2,6 +2,7 @@ import type { Duplex } from "node:stream";
 import type { RegistryAuth } from "../engine.ts";
 import type { Ulimit } from "../model.ts";
 import type { BuildContext } from "./context.ts";
+import type { BuildListener } from "./events.ts";
 
 /** The settings of a build, without its files. */
 export interface BuildRequest {
@@ -39,6 +40,13 @@ export interface BuildRequest {
   readonly outputs?: readonly BuildOutput[];
   /** The client that has secrets and SSH agents; undefined for clients that cannot give them. */
   readonly client?: BuildClient;
+}
+
+/** A build for one platform, with its files and its listener. */
+export interface PlatformBuild {
+  readonly request: BuildRequest;
+  readonly context: BuildContext;
+  readonly tell: BuildListener;
 }
 
 /** The steps are listed in the image itself, or pushed to a registry as an image of their own. */

@@ -4,7 +4,7 @@ import { EngineError, hasCode } from "../../base/errors.ts";
 import { parseReference } from "../images/mod.ts";
 import type { Images, ImageToRun } from "../mod.ts";
 import { type BuildContext, type ContextDeps, type OpenContext, openContext, pathInside } from "./context.ts";
-import { type BuildListener, internalTask } from "./events.ts";
+import { type BuildListener, during, internalTask, transfersOf } from "./events.ts";
 import type { Tree } from "./files/tree.ts";
 import { readIgnoreFile } from "./patterns.ts";
 import type { ImageSource } from "./plan/plan.ts";
@@ -124,22 +124,12 @@ export class Sources implements AsyncDisposable {
       }
     }
     const task = internalTask(`[internal] load metadata for ${name}`);
-    await tell({ kind: "begin", task });
-    try {
+    return await during(task, tell, async () => {
       const auth = await this.#wishes.credentials(parseReference(name).domain, signal);
       const options = { ...(platform === "" ? {} : { platform }), ...(auth === undefined ? {} : { auth }) };
-      const progress = (step: Parameters<Parameters<Images["pull"]>[1]["progress"]>[0]) => {
-        // A client that has gone ends the build by its signal.
-        void Promise.resolve(tell({ kind: "transfer", task, progress: step })).catch(() => {});
-      };
-      await images.pull(name, { progress, ...options }, signal);
-      const found = await images.toRun(name);
-      await tell({ kind: "end", task });
-      return found;
-    } catch (error) {
-      await tell({ kind: "fail", task, error: error as Error });
-      throw error;
-    }
+      await images.pull(name, { progress: transfersOf(task, tell), ...options }, signal);
+      return await images.toRun(name);
+    });
   }
 }
 

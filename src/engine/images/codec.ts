@@ -185,11 +185,7 @@ const ociNames: Readonly<Record<string, string>> = {
 
 /** Makes a manifest for an image that came without one. The same image always gets the same digest. */
 export function encodeManifest(config: Descriptor, layers: readonly Descriptor[]): Uint8Array {
-  const plain = (d: Descriptor) => ({
-    mediaType: ociNames[d.mediaType] ?? d.mediaType,
-    digest: d.digest,
-    size: d.sizeBytes,
-  });
+  const plain = (d: Descriptor) => plainDescriptor({ ...d, mediaType: ociNames[d.mediaType] ?? d.mediaType });
   const document = {
     schemaVersion: 2,
     mediaType: mediaTypes.ociManifest,
@@ -197,6 +193,20 @@ export function encodeManifest(config: Descriptor, layers: readonly Descriptor[]
     layers: layers.map(plain),
   };
   return new TextEncoder().encode(JSON.stringify(document));
+}
+
+/** An OCI index of the manifests of several platforms. */
+export function encodeIndex(entries: readonly IndexEntry[]): Uint8Array {
+  const manifests = entries.map(({ os, architecture, variant, ...manifest }) => ({
+    ...plainDescriptor(manifest),
+    platform: { architecture, os, ...(variant === "" ? {} : { variant }) },
+  }));
+  return new TextEncoder().encode(JSON.stringify({ schemaVersion: 2, mediaType: mediaTypes.ociIndex, manifests }));
+}
+
+/** A descriptor as documents have it, without annotations. */
+export function plainDescriptor({ mediaType, digest, sizeBytes }: Omit<Descriptor, "annotations">) {
+  return { mediaType, digest, size: sizeBytes };
 }
 
 /**

@@ -16,6 +16,7 @@ import type {
   ImageSummary,
   Images,
   ImageToRun,
+  IndexMember,
   Progress,
   RegistryAuth,
 } from "../mod.ts";
@@ -38,7 +39,7 @@ import {
   selectPlatform,
 } from "./platform.ts";
 import { pullImage } from "./pull.ts";
-import { pushImages } from "./push.ts";
+import { type PushDeps, type PushRequest, pushImages, pushIndex } from "./push.ts";
 import {
   canonicalString,
   familiarName,
@@ -56,7 +57,7 @@ import { type Login, logIn } from "./registry/login.ts";
 import { type SearchRequest, searchRegistry } from "./registry/search.ts";
 import { listTags } from "./registry/tags.ts";
 import { planRemoval } from "./removal.ts";
-import { chooseImages, saveImages } from "./save.ts";
+import { chooseImages, type Saved, saveImages } from "./save.ts";
 import { SharedWork, Slots } from "./transfers.ts";
 import { chainBytes, snapshotChain, Unpacker } from "./unpack.ts";
 
@@ -254,6 +255,15 @@ class OpenImages implements Images, AsyncDisposable {
     const images = chooseImages(terms, entries, find);
     if (images.length === 0) throw new EngineError("invalid", "no image is named to be saved");
     for (const { entry, names } of images) this.#checkPlatform(entry, names[0] ?? entry.id, options.platform);
+    return this.#save(images, signal);
+  }
+
+  async saveIndex(members: readonly IndexMember[], signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
+    const images = (await this.#entriesOf(members)).map((member) => ({ ...member, names: [] }));
+    return this.#save(images, signal);
+  }
+
+  #save(images: readonly Saved[], signal: AbortSignal): AsyncIterable<Uint8Array> {
     const all = AbortSignal.any([signal, this.#closed.signal]);
     const { snapshotter } = this.#unpacker;
     const { containerd, clock } = this.#deps;
@@ -262,14 +272,32 @@ class OpenImages implements Images, AsyncDisposable {
     return archive;
   }
 
+  async #entriesOf(members: readonly IndexMember[]) {
+    const entries = await this.#catalog.entries();
+    return members.map(({ id, platform }) => ({ entry: findEntry(entries, id), platform }));
+  }
+
   async push(reference: string, options: Options<"push">, signal: AbortSignal): Promise<void> {
-    const parsed = parseReference(reference);
-    // compat: dockerd's words
-    if (parsed.digest !== undefined) throw new EngineError("invalid", "cannot push a digest reference");
+    const request = pushRequest(reference, options);
+    const parsed = request.reference;
     if (options.platform !== undefined && parsed.tag !== undefined) {
       this.#checkPlatform(findEntry(await this.#catalog.entries(), reference), reference, options.platform);
     }
-    const deps = {
+    await this.#work((all) => pushImages(this.#pushDeps(), request, all), signal);
+    const familiar = familiarString(parsed);
+    this.#emit("push", familiar, { ...(await this.#labelsOf(familiar)), name: familiarName(parsed) });
+  }
+
+  async pushIndex(reference: string, options: Options<"pushIndex">, signal: AbortSignal): Promise<string> {
+    const request = pushRequest(reference, options);
+    const members = await this.#entriesOf(options.members);
+    const digest = await this.#work((all) => pushIndex(this.#pushDeps(), request, members, all), signal);
+    this.#emit("push", familiarString(request.reference), { name: familiarName(request.reference) });
+    return digest;
+  }
+
+  #pushDeps(): PushDeps {
+    return {
       ...this.#localDeps(),
       containerd: this.#deps.containerd,
       registry: this.#registryOptions(),
@@ -277,10 +305,6 @@ class OpenImages implements Images, AsyncDisposable {
       snapshotter: this.#unpacker.snapshotter,
       maxAttempts: this.#maxAttempts,
     };
-    const request = { reference: parsed, auth: options.auth, progress: options.progress };
-    await this.#work((all) => pushImages(deps, request, all), signal);
-    const familiar = familiarString(parsed);
-    this.#emit("push", familiar, { ...(await this.#labelsOf(familiar)), name: familiarName(parsed) });
   }
 
   async commit(
@@ -529,4 +553,11 @@ class OpenImages implements Images, AsyncDisposable {
       timeMs: this.#deps.clock.wall().getTime(),
     });
   }
+}
+
+function pushRequest(name: string, { auth, progress }: Options<"push">): PushRequest {
+  const reference = parseReference(name);
+  // compat: dockerd's words
+  if (reference.digest !== undefined) throw new EngineError("invalid", "cannot push a digest reference");
+  return { reference, auth, progress };
 }

@@ -4,7 +4,7 @@
  */
 export { decompress, detectCompression, drained } from "./archive.ts";
 export type { BuiltImage, BuiltLayer, LayerArchive, OpenLayers } from "./built-layers.ts";
-export { mediaTypes } from "./codec.ts";
+export { digestOf, mediaTypes } from "./codec.ts";
 export { diffContainer } from "./container-layer.ts";
 export { openBlob, streamBlob } from "./content.ts";
 export { addDigestNames } from "./digest-names.ts";

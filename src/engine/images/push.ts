@@ -8,7 +8,9 @@ import {
   type Descriptor,
   decodeManifest,
   digestOf,
+  encodeIndex,
   encodeManifest,
+  type IndexEntry,
   type Manifest,
   maxManifestBytes,
   mediaTypes,
@@ -19,7 +21,15 @@ import { findBlob, noteSource, readBlob, sourcesOf, streamBlob } from "./content
 import { isWorthAnother, waitToRetry } from "./download.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { ensureArchives } from "./linked-layers.ts";
-import { familiarName, familiarString, parseReference, type Reference, repositoryName } from "./reference.ts";
+import type { Platform } from "./platform.ts";
+import {
+  defaultTag,
+  familiarName,
+  familiarString,
+  parseReference,
+  type Reference,
+  repositoryName,
+} from "./reference.ts";
 import { openRepository, type RegistryOptions, type Repository } from "./registry/client.ts";
 import { pushError } from "./registry/errors.ts";
 import { beginUpload, hasBlob, putManifest, uploadBlob } from "./registry/upload.ts";
@@ -61,14 +71,51 @@ export async function pushImages(deps: PushDeps, request: PushRequest, signal: A
   const { reference, progress } = request;
   progress({ status: `The push refers to repository [${repositoryName(reference)}]` });
   const chosen = chooseTags(reference, await deps.catalog.entries());
+  await pushing(deps, signal, async (leased) => {
+    for (const { entry, tag } of chosen) await new Push(deps, request, leased, entry).run(tag, signal);
+  });
+}
+
+/**
+ * Pushes images by their digests, and then an index of them under the reference's tag, so that the tag never has only
+ * some of the platforms.
+ *
+ * @returns the digest of the index.
+ * @throws {EngineError} in dockerd's words.
+ */
+export function pushIndex(
+  deps: PushDeps,
+  request: PushRequest,
+  members: readonly { readonly entry: CatalogEntry; readonly platform: Platform }[],
+  signal: AbortSignal,
+): Promise<string> {
+  return pushing(deps, signal, async (leased) => {
+    using repository = await openForPush(deps, request, signal);
+    const entries: IndexEntry[] = [];
+    for (const { entry, platform } of members) {
+      const pushed = await new Push(deps, request, leased, entry).upload(undefined, signal);
+      entries.push({ ...pushed, ...platform });
+    }
+    const index = { name: request.reference.tag ?? defaultTag, mediaType: mediaTypes.ociIndex };
+    return await putManifest(repository, { ...index, bytes: encodeIndex(entries) }, signal);
+  });
+}
+
+async function pushing<T>(deps: PushDeps, signal: AbortSignal, act: (leased: Leased) => Promise<T>): Promise<T> {
   try {
-    await deps.lease.run(async (leased) => {
-      for (const one of chosen) await new Push(deps, request, leased, one).run(signal);
-    });
+    return await deps.lease.run(act);
   } catch (error) {
     signal.throwIfAborted();
     throw pushError(error);
   }
+}
+
+function openForPush(
+  { registry }: PushDeps,
+  { reference, auth }: PushRequest,
+  signal: AbortSignal,
+): Promise<Repository> {
+  return openRepository(reference, auth, registry, signal, [`repository:${reference.path}:pull,push`]);
 }
 
 /**
@@ -99,35 +146,42 @@ class Push {
   readonly #deps: PushDeps;
   readonly #request: PushRequest;
   readonly #leased: Leased;
-  readonly #chosen: Chosen;
+  readonly #entry: CatalogEntry;
 
-  constructor(deps: PushDeps, request: PushRequest, leased: Leased, chosen: Chosen) {
+  constructor(deps: PushDeps, request: PushRequest, leased: Leased, entry: CatalogEntry) {
     this.#deps = deps;
     this.#request = request;
     this.#leased = leased;
-    this.#chosen = chosen;
+    this.#entry = entry;
   }
 
-  async run(signal: AbortSignal): Promise<void> {
+  async run(tag: string, signal: AbortSignal): Promise<void> {
     const { catalog } = this.#deps;
     const { reference, progress } = this.#request;
-    const { entry, tag } = this.#chosen;
-    const { manifest, bytes } = await this.#manifest(entry.target, signal);
-    const origins = await this.#originsOf([...manifest.layers, manifest.config], signal);
-    using repository = await this.#open(signal);
-    const bring: Bring = (blob, say, stop) => this.#bring(repository, blob, origins.get(blob.digest), say, stop);
-    await this.#uploadLayers(bring, manifest.layers, entry.document.diffIds, signal);
-    await bring(manifest.config, () => {}, signal);
-    const name = { name: tag, mediaType: manifest.mediaType, bytes };
-    const digest = await putManifest(repository, name, signal);
-    crashPoint("push.manifest");
+    const entry = this.#entry;
+    const { digest, sizeBytes } = await this.upload(tag, signal);
     await catalog.exclusively(async () => {
       // The image may have been removed meanwhile.
       if ((await catalog.entries()).every(({ id }) => id !== entry.id)) return;
       await catalog.publish({ id: entry.id, target: entry.target, names: [`${repositoryName(reference)}@${digest}`] });
     });
-    progress({ status: `${tag}: digest: ${digest} size: ${bytes.length}` });
-    progress({ aux: { Tag: tag, Digest: digest, Size: bytes.length } });
+    progress({ status: `${tag}: digest: ${digest} size: ${sizeBytes}` });
+    progress({ aux: { Tag: tag, Digest: digest, Size: sizeBytes } });
+  }
+
+  /** Brings the image to the registry, under a tag or only by its digest. @returns its manifest there. */
+  async upload(tag: string | undefined, signal: AbortSignal): Promise<Descriptor> {
+    const { target, document } = this.#entry;
+    const { manifest, bytes } = await this.#manifest(target, signal);
+    const origins = await this.#originsOf([...manifest.layers, manifest.config], signal);
+    using repository = await openForPush(this.#deps, this.#request, signal);
+    const bring: Bring = (blob, say, stop) => this.#bring(repository, blob, origins.get(blob.digest), say, stop);
+    await this.#uploadLayers(bring, manifest.layers, document.diffIds, signal);
+    await bring(manifest.config, () => {}, signal);
+    const { mediaType } = manifest;
+    const digest = await putManifest(repository, { name: tag ?? digestOf(bytes), mediaType, bytes }, signal);
+    crashPoint("push.manifest");
+    return { mediaType, digest, sizeBytes: bytes.length, annotations: {} };
   }
 
   /** The manifest to push. It is the stored one, unless a layer must be compressed first. */
@@ -139,7 +193,7 @@ class Push {
     const manifest = decodeManifest(bytes, target.mediaType);
     if (manifest.kind !== "manifest") throw new EngineError("internal", "an image's record points at an index");
     if (manifest.layers.every(({ mediaType }) => mediaType !== mediaTypes.ociLayer)) return { manifest, bytes };
-    const { diffIds } = this.#chosen.entry.document;
+    const { diffIds } = this.#entry.document;
     await ensureArchives(this.#leased, { diffIds, layers: manifest.layers }, this.#deps, signal);
     const layers: Descriptor[] = [];
     for (const layer of manifest.layers) {
@@ -245,11 +299,6 @@ class Push {
       }
     }
     await noteSource(containerd, digest, this.#request.reference, signal);
-  }
-
-  #open(signal: AbortSignal): Promise<Repository> {
-    const { reference, auth } = this.#request;
-    return openRepository(reference, auth, this.#deps.registry, signal, [`repository:${reference.path}:pull,push`]);
   }
 
   async #readDocument(target: Descriptor, signal: AbortSignal): Promise<Uint8Array> {

@@ -3,10 +3,20 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Containerd } from "../containerd/mod.ts";
 import type { CatalogEntry } from "./catalog.ts";
-import { chainIds, type Descriptor, decodeManifest, type Manifest, maxManifestBytes, mediaTypes } from "./codec.ts";
+import {
+  chainIds,
+  decodeManifest,
+  digestOf,
+  encodeIndex,
+  type Manifest,
+  maxManifestBytes,
+  mediaTypes,
+  plainDescriptor,
+} from "./codec.ts";
 import { findBlob, readBlob, streamBlob } from "./content.ts";
 import type { WorkLease } from "./lease.ts";
 import { type ArchiveDeps, ensureArchives } from "./linked-layers.ts";
+import type { Platform } from "./platform.ts";
 import { defaultTag, familiarName, parseReference } from "./reference.ts";
 
 /** An image to save, with its names in the archive. */
@@ -14,6 +24,8 @@ export interface Saved {
   readonly entry: CatalogEntry;
   /** The canonical names with their tags. */
   readonly names: readonly string[];
+  /** Its platform in an index. If the images have one, the archive holds them as one image for several platforms. */
+  readonly platform?: Platform;
 }
 
 interface Described extends Saved {
@@ -101,7 +113,8 @@ export async function* saveImages(
     }
     crashPoint("save.blobs");
     for (const [name, document] of documents(described)) {
-      tar.entry({ name, mode: 0o644, mtime: epoch }, JSON.stringify(document)).on("error", () => {});
+      const content = document instanceof Uint8Array ? Buffer.from(document) : JSON.stringify(document);
+      tar.entry({ name, mode: 0o644, mtime: epoch }, content).on("error", () => {});
     }
     tar.finalize();
   });
@@ -145,23 +158,38 @@ async function writeEntry(
 
 /** The archive's metadata, written last, when it is complete. Pure. */
 export function documents(images: readonly Described[]): readonly (readonly [string, unknown])[] {
+  const entries = images.flatMap(({ entry, platform }) =>
+    platform === undefined ? [] : { ...entry.target, ...platform },
+  );
+  if (entries.length > 0) return indexDocuments(encodeIndex(entries));
   return [
     ["index.json", indexOf(images)],
     ["manifest.json", images.map(dockerManifest)],
-    ["oci-layout", { imageLayoutVersion: "1.0.0" }],
+    layoutDocument,
     ...(images.some(({ names }) => names.length > 0) ? [["repositories", repositories(images)] as const] : []),
   ];
 }
 
+const layoutDocument = ["oci-layout", { imageLayoutVersion: "1.0.0" }] as const;
+
+/** Docker's own documents are left out, because they cannot say that the images are one. */
+function indexDocuments(index: Uint8Array): ReturnType<typeof documents> {
+  const own = { mediaType: mediaTypes.ociIndex, digest: digestOf(index), sizeBytes: index.length };
+  return [
+    [blobPath(own.digest), index],
+    ["index.json", { schemaVersion: 2, mediaType: mediaTypes.ociIndex, manifests: [plainDescriptor(own)] }],
+    layoutDocument,
+  ];
+}
+
 function indexOf(images: readonly Described[]): unknown {
-  const plain = ({ mediaType, digest, sizeBytes }: Descriptor) => ({ mediaType, digest, size: sizeBytes });
   return {
     schemaVersion: 2,
     mediaType: mediaTypes.ociIndex,
     manifests: images.flatMap(({ entry, names }) => {
-      if (names.length === 0) return [plain(entry.target)];
+      if (names.length === 0) return [plainDescriptor(entry.target)];
       return names.map((name) => ({
-        ...plain(entry.target),
+        ...plainDescriptor(entry.target),
         annotations: {
           "io.containerd.image.name": name,
           "org.opencontainers.image.ref.name": parseReference(name).tag ?? "",
