@@ -87,7 +87,8 @@ export async function addBuiltLayers(
       configBytes,
     };
     const options = { snapshotter: deps.unpacker.snapshotter, clock: deps.clock };
-    const { id, target } = await storeDocuments(leased, documents, options, signal);
+    const { id, target, document } = await storeDocuments(leased, documents, options, signal);
+    deps.catalog.remember(target, documents.manifest, document);
     await deps.catalog.exclusively(() => deps.catalog.publish({ id, target, names: [] }));
     return { id, archives: [...known, ...made] };
   });

@@ -12,6 +12,7 @@ import {
   DocumentError,
   decodeConfig,
   decodeManifest,
+  type Manifest,
   maxConfigBytes,
   maxManifestBytes,
 } from "./codec.ts";
@@ -164,6 +165,12 @@ export class Catalog {
     }
   }
 
+  /** Notes the documents of an image that was just stored, so that they need not be read back. */
+  remember(target: Descriptor, manifest: Manifest, document: ConfigDocument): void {
+    this.#resolved.set(target.digest, resolvedOf(target, manifest));
+    this.#documents.set(manifest.config.digest, document);
+  }
+
   /** Removes a name. If it is an anchor, containerd has deleted the unused content before this returns. Idempotent. */
   async forget(name: string): Promise<void> {
     try {
@@ -192,12 +199,16 @@ export class Catalog {
       },
     };
     // A read costs nothing, while containerd waits for the disk after each write.
-    if ((await findPulled(this.#containerd, name))?.digest === target.digest) return;
+    const found = await findPulled(this.#containerd, name);
+    if (found?.digest === target.digest) return;
+    const { images } = this.#containerd;
     try {
-      await this.#containerd.images.create({ image });
+      await (found === undefined ? images.create({ image }) : images.update({ image }));
     } catch (error) {
-      if (!isAlreadyExists(error)) throw error;
-      await this.#containerd.images.update({ image });
+      // Another program may have written or deleted the record meanwhile.
+      if (isAlreadyExists(error)) await images.update({ image });
+      else if (isNotFound(error)) await images.create({ image });
+      else throw error;
     }
   }
 
@@ -228,11 +239,7 @@ export class Catalog {
       await readBlob(this.#containerd, target.digest, maxManifestBytes),
       target.mediaType,
     );
-    if (document.kind === "manifest") {
-      const parts = [target, document.config, ...document.layers];
-      const contentBytes = parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-      return { id: document.config.digest, target, contentBytes };
-    }
+    if (document.kind === "manifest") return resolvedOf(target, document);
     const chosen = selectPlatform(
       document.manifests.map((entry) => [entry, entry] as const),
       this.#platform,
@@ -248,6 +255,11 @@ export class Catalog {
     this.#sizes.set(id, size);
     return size;
   }
+}
+
+function resolvedOf(target: Descriptor, { config, layers }: Manifest): Resolved {
+  const contentBytes = [target, config, ...layers].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  return { id: config.digest, target, contentBytes };
 }
 
 function toRun({ id, document }: Pick<CatalogEntry, "id" | "document">): ImageToRun {

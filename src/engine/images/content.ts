@@ -62,6 +62,7 @@ export class BlobWriter implements AsyncDisposable {
   #position: number;
   /** Whether bytes were written that no later attempt can continue, because their digest is not known yet. */
   #isUseless = false;
+  #isNew = false;
 
   constructor(containerd: Containerd, stream: WriteStream, spec: BlobSpec, offset: number) {
     this.#containerd = containerd;
@@ -74,6 +75,11 @@ export class BlobWriter implements AsyncDisposable {
 
   get position(): number {
     return this.#position;
+  }
+
+  /** Whether `commit` has added the blob with its labels. One that was there already keeps its own. */
+  get isNew(): boolean {
+    return this.#isNew;
   }
 
   /** Starts over at the first byte. */
@@ -105,6 +111,7 @@ export class BlobWriter implements AsyncDisposable {
     });
     try {
       await this.#stream.committed;
+      this.#isNew = true;
       crashPoint("content.write");
     } catch (error) {
       if (/unexpected commit digest/.test(String(error))) throw new DigestMismatch(digest, { cause: error });
@@ -168,7 +175,7 @@ export async function ensureBlob(
     await writer.write(blob.bytes);
     await writer.commit();
   }
-  await ensureLabels(containerd, digest, blob.labels, signal);
+  if (writer?.isNew !== true) await ensureLabels(containerd, digest, blob.labels, signal);
   return { digest, sizeBytes: blob.bytes.length };
 }
 
