@@ -148,6 +148,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/590-callers": ["manager", "swarm/ca", "manager/dispatcher"],
   "integration/591-gossip-strangers": ["gossip"],
   "integration/592-api-over-tcp": ["api", "daemon"],
+  "integration/594-authorization": ["api/authorization.ts", "api/server.ts", "network/plugins"],
   "integration/593-nothing-told": ["node", "manager", "swarm", "daemon", "api"],
   "integration/598-encryption-user": ["network/drivers/overlay/encryption", "node", "cli"],
   "integration/600-engine-lifecycle": ["engine"],

@@ -51,6 +51,16 @@ export function parseJson(bytes: Uint8Array, contentType: string | undefined): u
   }
 }
 
+/** Whether a body of this type may be read as JSON. */
+export function isJsonType(contentType: string | undefined): boolean {
+  return contentType?.split(";", 1)[0]?.trim().toLowerCase() === "application/json";
+}
+
+/** The newline at the end is there because Go's encoder adds one. It is convenient in a shell. */
+export function jsonBytes(value: unknown): Buffer {
+  return Buffer.from(`${JSON.stringify(value)}\n`);
+}
+
 const parameter = /^\s*[\w!#$%&'*+.^`|~-]+\s*=\s*(?:[\w!#$%&'*+.^`|~-]+|"(?:[^"\\]|\\.)*")\s*$/;
 
 /** compat: the messages are those of Go's `mime`. */
@@ -62,6 +72,6 @@ function checkContentType(header: string): void {
   if (!(hasLast ? parameters : parameters.slice(0, -1)).every((text) => parameter.test(text))) {
     throw malformed("invalid media parameter");
   }
-  if (type.trim().toLowerCase() === "application/json") return;
+  if (isJsonType(header)) return;
   throw invalid(`unsupported Content-Type header (${header}): must be 'application/json'`);
 }

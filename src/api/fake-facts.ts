@@ -28,6 +28,7 @@ export const fakeHost: HostFacts = {
 export const fakeSettings: ApiSettings = {
   debug: false,
   minimumApiVersion: 24,
+  authorizationPlugins: [],
   labels: [],
   genericResources: [],
   dataRoot: "/var/lib/docker",

@@ -38,6 +38,7 @@ export function fakeRooms(settings: Partial<ApiSettings> = {}): FakeRooms {
     swarm: new FakeSwarm(),
     backups: fakeBackups,
     doctor: fakeDoctor,
+    plugins: { activate: noPlugins, call: noPlugins },
     events: new EventLog(),
     host: fakeHost,
     settings: () => ({ ...fakeSettings, ...settings }),
@@ -61,6 +62,8 @@ const fakeDoctor: Doctor = {
     checks: [],
   }),
 };
+
+const noPlugins = () => Promise.reject(new EngineError("not-found", "these rooms are in memory alone"));
 
 const noBackups = () => Promise.reject(new EngineError("unsupported", "these rooms are in memory alone"));
 

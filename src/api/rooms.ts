@@ -3,7 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Log, RecentLines } from "../base/log.ts";
 import type { Doctor } from "../doctor/mod.ts";
 import type { Builds, ContainerDefaults, Containers, Images, Volumes } from "../engine/mod.ts";
-import type { Networks } from "../network/mod.ts";
+import type { Networks, Plugins } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import type { BuildClients } from "./buildkit/mod.ts";
 import type { EventLog } from "./event-log.ts";
@@ -20,6 +20,8 @@ export interface Rooms {
   readonly swarm: Swarm;
   readonly backups: Backups;
   readonly doctor: Doctor;
+  /** The way to authorization plugins. */
+  readonly plugins: Pick<Plugins, "activate" | "call">;
   readonly events: EventLog;
   readonly host: HostFacts;
   /** This is read at every use, because SIGHUP can change the settings. */
@@ -63,6 +65,8 @@ export interface ApiSettings {
   readonly debug: boolean;
   /** Requests with an older API version are refused. */
   readonly minimumApiVersion: number;
+  /** The plugins that must allow each request, in the order in which they are asked. */
+  readonly authorizationPlugins: readonly string[];
   readonly labels: readonly string[];
   /** The resources of `node-generic-resources`: either a number of a kind, or one by name. */
   readonly genericResources: readonly { readonly kind: string; readonly value: bigint | string }[];

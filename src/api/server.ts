@@ -6,13 +6,14 @@ import {
   STATUS_CODES,
 } from "node:http";
 import type { Server as NetServer } from "node:net";
-import { Duplex } from "node:stream";
+import { Duplex, Readable } from "node:stream";
 import type { TlsOptions } from "node:tls";
 import { discardBody } from "../base/discard.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { acceptHijack, type Hijacked, openFront, readUpgradeBody, refuseHijack } from "../wire/http/mod.ts";
-import { maximumJsonBytes, parseJson, readBody } from "./body.ts";
+import { type Authorizers, authorized } from "./authorization.ts";
+import { isJsonType, jsonBytes, maximumJsonBytes, parseJson, readBody } from "./body.ts";
 import { browserRefusal } from "./browsers.ts";
 import type { Call, Reply, Route } from "./call.ts";
 import { answerFor } from "./errors.ts";
@@ -167,7 +168,12 @@ class ApiServer {
         return;
       }
       this.#measure(found.route, response);
-      const body = bodyOf(request);
+      const { route, uri } = found;
+      const authorizers = this.#authorizers();
+      // Plugins must see all that a route can read as JSON, so a body that is too large for that is refused.
+      const isShown = authorizers.names.length > 0 && isJsonType(request.headers["content-type"]);
+      const json = isShown ? await readBody(bodyOf(request), maximumJsonBytes) : undefined;
+      const body = json === undefined ? bodyOf(request) : Readable.from([json], { objectMode: false });
       const call: Call = {
         ...found.call,
         json: async () => parseJson(await readBody(body, maximumJsonBytes), request.headers["content-type"]),
@@ -175,12 +181,11 @@ class ApiServer {
         gone: AbortSignal.any([gone.signal, this.#signal]),
         signal: this.#signal,
       };
-      const reply =
-        found.route.handle === undefined
-          ? await found.route.hijack(call, this.#rooms, (tty) =>
-              acceptOverHttp(request, response, contentType(call, tty)),
-            )
-          : await found.route.handle(call, this.#rooms);
+      const handle = () =>
+        route.handle === undefined
+          ? route.hijack(call, this.#rooms, (tty) => acceptOverHttp(request, response, contentType(call, tty)))
+          : route.handle(call, this.#rooms);
+      const reply = await authorized(authorizers, { request, route, uri, json }, handle, this.#signal);
       if (reply !== undefined) await send(response, reply);
     } catch (error) {
       await this.#fail(request, response, error);
@@ -210,6 +215,7 @@ class ApiServer {
     try {
       const found = this.#find(request);
       if (found?.route.hijack === undefined) throw new TypeError("not a hijack route");
+      const { route, uri } = found;
       const { body, rest } = await readUpgradeBody(request, socket, head);
       const call: Call = {
         ...found.call,
@@ -218,14 +224,16 @@ class ApiServer {
         gone: AbortSignal.any([gone.signal, this.#signal]),
         signal: this.#signal,
       };
-      const reply = await found.route.hijack(call, this.#rooms, (tty) => {
+      const accept = (tty: boolean) => {
         accepted = true;
         return acceptHijack(request, socket, {
           contentType: contentType(call, tty),
           headers: this.#commonHeaders().map(([name, value]) => `${name}: ${value}`),
           stdinStart: rest,
         });
-      });
+      };
+      const handle = () => route.hijack(call, this.#rooms, accept);
+      const reply = await authorized(this.#authorizers(), { request, route, uri, json: body }, handle, this.#signal);
       if (reply !== undefined) {
         refuseHijack(socket, {
           status: 200,
@@ -252,6 +260,10 @@ class ApiServer {
     }
   }
 
+  #authorizers(): Authorizers {
+    return { names: this.#rooms.settings().authorizationPlugins, plugins: this.#rooms.plugins, log: this.#log };
+  }
+
   #splitVersion(target: string) {
     return splitVersion(pathOf(target), this.#rooms.settings().minimumApiVersion);
   }
@@ -266,7 +278,8 @@ class ApiServer {
     if (found === undefined) return undefined;
     const at = target.indexOf("?");
     const query = new Query(at < 0 ? "" : target.slice(at + 1));
-    return { route: found.route, call: { version, params: found.params, query, headers: request.headers } };
+    const uri = at < 0 ? pathOf(target) : `${pathOf(target)}${target.slice(at)}`;
+    return { route: found.route, uri, call: { version, params: found.params, query, headers: request.headers } };
   }
 
   #commonHeaders(): readonly (readonly [string, string])[] {
@@ -375,11 +388,6 @@ async function send(response: ServerResponse, reply: Reply): Promise<void> {
 function sendJson(response: ServerResponse, status: number, value: unknown): void {
   const body = jsonBytes(value);
   response.writeHead(status, { "Content-Type": "application/json", "Content-Length": body.length }).end(body);
-}
-
-/** The newline at the end is there because Go's encoder adds one. It is convenient in a shell. */
-function jsonBytes(value: unknown): Buffer {
-  return Buffer.from(`${JSON.stringify(value)}\n`);
 }
 
 function answerBrokenRequest(error: NodeJS.ErrnoException, socket: Duplex): void {

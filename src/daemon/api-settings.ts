@@ -15,6 +15,7 @@ export function apiSettings(
   return {
     debug: config.debug,
     minimumApiVersion: config.minimumApiVersion,
+    authorizationPlugins: config.authorizationPlugins,
     labels: config.labels,
     genericResources: config.genericResources,
     dataRoot: config.dataRoot,

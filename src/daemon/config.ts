@@ -41,6 +41,7 @@ export interface DaemonConfig {
   /** 0 leaves the score unchanged. */
   readonly oomScoreAdjustment: number;
   readonly experimental: boolean;
+  readonly authorizationPlugins: readonly string[];
   readonly labels: readonly string[];
   readonly genericResources: readonly GenericResource[];
   readonly liveRestore: boolean;
@@ -109,6 +110,7 @@ export function buildConfig(
     minimumApiVersion: parseMinimumVersion(given.get("min-api-version") ?? environment["DOCKER_MIN_API_VERSION"]),
     oomScoreAdjustment: get.integer("oom-score-adjust", -1000, 1000),
     experimental: get.flag("experimental"),
+    authorizationPlugins: get.list("authorization-plugin"),
     labels: parseLabels(get),
     genericResources: parseGenericResources(get.list("node-generic-resource")),
     liveRestore: get.flag("live-restore"),
@@ -449,6 +451,7 @@ export function reloaded(running: DaemonConfig, fresh: DaemonConfig): DaemonConf
     ...running,
     debug: fresh.debug,
     logLevel: fresh.logLevel,
+    authorizationPlugins: fresh.authorizationPlugins,
     labels: fresh.labels,
     liveRestore: fresh.liveRestore,
     shutdownTimeoutSeconds: fresh.shutdownTimeoutSeconds,

@@ -5,6 +5,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Log, RecentLines } from "../base/log.ts";
 import { noMeter } from "../base/meter.ts";
 import type { Random } from "../base/random.ts";
+import { Plugins, pluginDirectories } from "../network/mod.ts";
 import { engineId, sealKey } from "../store/mod.ts";
 import { apiSettings } from "./api-settings.ts";
 import type { DaemonConfig } from "./config.ts";
@@ -100,6 +101,7 @@ function apiRooms(rooms: OpenedRooms, host: HostFacts, events: EventLog, options
   return {
     ...{ containers, images, builds, volumes, networks, swarm, backups, doctor, events, host, clock, recentLines },
     buildClients: new BuildClients(clock),
+    plugins: new Plugins({ clock, log: log.child({ room: "api" }), directories: pluginDirectories }),
     log: log.child({ room: "api" }),
     settings: () => {
       const settings = apiSettings(config());

@@ -136,7 +136,6 @@ test("--graph is the old name of --data-root", () => {
 
 test("what would be unsafe or is not what was asked for is refused by flag and by key", () => {
   for (const [args, file] of [
-    [["--authorization-plugin", "x"], { "authorization-plugins": ["x"] }],
     [["--userns-remap", "default"], { "userns-remap": "default" }],
     [["--selinux-enabled"], { "selinux-enabled": true }],
   ] as const) {
@@ -194,7 +193,6 @@ for (const [line, message] of [
 
 for (const [line, pattern] of [
   ["--userns-remap default", /--userns-remap is not supported: root in a container would be root on the host/],
-  ["--authorization-plugin x", /--authorization-plugin is not supported/],
   ["-H tcp://0.0.0.0:2375", /without --tlsverify everybody who reaches the port is root/],
   [
     "-H tcp://127.0.0.1:2375",

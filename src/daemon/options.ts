@@ -73,13 +73,10 @@ export const options: readonly Option[] = [
     "Path to AppArmor profile template",
     refused("containers would run in the built-in profile instead"),
   ),
-  option(
-    "authorization-plugin",
-    "list",
-    "Authorization plugins to load",
-    refused("requests would go through without being authorized"),
-    { key: "authorization-plugins" },
-  ),
+  option("authorization-plugin", "list", "Authorization plugins to load", done, {
+    key: "authorization-plugins",
+    reload: true,
+  }),
   option("bip", "text", "IPv4 address for the default bridge", done),
   option("bip6", "text", "IPv6 address for the default bridge", done),
   option("bridge", "text", "Name of the default bridge; 'none' for no default bridge", done, { short: "b" }),

@@ -59,7 +59,8 @@ export function isAnswering(socketPath: string): Promise<boolean> {
   return new Promise((resolve) => {
     const ping = request({ socketPath, path: "/_ping", timeout: 2000 }, (response) => {
       response.resume();
-      resolve(response.statusCode === 200);
+      // A refusal is an answer too, because an authorization plugin may deny this request.
+      resolve(true);
     });
     ping.on("error", () => resolve(false));
     ping.on("timeout", () => ping.destroy());

@@ -25,6 +25,7 @@ export type { NetworkMember, Networks } from "./networks.ts";
 export type { NodeNetworks } from "./node.ts";
 export { type NetworkRoom, openNetworks } from "./open.ts";
 export type { NetworksOptions } from "./options.ts";
+export { findPlugin, Plugins, pluginDirectories } from "./plugins/mod.ts";
 export type { FirewallReport, PortReport, Reach } from "./reach/explain.ts";
 export type { FollowedServices, ServiceFollower } from "./services/followers.ts";
 export type { Backend as ServiceBackend, ServiceState } from "./services/service-table.ts";

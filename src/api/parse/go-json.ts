@@ -36,14 +36,19 @@ export function withFieldNames(schema: z.core.$ZodType, value: unknown): unknown
   }
   if (!(schema instanceof z.ZodObject)) return value;
   const fields: Readonly<Record<string, z.core.$ZodType>> = schema.shape;
-  const names = new Map(Object.keys(fields).map((name) => [name.toLowerCase(), name]));
+  const names = new Map(Object.keys(fields).map((name) => [foldedName(name), name]));
   return Object.fromEntries(
     entries.map(([key, item]) => {
-      const name = names.get(key.toLowerCase());
+      const name = names.get(foldedName(key));
       const field = name === undefined ? undefined : fields[name];
       return name === undefined || field === undefined ? [key, item] : [name, withFieldNames(field, item)];
     }),
   );
+}
+
+/** The same text for all spellings of a field's name. compat: Go also takes the long s for an s. */
+export function foldedName(name: string): string {
+  return name.toLowerCase().replaceAll("\u017f", "s");
 }
 
 function wanted(issue: z.core.$ZodIssue | undefined): string {

@@ -51,8 +51,10 @@ async function take(call: Call, { backups }: Rooms): Promise<Reply> {
 
 async function restore(call: Call, { backups }: Rooms): Promise<Reply> {
   const report = await backups.restore(call.body, keyOf(call), call.gone);
-  // The restart begins after the response has been sent.
-  setImmediate(() => backups.restart());
+  // The restart begins after the response has been sent, which waits for authorization plugins.
+  const restart = () => setImmediate(() => call.signal.aborted || backups.restart());
+  if (call.gone.aborted) restart();
+  else call.gone.addEventListener("abort", restart, { once: true });
   return json(report);
 }
 

@@ -41,7 +41,7 @@ export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
     Plugins: {
       Volume: ["local"],
       Network: [...new Set([...builtInDrivers, ...facts.networkDrivers])],
-      Authorization: null,
+      Authorization: settings.authorizationPlugins.length === 0 ? null : settings.authorizationPlugins,
       Log: logDrivers,
     },
     MemoryLimit: true,

@@ -5,7 +5,7 @@ import type { Log } from "../../base/log.ts";
 import { findPlugin, type PluginAddress, type PluginDirectories } from "./discovery.ts";
 import { type PluginAnswer, PluginUnreachable, post } from "./transport.ts";
 
-type PluginKind = "NetworkDriver" | "IpamDriver";
+type PluginKind = "NetworkDriver" | "IpamDriver" | "authz";
 
 /** compat: how long a plugin that does not listen yet is tried. */
 const connectForMs = 30_000;

@@ -1,0 +1,158 @@
+import type { IncomingMessage } from "node:http";
+import { TLSSocket } from "node:tls";
+import * as z from "zod";
+import { EngineError, messageOf } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
+import type { Plugins } from "../network/mod.ts";
+import { flag, text } from "../wire/json/go-fields.ts";
+import { jsonBytes } from "./body.ts";
+import type { Reply, Route } from "./call.ts";
+import { refuseAmbiguousJson } from "./parse/ambiguous-json.ts";
+import { decodeBody } from "./parse/go-json.ts";
+
+/** A request that has found its route. */
+export interface Asked {
+  readonly request: IncomingMessage;
+  readonly route: Route;
+  /** The path as it was routed, with the query. */
+  readonly uri: string;
+  /** All the bytes that the route can read as JSON; undefined if it can read none. */
+  readonly json: Buffer | undefined;
+}
+
+export interface Authorizers {
+  /** The plugins that decide, in order. */
+  readonly names: readonly string[];
+  readonly plugins: Pick<Plugins, "activate" | "call">;
+  readonly log: Log;
+}
+
+type Message = Readonly<Record<string, unknown>>;
+
+/**
+ * Runs `handle` if all authorization plugins allow the request, and gives its reply if they allow that too.
+ *
+ * compat: they hear of a stream or a hijacked connection again when it has ended, so they cannot hold it back then.
+ *
+ * @throws {EngineError} `forbidden` if one denies, `internal` if one cannot be asked.
+ */
+export async function authorized(
+  authorizers: Authorizers,
+  asked: Asked,
+  handle: () => Promise<Reply | undefined> | Reply,
+  signal: AbortSignal,
+): Promise<Reply | undefined> {
+  if (authorizers.names.length === 0) return await handle();
+  if (asked.json !== undefined) refuseAmbiguousJson(asked.json);
+  const request = requestMessage(asked);
+  await askAll(authorizers, { method: "AuthZReq", message: request }, signal);
+  const askAbout = (reply: Reply | undefined) => {
+    const message = { ...request, ...responseMessage(asked.route, reply) };
+    return askAll(authorizers, { method: "AuthZRes", message }, signal);
+  };
+  const orTell = async <T>(act: () => Promise<T> | T): Promise<T> => {
+    try {
+      return await act();
+    } catch (error) {
+      // compat: the plugins hear of a failure without a status, and the client hears the failure whatever they say.
+      await askAbout(undefined).catch(() => {});
+      throw error;
+    }
+  };
+  const reply = await orTell(handle);
+  if (reply?.kind !== "stream") {
+    await askAbout(reply);
+    return reply;
+  }
+  return {
+    ...reply,
+    async run(out) {
+      await orTell(() => reply.run(out));
+      await askAbout(reply);
+    },
+  };
+}
+
+const decision = z.object({ Allow: flag, Msg: text });
+
+async function askAll(
+  { names, plugins, log }: Authorizers,
+  { method, message }: { readonly method: "AuthZReq" | "AuthZRes"; readonly message: Message },
+  signal: AbortSignal,
+): Promise<void> {
+  for (const name of new Set(names)) {
+    let answer: z.output<typeof decision>;
+    try {
+      await plugins.activate(name, "authz", signal);
+      answer = decodeBody(decision, await plugins.call(name, `AuthZPlugin.${method}`, message, "Err", signal));
+    } catch (cause) {
+      log.warn("a request is refused, because an authorization plugin failed", { name, reason: messageOf(cause) });
+      // compat:
+      throw new EngineError("internal", `plugin ${name} failed with error: ${messageOf(cause)}`, { cause });
+    }
+    // compat:
+    if (!answer.Allow) throw new EngineError("forbidden", `authorization denied by plugin ${name}: ${answer.Msg}`);
+  }
+}
+
+/** The routes whose bodies have the passwords of registries. */
+const logins: ReadonlySet<string> = new Set(["/auth", "/weft/registries"]);
+
+/** The headers with credentials, and two that Go does not count among a request's headers. */
+const hiddenHeaders: ReadonlySet<string> = new Set([
+  ...["authorization", "x-registry-auth", "x-registry-config", "weft-backup-key"],
+  ...["host", "transfer-encoding"],
+]);
+
+/** compat: a field without a value is left out. */
+function requestMessage({ request, route, uri, json }: Asked): Message {
+  const headers = Object.entries(request.headers).filter(([name]) => !hiddenHeaders.has(name));
+  return {
+    ...userOf(request),
+    RequestMethod: request.method,
+    RequestUri: uri,
+    RequestBody: json === undefined ? undefined : shownBody(route, json),
+    RequestHeaders: Object.fromEntries(headers.map(([name, value]) => [capitalized(name), String(value)])),
+  };
+}
+
+function responseMessage(route: Route, reply: Reply | undefined): Message {
+  switch (reply?.kind) {
+    case undefined:
+      return {};
+    case "json":
+      return {
+        ResponseStatusCode: reply.status,
+        ResponseBody: shownBody(route, jsonBytes(reply.value)),
+        ResponseHeaders: { "Content-Type": "application/json" },
+      };
+    case "stream":
+      return { ResponseStatusCode: 200, ResponseHeaders: { ...reply.headers, "Content-Type": reply.contentType } };
+    default:
+      return { ResponseStatusCode: reply?.status, ResponseHeaders: reply?.headers };
+  }
+}
+
+function shownBody({ path }: Route, bytes: Buffer): string | undefined {
+  return bytes.length === 0 || logins.has(path) ? undefined : bytes.toString("base64");
+}
+
+/** Who the client is, if it has shown a certificate. Only a listener that verifies certificates asks for one. */
+function userOf({ socket }: IncomingMessage): Message {
+  if (!(socket instanceof TLSSocket)) return {};
+  const own = socket.getPeerX509Certificate();
+  if (own === undefined) return {};
+  const chain = [own];
+  for (let next = own.issuerCertificate; next !== undefined; next = next.issuerCertificate) chain.push(next);
+  return {
+    // compat: of several common names the last one counts.
+    User: [own.toLegacyObject().subject?.CN].flat().at(-1),
+    UserAuthNMethod: "TLS",
+    RequestPeerCertificates: chain.map((one) => Buffer.from(one.toString()).toString("base64")),
+  };
+}
+
+/** Spells the name of a header as Go does, because plugins look it up in a map. */
+function capitalized(name: string): string {
+  return name.replace(/(?<=^|-)[a-z]/g, (letter) => letter.toUpperCase());
+}
