@@ -56,6 +56,10 @@ export class FakeImages implements Images {
   toRun(term: string) {
     return this.find(term);
   }
+  async ancestorsOf(): Promise<readonly string[]> {
+    return [];
+  }
+  async noteParent() {}
   async pull(reference: string, options: Parameters<Images["pull"]>[1]) {
     if (reference.includes("early")) throw new EngineError("not-found", `manifest for ${reference} not found`);
     options.progress({ id: "layer", status: "Downloading", currentBytes: 1, totalBytes: 2 });

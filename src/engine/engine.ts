@@ -32,6 +32,10 @@ export interface Images {
   find(term: string): Promise<ImageDetail>;
   /** Finds only what containers need of an image. This costs no more where there are many images. */
   toRun(term: string): Promise<ImageToRun>;
+  /** The ids of the images from which `commit` or the classic builder made this one on this host, at any remove. */
+  ancestorsOf(id: string): Promise<readonly string[]>;
+  /** Notes that an image was made from another one. Both are given by their ids. Idempotent. */
+  noteParent(id: string, parent: string): Promise<void>;
   pull(
     reference: string,
     options: {

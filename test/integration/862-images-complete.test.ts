@@ -228,6 +228,31 @@ test("images, complete", { timeout: 1_800_000 }, async (t) => {
         }
       });
 
+      await t.test("ps finds the containers of images that were made from an image", async () => {
+        const build = [
+          "env",
+          "DOCKER_BUILDKIT=0",
+          "docker",
+          "-H",
+          `unix://${lab.host(1).socket}`,
+          "build",
+          "-t",
+          "third",
+        ];
+        await ok("create", "--name", "of-first", "toolbox");
+        await ok("commit", "of-first", "second");
+        assert.equal((await command([...build, "-"], { input: "FROM second\nENV A=b\n" })).code, 0);
+        await ok("create", "--name", "of-third", "third");
+        const made = (image: string) =>
+          ok("ps", "-a", "-f", "name=of-", "-f", `ancestor=${image}`, "--format", "{{.Names}}");
+        assert.equal(await made("second"), "of-third");
+        assert.equal(await made("third"), "of-third");
+        await ok("rmi", "second");
+        assert.equal(await made("toolbox"), "of-third\nof-first");
+        await ok("rm", "of-first", "of-third");
+        await ok("rmi", "third");
+      });
+
       await t.test(
         "killed while it commits: the container goes on, no image is left, the next commit works",
         async () => {

@@ -37,7 +37,7 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
   checkFilters(filters);
   const limit = call.query.integer("limit") ?? 0;
   const findNetwork = await networkFinder(rooms);
-  const imageIds = await ancestors(filters, rooms);
+  const imageIds = await descendants(filters, rooms);
   // compat: `-n` and filters on the state include stopped containers.
   const wantsAll =
     call.query.flag("all") || limit > 0 || filters.get("status").length > 0 || filters.get("exited").length > 0;
@@ -191,10 +191,13 @@ async function findImage(term: string, rooms: Rooms): Promise<ImageToRun | undef
   }
 }
 
-/** The ids of the images in the `ancestor` filter. Unknown images match nothing. */
-async function ancestors(filters: Filters, rooms: Rooms): Promise<ReadonlySet<string> | undefined> {
+/** The containers' images that the `ancestor` filter names, or that were made from those. Unknown names match nothing. */
+async function descendants(filters: Filters, rooms: Rooms): Promise<ReadonlySet<string> | undefined> {
   const terms = filters.get("ancestor");
   if (terms.length === 0) return undefined;
   const found = await Promise.all(terms.map((term) => findImage(term, rooms)));
-  return new Set(found.flatMap((image) => (image === undefined ? [] : [image.id])));
+  const named = new Set(found.map((image) => image?.id));
+  const used = [...new Set(rooms.containers.list().map(({ imageId }) => imageId))];
+  const lines = await Promise.all(used.map(async (id) => [id, ...(await rooms.images.ancestorsOf(id))]));
+  return new Set(used.filter((_, at) => lines[at]?.some((id) => named.has(id))));
 }

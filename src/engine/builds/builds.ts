@@ -261,6 +261,9 @@ class EngineBuilds implements Builds, AsyncDisposable {
     if (target === undefined) throw new EngineError("internal", "the Dockerfile has no stages");
     const made = { plan, target, stages, work, request, tell };
     const id = outputs.includes("image") ? await this.#outputs.addImage(made, signal) : undefined;
+    // compat: BuildKit's images have no parent.
+    const parent = request.client === undefined ? target.files.base : undefined;
+    if (id !== undefined && parent !== undefined) await this.#options.images.noteParent(id, parent);
     for (const output of outputs) {
       if (output !== "image") await output.take(await this.#outputs.files(made, output, signal), signal);
     }

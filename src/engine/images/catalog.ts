@@ -53,6 +53,9 @@ interface Resolved {
   readonly contentBytes: number;
 }
 
+/** The beginning of an anchor's labels that end with the id of an ancestor. */
+const ancestorLabel = "weft/ancestor/";
+
 /**
  * The images of this host. containerd's image records are the truth; their targets are roots for garbage collection:
  *
@@ -140,10 +143,7 @@ export class Catalog {
 
   async lookUp(term: string): Promise<Pick<CatalogEntry, "id" | "target" | "document">> {
     const name = recordName(term);
-    const { image } = await this.#containerd.images.get({ name }).catch((error: unknown) => {
-      if (isNotFound(error)) return { image: undefined };
-      throw error;
-    });
+    const image = await this.#record(name);
     // If there is no record of that name, only the beginning of an id or an id behind a name can still lead to an
     // image.
     if (image === undefined && !/^(?:sha256:)?[a-f0-9]+$|@/.test(term)) return notFound(familiarOf(name));
@@ -181,6 +181,34 @@ export class Catalog {
     crashPoint("image.remove");
   }
 
+  /** The ids of the images that an image was made from, at any remove; none if there is no such image. */
+  async ancestorsOf(id: string): Promise<readonly string[]> {
+    const labels = Object.keys((await this.#record(id))?.labels ?? {});
+    return labels.filter((label) => label.startsWith(ancestorLabel)).map((label) => label.slice(ancestorLabel.length));
+  }
+
+  /**
+   * Notes that an image was made from these, and so from their ancestors. All are noted on its anchor, because an image
+   * between two others may be removed. Idempotent.
+   */
+  async noteAncestors(id: string, parents: readonly string[]): Promise<void> {
+    const [known, ...above] = await Promise.all([id, ...parents].map((one) => this.ancestorsOf(one)));
+    const missing = [...new Set([...parents, ...above.flat()])].filter((one) => one !== id && !known?.includes(one));
+    if (missing.length === 0) return;
+    const labels = Object.fromEntries(missing.map((one) => [`${ancestorLabel}${one}`, "true"]));
+    const updateMask = { paths: Object.keys(labels).map((label) => `labels.${label}`) };
+    await this.#containerd.images.update({ image: { name: id, labels }, updateMask });
+  }
+
+  async #record(name: string): Promise<Image | undefined> {
+    try {
+      return (await this.#containerd.images.get({ name })).image;
+    } catch (error) {
+      if (isNotFound(error)) return undefined;
+      throw error;
+    }
+  }
+
   /** Adds the anchors that a killed weftd did not write. */
   async repair(): Promise<void> {
     for (const entry of await this.entries()) {
@@ -202,11 +230,13 @@ export class Catalog {
     const found = await findPulled(this.#containerd, name);
     if (found?.digest === target.digest) return;
     const { images } = this.#containerd;
+    // The labels with the ancestors stay.
+    const update = () => images.update({ image, updateMask: { paths: ["target"] } });
     try {
-      await (found === undefined ? images.create({ image }) : images.update({ image }));
+      await (found === undefined ? images.create({ image }) : update());
     } catch (error) {
       // Another program may have written or deleted the record meanwhile.
-      if (isAlreadyExists(error)) await images.update({ image });
+      if (isAlreadyExists(error)) await update();
       else if (isNotFound(error)) await images.create({ image });
       else throw error;
     }

@@ -82,7 +82,10 @@ export async function commitContainer(
     });
     const stored = await storeImage(deps, leased, { parent: parent.target, added, document }, signal);
     const names = name === undefined ? [] : [name];
-    await deps.catalog.exclusively(() => deps.catalog.publish({ id: stored.id, target: stored.target, names }));
+    await deps.catalog.exclusively(async () => {
+      await deps.catalog.publish({ id: stored.id, target: stored.target, names });
+      await deps.catalog.noteAncestors(stored.id, [parent.id]);
+    });
     return { id: stored.id, name };
   });
 }

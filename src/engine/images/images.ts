@@ -156,6 +156,14 @@ class OpenImages implements Images, AsyncDisposable {
     return this.#catalog.toRun(term);
   }
 
+  ancestorsOf(id: string): Promise<readonly string[]> {
+    return this.#catalog.ancestorsOf(id);
+  }
+
+  noteParent(id: string, parent: string): Promise<void> {
+    return this.#catalog.noteAncestors(id, [parent]);
+  }
+
   async pull(
     reference: string,
     options: {

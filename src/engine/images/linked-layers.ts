@@ -22,6 +22,8 @@ export interface LinkedImage {
   readonly layerOf: (chainId: string) => LinkedLayer;
   /** The names as `docker image ls` shows them, also those with digests. */
   readonly names: readonly string[];
+  /** The ids of the images that it was made from. */
+  readonly ancestors?: readonly string[];
 }
 
 export interface LinkedLayer {
@@ -59,7 +61,7 @@ export class LinkedImages {
   }
 
   /** Adds an image. Idempotent. @returns its id. */
-  async add({ configBytes, layerOf, names }: LinkedImage, signal: AbortSignal): Promise<string> {
+  async add({ configBytes, layerOf, names, ancestors = [] }: LinkedImage, signal: AbortSignal): Promise<string> {
     const { diffIds } = decodeConfig(configBytes);
     return await this.#lease.run(async (leased) => {
       const described: Descriptor[] = [];
@@ -81,6 +83,7 @@ export class LinkedImages {
       const { id, target } = await storeDocuments(leased, documents, options, signal);
       const canonical = names.map((name) => canonicalString(parseReference(name)));
       await this.#catalog.publish({ id, target, names: canonical });
+      await this.#catalog.noteAncestors(id, ancestors);
       return id;
     });
   }
