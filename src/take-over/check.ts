@@ -9,11 +9,12 @@ import { launcher } from "../base/installation.ts";
 import { findProgram } from "../base/programs.ts";
 import type { ContainerRecord } from "../engine/mod.ts";
 import { hostPlaces, requirePrograms, run } from "../lab/mod.ts";
-import { predefinedNames } from "../network/mod.ts";
+import { findPlugin, pluginDirectories, predefinedNames } from "../network/mod.ts";
 import { text, texts } from "../wire/json/go-fields.ts";
 import { parts } from "./all-parts.ts";
 import { inherit } from "./dockerd.ts";
-import { type Facts, hasOwnState } from "./host.ts";
+import { readManagedPlugins } from "./formats/docker-files.ts";
+import { type Facts, hasOwnState, remappedUsers } from "./host.ts";
 import type { Finding } from "./parts.ts";
 
 const info = z.object({
@@ -32,6 +33,7 @@ export async function checkHost(facts: Facts, signal: AbortSignal): Promise<read
     ...(facts.note === undefined && (await hasOwnState(signal)) ? [occupied] : []),
     ...(facts.note?.phase === "back" ? volumesOfWeft() : []),
     ...(told === undefined ? [] : settings(told)),
+    ...readManagedPlugins(docker.root).map(managedPlugin),
     ...things(facts),
     ...(await userRules()),
   ];
@@ -97,13 +99,24 @@ function settings(told: z.output<typeof info>): readonly Finding[] {
     const help = "only overlay2 can be taken over; bring images with 'docker save' and volumes with a copy";
     found.push(stops("storage", `Docker keeps images with the driver ${told.Driver}: ${help}`));
   }
-  for (const name of ["userns", "rootless", "selinux"]) {
+  if (option("userns")) found.push(stops("security", remappedUsers));
+  for (const name of ["rootless", "selinux"]) {
     if (option(name)) found.push(stops("security", `Docker runs with ${name}, which weftd does not support`));
   }
   for (const plugin of told.Plugins?.Authorization ?? []) {
-    found.push(stops("security", `the authorization plugin ${plugin} checks requests, and weftd would not ask it`));
+    if (findPlugin(plugin, pluginDirectories) !== undefined) {
+      found.push({ kind: "comes", about: "security", text: `the authorization plugin ${plugin} is asked as before` });
+    } else {
+      const why = `has no socket in ${pluginDirectories.sockets} and no file, so weftd would refuse every request`;
+      found.push(stops("security", `the authorization plugin ${plugin} ${why}: run it as a service of the host`));
+    }
   }
   return found;
+}
+
+function managedPlugin({ name, isEnabled }: ReturnType<typeof readManagedPlugins>[number]): Finding {
+  const text = `the plugin ${name} cannot come, because weftd does not run those of 'docker plugin install'`;
+  return { kind: isEnabled ? "stays" : "differs", about: "plugins", text };
 }
 
 /** compat: Docker kills a container that has not ended after 10 seconds, unless it has a time of its own. */

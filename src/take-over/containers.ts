@@ -14,6 +14,7 @@ import {
   parseContainerName,
   type Volume,
 } from "../engine/mod.ts";
+import { textSet } from "../wire/json/go-fields.ts";
 import type { DockerContainer } from "./formats/docker-files.ts";
 
 export interface ContainerContext {
@@ -35,15 +36,18 @@ type File = DockerContainer["file"];
  */
 export function convertContainer(container: DockerContainer, context: ContainerContext): ContainerRecord {
   const { file } = container;
-  const { spec } = parseContainer(requestOf(container), currentVersion, { ...context, ...context.defaults });
+  const { spec: asked } = parseContainer(requestOf(container), currentVersion, { ...context, ...context.defaults });
+  const { ExposedPorts } = file.Config;
+  const spec = { ...asked, rawConfig: { ...asked.rawConfig, ExposedPorts } };
   const hostname = file.Config.Hostname || shortId(file.ID);
+  const image = { ...bareImage, exposedPorts: textSet.parse(ExposedPorts) };
   return {
     id: file.ID,
     name: parseContainerName(file.Name.replace(/^\//, "")),
     createdAt: file.Created,
     spec,
     imageId: file.Image,
-    process: { ...mergeProcess(spec, bareImage, hostname), path: file.Path, args: file.Args },
+    process: { ...mergeProcess(spec, image, hostname), path: file.Path, args: file.Args },
     hostname,
     mounts: Object.values(file.MountPoints ?? {}).map((mount) => mountOf(mount, spec, context)),
     state: stateOf(file, context.ran.has(file.ID)),
@@ -60,7 +64,6 @@ const bareImage = {
   command: undefined,
   workingDirectory: "",
   user: "",
-  exposedPorts: [],
   volumes: [],
   labels: {},
   stopSignal: "",
@@ -84,8 +87,11 @@ function requestOf({ file, hostConfig }: DockerContainer): unknown {
   ]);
   const mode = String(host["NetworkMode"]);
   const networks = /^(host|none|container:.*)$/.test(mode) ? {} : { EndpointsConfig: Object.fromEntries(endpoints) };
-  // Docker writes the other container's name there, which a client may not send.
-  const own = mode.startsWith("container:") ? { Hostname: "" } : {};
+  // Docker has added the name of the other container or of the host, and the image's ports. A client may not send them.
+  const own = {
+    ...(mode.startsWith("container:") ? { Hostname: "", ExposedPorts: null } : {}),
+    ...(host["UTSMode"] === "host" ? { Hostname: "" } : {}),
+  };
   return { ...file.Config, ...own, HostConfig: host, NetworkingConfig: networks };
 }
 

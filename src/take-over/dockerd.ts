@@ -33,6 +33,7 @@ export interface Dockerd {
   /** The program and its flags; empty if it does not run. */
   readonly command: readonly string[];
   readonly dataRoot: string;
+  readonly execRoot: string;
   readonly socket: string;
   readonly configPath: string;
   readonly config: ConfigFile;
@@ -56,6 +57,7 @@ export function findDockerd(command: readonly string[] = []): Dockerd {
     pid,
     command: words,
     dataRoot: flags.get("data-root")?.[0] ?? (read["data-root"] || read.graph || "/var/lib/docker"),
+    execRoot: flags.get("exec-root")?.[0] ?? (read["exec-root"] || "/var/run/docker"),
     socket: unix.find((path) => path !== undefined) ?? defaultSocket,
     configPath,
     config,

@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
@@ -28,11 +28,18 @@ export interface Facts {
 
 const { dataRoot } = hostPlaces;
 
+export const remappedUsers =
+  "Docker runs with userns-remap, which weftd does not support: move by hand, and run containers with --user";
+
 /** `unlockKey` opens a locked swarm if dockerd does not run. A running one tells it. */
 export async function gatherFacts(unlockKey: Secret<string> | undefined, signal: AbortSignal): Promise<Facts> {
   const note = readNote(dataRoot);
   const dockerd = findDockerd(note?.dockerd);
   if (!existsSync(join(dockerd.dataRoot, "containers"))) {
+    // With userns-remap everything is in a directory that is named after the ids of the containers' root.
+    if (existsSync(dockerd.dataRoot) && readdirSync(dockerd.dataRoot).some((name) => /^\d+\.\d+$/.test(name))) {
+      throw new EngineError("unsupported", `cannot take over this host: ${remappedUsers}`);
+    }
     const help = "if its data is elsewhere, start dockerd first";
     throw new EngineError(
       "not-found",

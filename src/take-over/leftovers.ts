@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync, rmSync, statfsSync } from "node:fs";
 import { join, relative } from "node:path";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
@@ -16,10 +16,7 @@ import { type DockerNetwork, readContainers } from "./formats/docker-files.ts";
 export async function removeLeftovers(root: string, networks: readonly DockerNetwork[], log: Log): Promise<void> {
   if (isMountedOnItself(root)) await run(["umount", "--lazy", root]);
   const bridges = [gatewayBridgeName, ...networks.flatMap((network) => bridgeOf(network) ?? [])];
-  const there = (await run(["ip", "-json", "link", "show", "type", "bridge"])).trim();
-  const names = (JSON.parse(there === "" ? "[]" : there) as readonly { readonly ifname?: string }[]).map(
-    ({ ifname }) => ifname,
-  );
+  const names = await listLinks("bridge");
   for (const name of new Set(bridges)) if (names.includes(name)) await run(["ip", "link", "delete", name]);
   for (const program of ["iptables", "ip6tables"]) {
     if (findProgram(program) === undefined) continue;
@@ -28,6 +25,40 @@ export async function removeLeftovers(root: string, networks: readonly DockerNet
       log.debug("Docker has no rules for published ports", { program, reason: messageOf(error) }),
     );
   }
+}
+
+/** The number of the file system that has namespaces, NSFS_MAGIC. */
+const namespaceFiles = 0x6e736673;
+
+/**
+ * Removes the network namespaces that dockerd leaves if it is killed or runs out of time. Their tunnels have the numbers
+ * that weftd's need, and their other links have the addresses of containers. Idempotent.
+ */
+export async function removeNamespaces(execRoot: string): Promise<void> {
+  // dockerd makes a tunnel on the host, with such a name, before it moves it into the overlay's namespace.
+  const unmoved = (await listLinks("vxlan")).filter((name) => /^vx-[0-9a-f]{6}-[0-9a-z]{5}$/.test(name));
+  for (const name of unmoved) await run(["ip", "link", "delete", name]);
+  if (!existsSync(join(execRoot, "netns"))) return;
+  const directory = realpathSync(join(execRoot, "netns"));
+  for (const name of readdirSync(directory)) {
+    const path = join(directory, name);
+    if (statfsSync(path).type !== namespaceFiles) continue;
+    // A tunnel keeps its number until the kernel has cleared its namespace away, which it does later. Only those of
+    // overlays are entered, because "default" is the host's own.
+    if (/^\d+-[0-9a-z]+$/.test(name)) {
+      const inside = ["nsenter", `--net=${path}`];
+      for (const tunnel of await listLinks("vxlan", inside)) await run([...inside, "ip", "link", "delete", tunnel]);
+    }
+    await unmountBelow(path);
+    rmSync(path, { force: true });
+  }
+}
+
+/** The names of the links of a kind. `inside` runs a program in another namespace than the host's. */
+async function listLinks(kind: "bridge" | "vxlan", inside: readonly string[] = []): Promise<readonly string[]> {
+  const listed = (await run([...inside, "ip", "-json", "link", "show", "type", kind])).trim();
+  const links = JSON.parse(listed === "" ? "[]" : listed) as readonly { readonly ifname?: string }[];
+  return links.flatMap(({ ifname }) => ifname ?? []);
 }
 
 /**

@@ -1,13 +1,13 @@
 import { parseCidr, parseIp } from "../base/ip.ts";
-import { gatewayBridgeName, type IpamPoolSpec, type Network, type NetworkSpec } from "../network/mod.ts";
+import type { IpamPoolSpec, Network, NetworkSpec } from "../network/mod.ts";
 import { type DockerNetwork, type DockerPool, poolsOf } from "./formats/docker-files.ts";
 
 /**
- * Whether a network is one that somebody made on this host. Those of a swarm come with the swarm, and weftd makes the
- * bridges that every host has.
+ * Whether a network belongs to this host. Those of a swarm come with the swarm, and weftd makes the default bridge.
+ * docker_gwbridge is among them, because administrators choose its subnet.
  */
 export function isOwnNetwork({ name, scope, ingress }: DockerNetwork): boolean {
-  return scope === "local" && !ingress && name !== "bridge" && name !== gatewayBridgeName;
+  return scope === "local" && !ingress && name !== "bridge";
 }
 
 /** The record of a network with the subnets and gateways that it has. Pure. */

@@ -13,7 +13,7 @@ import { checkHost } from "./check.ts";
 import { askDockerd } from "./dockerd.ts";
 import { readNetworks, writtenLayerOf } from "./formats/docker-files.ts";
 import { contextOf, type Facts, gatherFacts, listRunning } from "./host.ts";
-import { endLeftovers, removeLeftovers } from "./leftovers.ts";
+import { endLeftovers, removeLeftovers, removeNamespaces } from "./leftovers.ts";
 import { Links } from "./links.ts";
 import { type Note, writeNote } from "./note.ts";
 import { dockerService, startWeftd } from "./service.ts";
@@ -135,6 +135,7 @@ async function bringRest(
   await own.links.bring(converted, signal);
   for (const { record } of converted.containers) markContainer(writtenLayerOf(docker.root, record.id).upper);
   await writeState(converted, { dataRoot, docker: { ...docker, get: undefined }, ...own }, signal);
+  await removeNamespaces(dockerd.execRoot);
   await removeLeftovers(docker.root, await readNetworks(docker.root), own.log);
   return converted;
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { toolboxArchive } from "../../src/lab/mod.ts";
+import { openAuthorizationPlugin } from "../support/authorization-plugin.ts";
 import { type Dockerd, withDockerd } from "../support/dockerd.ts";
 import { command, eventually, patience, succeeds } from "../support/lab.ts";
 import { WholeHost } from "../support/whole-host.ts";
@@ -13,11 +14,12 @@ const name = "wtakehw";
 const image = "localhost:1/toolbox:latest";
 const [here, there] = ["10.30.88.1", "10.30.88.2"];
 
-const startDockerd = `setsid dockerd >>/var/log/docker.log 2>&1 </dev/null &
+const startDockerd = `setsid dockerd --authorization-plugin guard >>/var/log/docker.log 2>&1 </dev/null &
   until docker version >/dev/null 2>&1; do sleep 0.2; kill -0 $! || exit 1; done`;
 
 const swarm = `set -e
   docker import --change 'CMD ["sh"]' "$1" ${image}
+  docker network create --subnet 10.76.0.0/24 -o com.docker.network.bridge.name=docker_gwbridge docker_gwbridge
   docker swarm init --advertise-addr ${here}
   docker network create -d overlay --attachable --subnet 10.77.0.0/24 cloth
   printf s3cret | docker secret create word -
@@ -27,6 +29,9 @@ const swarm = `set -e
 
 test("weft take-over brings the manager of a swarm, and back", async (t) => {
   await using host = await WholeHost.open([`${tools}/sbin`, `${tools}/bin`]);
+  using _ = await openAuthorizationPlugin(`/proc/${host.pid}/root/run/docker/plugins/guard.sock`, ({ RequestUri }) => {
+    return { Allow: !RequestUri.endsWith("/volumes/prune"), Msg: "no" };
+  });
   await withDockerd({ name, version: "20", before: () => connect(host) }, async (worker) => {
     await host.ok(startDockerd);
     await host.ok(`set -- ${await toolboxArchive()}; ${swarm}`);
@@ -41,6 +46,7 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     const check = await host.ok("weft take-over --check");
     assert.match(check, /^ {2}swarm: this host stays the manager of its swarm: 1 service, 1 secret, /m);
     assert.match(check, /^ {2}swarm: 1 other node will find this manager again/m);
+    assert.match(check, /^ {2}security: the authorization plugin guard is asked as before$/m);
     assert.doesNotMatch(check, /In the way|Does not come/);
 
     t.diagnostic(await host.ok("weft take-over"));
@@ -50,6 +56,8 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     assert.equal(await host.ok("docker node ls -q | sort"), before.nodes);
     assert.equal(await host.ok("docker swarm join-token -q worker"), token);
     assert.equal(await containersOf(worker), before.worker);
+    assert.match((await host.run("docker volume prune -f")).stderr, /authorization denied by plugin guard: no/);
+    assert.match(await host.ok("ip -br address show docker_gwbridge"), / 10\.76\.0\.1\/24/);
     await eventually("the mesh answers", patience(30_000), async () => {
       return (await host.run(`curl -s -m 5 http://${here}:8080/`)).code === 0;
     });
@@ -64,6 +72,15 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     await runs(host, 2);
     await reaches(worker);
     assert.equal(await host.ok("docker service ls --format '{{.Name}}'"), "web");
+
+    // A dockerd that is killed leaves its containers, and its overlays' namespaces with their tunnels.
+    await host.ok("pid=$(cat /run/docker.pid); kill -9 $pid; while kill -0 $pid 2>/dev/null; do sleep 0.1; done");
+    await host.ok("ls /run/docker/netns/1-*; weft take-over");
+    assert.equal(await host.ok("ls /run/docker/netns"), "");
+    await eventually("the container runs again", patience(60_000), async () => {
+      return (await host.ok("docker ps -q --filter name=member")) !== "";
+    });
+    await reaches(worker);
   });
 });
 

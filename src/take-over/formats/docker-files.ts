@@ -80,6 +80,8 @@ export interface DockerImage {
   readonly id: string;
   readonly configBytes: Uint8Array;
   readonly names: readonly string[];
+  /** The ids of its parent, of that one's parent, and so on. */
+  readonly ancestors: readonly string[];
 }
 
 export interface DockerVolume {
@@ -173,10 +175,20 @@ export function readImages(root: string, used: ReadonlySet<string>): readonly Do
   }
   const configurations = join(directory, "imagedb/content/sha256");
   const ids = namesIn(configurations, hex);
-  const parents = new Set(ids.map((name) => readText(join(directory, "imagedb/metadata/sha256", name, "parent"))));
+  const parentOf = new Map(
+    ids.map((name) => [`sha256:${name}`, readText(join(directory, "imagedb/metadata/sha256", name, "parent"))]),
+  );
+  const parents = new Set(parentOf.values());
+  const ancestorsOf = (id: string) => {
+    const found = new Set<string>();
+    for (let one = parentOf.get(id) ?? ""; parentOf.has(one) && !found.has(one); one = parentOf.get(one) ?? "")
+      found.add(one);
+    return [...found];
+  };
   return ids
     .map((name) => ({ id: `sha256:${name}`, names: names.get(`sha256:${name}`) ?? [] }))
     .filter((image) => image.names.length > 0 || used.has(image.id) || !parents.has(image.id))
+    .map((image) => ({ ...image, ancestors: ancestorsOf(image.id) }))
     .map((image) => ({ ...image, configBytes: new Uint8Array(readFileSync(join(configurations, image.id.slice(7)))) }));
 }
 
@@ -197,6 +209,15 @@ export function writtenLayerOf(root: string, containerId: string) {
   const mount = join(root, "overlay2", layerName.parse(readFileSync(join(record, "mount-id"), "utf8").trim()));
   const parent = readText(join(record, "parent")) ?? "";
   return { upper: join(mount, "diff"), work: join(mount, "work"), parent: parent === "" ? "" : digest.parse(parent) };
+}
+
+const pluginFile = z.object({ plugin: z.object({ Name: text, Enabled: flag }) });
+
+/** Reads the plugins of `docker plugin install`. */
+export function readManagedPlugins(root: string): readonly { readonly name: string; readonly isEnabled: boolean }[] {
+  return namesIn(join(root, "plugins"), hex)
+    .flatMap((name) => readJson(join(root, "plugins", name, "config.json"), pluginFile) ?? [])
+    .map(({ plugin }) => ({ name: plugin.Name, isEnabled: plugin.Enabled }));
 }
 
 const volumeRecord = z.object({ Name: volumeName, Driver: text, Labels: textMap, Options: textMap });
