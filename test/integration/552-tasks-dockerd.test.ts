@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Dockerd, plugIn, withDockerd } from "../support/dockerd.ts";
-import { command, eventually, type Result, type TestLab, withLab } from "../support/lab.ts";
+import { command, eventually, type Result, restart, type TestLab, withLab } from "../support/lab.ts";
 
 const dockerd20 = fileURLToPath(new URL("../../.weft/tools/docker-20/usr/sbin/dockerd", import.meta.url));
 const skip = existsSync(dockerd20) ? false : "no dockerd 20.10 in .weft/tools";
@@ -67,30 +67,65 @@ async function underDockerd(t: import("node:test").TestContext, lab: TestLab, do
     await manager("service", "rm", "full");
   });
 
-  await t.test("dockerd manages, we run: replicas on an overlay, update, scale, logs, health, removal", async () => {
-    await manager("network", "create", "-d", "overlay", "cloth");
-    const health = ["--health-cmd", "true", "--health-interval", "200ms"];
-    const talk = ["sh", "-c", "echo told; trap exit TERM; sleep 1000 & wait"];
-    await createOn(manager, "web", "--replicas", "2", "--network", "cloth", "-p", "8080:80", ...health, image, ...talk);
-    await runs(manager, "web", 2);
-    await eventually("both lines", 15_000, async () => {
-      return (await manager("service", "logs", "--raw", "web")).split("told").length === 3;
-    });
-    await manager("service", "update", "-d", "--update-monitor", "100ms", "--env-add", "NEW=1", "web");
-    await eventually("updated", 40_000, async () => {
-      return (
-        (await manager("service", "inspect", "-f", "{{if .UpdateStatus}}{{.UpdateStatus.State}}{{end}}", "web")) ===
-        "completed"
+  await t.test(
+    "dockerd manages, we run: an overlay, update, scale, logs, health, drain, rollback, restart",
+    async () => {
+      await manager("network", "create", "-d", "overlay", "cloth");
+      const health = ["--health-cmd", "true", "--health-interval", "200ms"];
+      const talk = ["sh", "-c", "echo told; trap exit TERM; sleep 1000 & wait"];
+      await createOn(
+        manager,
+        "web",
+        "--replicas",
+        "2",
+        "--network",
+        "cloth",
+        "-p",
+        "8080:80",
+        ...health,
+        image,
+        ...talk,
       );
-    });
-    await manager("service", "scale", "-d", "web=1");
-    await eventually("one is left", 20_000, async () => {
-      const ids = await lab.ok(1, "ps", "-q", "--filter", "label=com.docker.swarm.service.name=web");
-      return ids !== "" && !ids.includes("\n");
-    });
-    await manager("service", "rm", "web");
-    await eventually("nothing is left", 20_000, async () => (await lab.ok(1, "ps", "-aq")) === "");
-  });
+      await runs(manager, "web", 2);
+      await eventually("both lines", 15_000, async () => {
+        return (await manager("service", "logs", "--raw", "web")).split("told").length === 3;
+      });
+      await manager("service", "update", "-d", "--update-monitor", "100ms", "--env-add", "NEW=1", "web");
+      await eventually("updated", 40_000, async () => {
+        return (
+          (await manager("service", "inspect", "-f", "{{if .UpdateStatus}}{{.UpdateStatus.State}}{{end}}", "web")) ===
+          "completed"
+        );
+      });
+      await manager("service", "scale", "-d", "web=1");
+      await eventually("one is left", 20_000, async () => {
+        const ids = await lab.ok(1, "ps", "-q", "--filter", "label=com.docker.swarm.service.name=web");
+        return ids !== "" && !ids.includes("\n");
+      });
+      const node = await lab.ok(1, "info", "-f", "{{.Swarm.NodeID}}");
+      await manager("node", "update", "--availability", "drain", node);
+      await eventually("the node is drained", 20_000, async () => (await lab.ok(1, "ps", "-q")) === "");
+      await manager("node", "update", "--availability", "active", node);
+      await runs(manager, "web", 1);
+
+      const sick = ["--health-cmd", "false", "--health-retries", "1", "--update-failure-action", "rollback"];
+      await manager("service", "update", "-d", "--update-monitor", "5s", ...sick, "web");
+      await eventually("an unhealthy update is rolled back", 40_000, async () => {
+        return /^rollback/.test(
+          await manager("service", "inspect", "-f", "{{with .UpdateStatus}}{{.State}}{{end}}", "web"),
+        );
+      });
+      await runs(manager, "web", 1);
+
+      const task = await lab.ok(1, "ps", "--format", "{{.Names}}");
+      await restart(lab, 1);
+      await manager("service", "scale", "-d", "web=2");
+      await runs(manager, "web", 2);
+      assert.ok((await lab.ok(1, "ps", "--format", "{{.Names}}")).includes(task), "weftd's restart keeps the task");
+      await manager("service", "rm", "web");
+      await eventually("nothing is left", 20_000, async () => (await lab.ok(1, "ps", "-aq")) === "");
+    },
+  );
 
   await t.test("dockerd manages, we run: why a task failed is told", async () => {
     await createOn(manager, "fails", "--restart-condition", "none", image, "sh", "-c", "exit 3");
