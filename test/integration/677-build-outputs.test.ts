@@ -73,6 +73,15 @@ test("what becomes of a build", { timeout: 900_000 }, async (t) => {
         assert.equal(await labelOf(`${name}:both`), "arm");
       });
 
+      await t.test("each platform begins with its own base image, whose name ends up on this host's", async () => {
+        await write(`FROM ${name}:both\nCOPY file /more\n`);
+        await docker("build", ...platforms, "-t", `${name}:above`, "--push", ".");
+        assert.equal(await labelOf(`${name}:both`), ownArchitecture);
+        assert.equal(await labelOf(`${name}:above`), ownArchitecture);
+        await lab.ok(1, "pull", "--platform", "linux/arm/v7", `${name}:above`);
+        assert.equal(await labelOf(`${name}:above`), "arm");
+      });
+
       await t.test("if one platform fails, nothing is pushed and nothing stays", async () => {
         await write("FROM scratch\nARG TARGETARCH\nCOPY only-$TARGETARCH /\n");
         await writeFile(join(context, "only-arm"), "");
