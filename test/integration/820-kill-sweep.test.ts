@@ -7,19 +7,16 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { startHost } from "../../src/lab/mod.ts";
 import { command, eventually, type TestLab, withLab } from "../support/lab.ts";
+import { containerdObjects } from "../support/leftovers.ts";
 
 /** The state of a host that must be the same before and after a scenario. Random names are replaced. */
 async function inventory(lab: TestLab, number: number): Promise<readonly string[]> {
   const host = lab.host(number);
-  const ctr = (...words: readonly string[]) =>
-    command(["ctr", "-a", `${host.execRoot}/containerd/containerd.sock`, "-n", "weft", ...words]);
-  const [links, rules, namespaces, containers, snapshots, tasks, mounts, networks] = await Promise.all([
+  const [links, rules, namespaces, { containers, snapshots, tasks }, mounts, networks] = await Promise.all([
     lab.inHost(number, "ip", "-o", "link"),
     lab.inHost(number, "nft", "-s", "list", "ruleset"),
     command(["ls", `${host.execRoot}/netns`]),
-    ctr("containers", "ls", "-q"),
-    ctr("snapshots", "ls"),
-    ctr("tasks", "ls", "-q"),
+    containerdObjects(host.execRoot),
     command(["sh", "-c", `grep -E '${host.execRoot}|${host.dataRoot}' /proc/mounts | awk '{print $2}'`]),
     lab.docker(number, "network", "ls", "--format", "{{.Name}} {{.Driver}}"),
   ]);
@@ -42,9 +39,9 @@ async function inventory(lab: TestLab, number: number): Promise<readonly string[
     ...section("link", { output: links.output.replace(/ state \w+.*/g, "") }),
     ...section("nft", rules),
     ...section("namespace", namespaces),
-    ...section("container", containers),
-    ...section("snapshot", snapshots),
-    ...section("task", tasks),
+    ...section("container", { output: containers }),
+    ...section("snapshot", { output: snapshots }),
+    ...section("task", { output: tasks }),
     ...section("mount", mounts),
     ...section("network", networks),
   ];

@@ -5,17 +5,27 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { cgroupParentOf } from "../../src/base/cgroup.ts";
 import type { DaemonHost } from "./daemon-host.ts";
-import { command, eventually } from "./lab.ts";
+import { command, eventually, succeeds } from "./lab.ts";
+
+/** Lists what the containerd of a host with at least one image has, as `ctr` prints it. */
+export async function containerdObjects(execRoot: string) {
+  const words = ["ctr", "-a", join(execRoot, "containerd/containerd.sock"), "-n", "moby"];
+  const ctr = (...more: readonly string[]) => succeeds(`ctr ${more.join(" ")}`, () => command([...words, ...more]));
+  const [containers, tasks, snapshots] = await Promise.all([
+    ctr("containers", "ls", "-q"),
+    ctr("tasks", "ls", "-q"),
+    ctr("snapshots", "ls"),
+  ]);
+  // In a namespace that weftd does not use, all lists would be empty and no leftover would be seen.
+  assert.match(snapshots, /Committed/, "the image's layers are listed");
+  return { containers, tasks, snapshots };
+}
 
 /** @returns a line for each process, cgroup, mount, link, namespace, network, image and object of containerd. */
 export async function inventoryOf(host: DaemonHost): Promise<readonly string[]> {
   const exec = join(host.directory, "exec");
-  const ctr = (...words: readonly string[]) =>
-    command(["ctr", "-a", join(exec, "containerd/containerd.sock"), "-n", "weft", ...words]);
-  const [containers, tasks, snapshots, links] = await Promise.all([
-    ctr("containers", "ls", "-q"),
-    ctr("tasks", "ls", "-q"),
-    ctr("snapshots", "ls"),
+  const [{ containers, tasks, snapshots }, links] = await Promise.all([
+    containerdObjects(exec),
     command(["ip", "-n", host.namespace, "-o", "link"]),
   ]);
   const [images, networks, volumes] = await Promise.all([
@@ -35,10 +45,10 @@ export async function inventoryOf(host: DaemonHost): Promise<readonly string[]> 
     ...lines("mount", mountsBelow(host.directory).join("\n")),
     ...lines("link", links.stdout.replace(/^\d+: ([^:@]+).*$/gm, "$1")),
     ...lines("namespace", (await command(["ls", join(exec, "netns")])).stdout),
-    ...lines("container", containers.stdout),
-    ...lines("task", tasks.stdout),
+    ...lines("container", containers),
+    ...lines("task", tasks),
     // Committed snapshots are images and caches.
-    ...lines("snapshot", snapshots.stdout.replace(/^.*(Committed|KIND) *$/gm, "")),
+    ...lines("snapshot", snapshots.replace(/^.*(Committed|KIND) *$/gm, "")),
     ...lines("image", images),
     ...lines("network", networks),
     ...lines("volume", volumes),
