@@ -20,6 +20,24 @@ export const firstTier: readonly string[] = [
   "integration/840-secrets-at-rest",
 ];
 
+/** Files that take minutes. They start first, also in a new checkout, so that the run does not end with one alone. */
+export const longFiles: readonly string[] = [
+  "integration/562-reboot-machine",
+  "integration/898-differential-cli",
+  "integration/899-differential-swarm",
+  "integration/930-packages",
+  "integration/940-http-routing",
+  "integration/941-http-routing-managers",
+  "integration/820-kill-sweep",
+  "integration/809-take-over-systemd",
+  "integration/921-cluster-store-dockerd",
+  "integration/920-cluster-store",
+  "integration/915-swarm-user",
+  "integration/910-examples",
+  "integration/961-dashboard-swarm",
+  "integration/900-clients",
+];
+
 /** Files that boot virtual machines by themselves, outside of test/full-kernel. */
 export const ownMachines: readonly string[] = ["integration/130-store-power-cut", "integration/562-reboot-machine"];
 

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, globSync } from "node:fs";
 import { dirname, matchesGlob } from "node:path";
 import { fileURLToPath } from "node:url";
-import { about, firstTier, inBrowser, ownMachines } from "../test/files.ts";
+import { about, firstTier, inBrowser, longFiles, ownMachines } from "../test/files.ts";
 import { readFailedFiles } from "./failed-files.ts";
 import { dependentsOf, readImports } from "./imports.ts";
 
@@ -76,7 +76,7 @@ function filesFor(home: string, word: string): readonly string[] {
     case "first":
       return [...filesOf(home, "unit"), ...filesOf(home, "simulation"), ...firstFiles];
     case "all":
-      return partNames.flatMap((name) => filesOf(home, name));
+      return [...longFiles.map(pathOf), ...partNames.flatMap((name) => filesOf(home, name))];
     case "changed":
       return testsOf(home, changedFiles(home));
     case "failed":
@@ -149,6 +149,7 @@ export function findUnmappedTests(home: string): readonly string[] {
       .filter((name) => !files.includes(name))
       .map((name) => fault(`there is no test "${name}"`)),
     ...firstTier.filter((name) => !files.includes(name)).map((name) => fault(`the first tier has no test "${name}"`)),
+    ...longFiles.filter((name) => !files.includes(name)).map((name) => fault(`there is no long test "${name}"`)),
     ...[...new Set(Object.values(about).flat())]
       .filter((subject) => !existsSync(`${home}src/${subject}`))
       .map((subject) => fault(`there is no src/${subject}`)),

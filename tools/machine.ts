@@ -1,6 +1,7 @@
 // Runs tests in the virtual machine of tools/full-kernel, and lets tools/test.ts count them.
 import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
+import { imagesVariable } from "../test/support/lab-images.ts";
 import type { Part } from "./choose.ts";
 import type { Totals } from "./report.ts";
 import { type Print, runScript } from "./script.ts";
@@ -17,19 +18,33 @@ const limitSeconds = 5400;
 const first = ["setsid", "sh", "-c", 'echo -10 >/proc/self/autogroup; exec nice -n -10 "$@"', "sh"];
 
 /**
+ * Under emulation, machine code that V8 makes costs more than it saves, because QEMU has to translate it again. With
+ * these flags and fewer collections of garbage, weftd starts in two thirds of the time.
+ */
+const emulatedFlags = [
+  "--no-sparkplug",
+  "--no-maglev",
+  "--no-opt",
+  "--max-semi-space-size=16",
+  "--initial-old-space-size=128",
+];
+
+/**
  * Prepares Node's compile cache for the machine, with the sources without their types (tools/warm-cache.ts says why),
- * and with the programs, which are started for their help texts.
+ * and with the programs, which are started for their help texts. weftd is left out, because its first start in the
+ * machine keeps more of its code.
  *
  * @returns what went wrong: without the cache everything in the machine is so slow that it looks broken.
  */
-function warmNodeCache(home: string, cache: string, weftd: string, files: readonly string[]): string | undefined {
+function warmNodeCache(home: string, cache: string, files: readonly string[]): string | undefined {
   rmSync(cache, { recursive: true, force: true });
   const commands = [
+    [...emulatedFlags, `${home}tools/warm-cache.ts`],
+    // Each set of flags has a cache of its own, and the programs that tests start have none.
     [`${home}tools/warm-cache.ts`],
-    [weftd, "--help"],
     [`${home}src/cli/main.ts`, "help"],
-    ["--test", "--test-isolation=none", "--test-name-pattern=^none$", ...files],
-    [`${home}tools/test.ts`, "no-such-part"],
+    [...emulatedFlags, "--test", "--test-isolation=none", "--test-name-pattern=^none$", ...files],
+    [...emulatedFlags, `${home}tools/test.ts`, "no-such-part"],
   ];
   const env = { ...process.env, NODE_COMPILE_CACHE: cache };
   const [warmed] = commands.map((args) => spawnSync(process.execPath, args, { cwd: home, env, stdio: "ignore" }));
@@ -57,6 +72,7 @@ export async function runMachine(
   // Starting the launcher once builds the program.
   if (spawnSync(`${home}weftd`, ["--version"], { stdio: ["ignore", "ignore", "inherit"] }).status !== 0)
     return fail("full-kernel: weftd does not start");
+  const images = process.env[imagesVariable];
   const environment = {
     // The lab is on /tmp, where everything is in memory, because the machine's root is an overlay, on which
     // containerd's overlays do not work.
@@ -64,15 +80,18 @@ export async function runMachine(
     WEFT_LAB_PATIENCE_S: "600",
     NODE_COMPILE_CACHE: cache,
     WEFTD_PROGRAM: weftd,
+    WEFTD_NODE_FLAGS: emulatedFlags.join(" "),
+    ...(images !== undefined && { [imagesVariable]: images }),
   };
-  const fault = warmNodeCache(home, cache, weftd, files);
+  const fault = warmNodeCache(home, cache, files);
   if (fault !== undefined) return fail(fault);
   const command = [
     // The machine must not outlive this process.
     ...["setpriv", "--pdeathsig", "TERM", "--", ...first],
     ...[`${home}tools/full-kernel`, "-m", "6000", "-t", String(limitSeconds)],
     ...Object.entries(environment).flatMap(([name, value]) => ["-e", `${name}=${value}`]),
-    ...["--", process.execPath, `${home}tools/test.ts`, ...files, ...(testName === undefined ? [] : [testName])],
+    ...["--", process.execPath, ...emulatedFlags, `${home}tools/test.ts`],
+    ...[...files, ...(testName === undefined ? [] : [testName])],
   ];
   return runScript({ name: "full-kernel", command, directory: home }, (line) => {
     const [, file, seconds] = /^time {4}(\S+) ([\d.]+)$/.exec(line) ?? [];

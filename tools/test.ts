@@ -4,10 +4,13 @@
 import { availableParallelism } from "node:os";
 import { run } from "node:test";
 import { fileURLToPath } from "node:url";
+import { messageOf } from "../src/base/errors.ts";
+import { keepImages } from "../test/support/lab-images.ts";
 import { runChecks } from "./check.ts";
 import { chooseTests, type Part, type PartName } from "./choose.ts";
 import { failedAfter, readFailedFiles, saveFailedFiles } from "./failed-files.ts";
 import { Failures } from "./failures.ts";
+import { type Lanes, processorsHaveRoom, runInLanes } from "./lanes.ts";
 import { runMachine, tellTime } from "./machine.ts";
 import { reportTests, type Totals } from "./report.ts";
 import { Timings } from "./timings.ts";
@@ -32,20 +35,30 @@ async function runPart(part: Part): Promise<Totals> {
   // Tests that run in a machine of their own (test/integration/network-world.ts) are started again inside it, and read
   // the name there.
   if (testName !== undefined) process.env["WEFT_TEST_NAME"] = testName;
-  const concurrency = lanes(name);
-  const events = run({
-    files: (concurrency === 1 ? files : timings.sort(files)).map((file) => `${home}${file}`),
-    concurrency,
-    timeout: 1_800_000,
-    ...(testName !== undefined && { testNamePatterns: [literally(testName), /in a machine of its own$/] }),
+  const total = { passed: 0, failed: 0, skipped: 0 };
+  const lanes = lanesOf(name);
+  await runInLanes(lanes.most === 1 ? files : timings.sort(files), lanes, async (file) => {
+    const events = run({
+      files: [`${home}${file}`],
+      timeout: 1_800_000,
+      ...(testName !== undefined && { testNamePatterns: [literally(testName), /in a machine of its own$/] }),
+    });
+    add(total, await reportTests(events, print, time));
   });
-  return reportTests(events, print, time);
+  return total;
 }
 
-/** The number of files that run at once. Integration tests wait three times as long as they compute. */
-function lanes(part: PartName): number {
-  if (part === "alone" || isInMachine) return 1;
-  return availableParallelism() * (part === "integration" ? 2 : 1);
+function lanesOf(part: PartName): Lanes {
+  const hasRoom = processorsHaveRoom;
+  if (part === "alone" || isInMachine) return { least: 1, most: 1, hasRoom };
+  const processors = availableParallelism();
+  return { least: processors + (part === "integration" ? 1 : 0), most: processors * 4, hasRoom };
+}
+
+function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: Totals): void {
+  total.passed += passed;
+  total.failed += failed;
+  total.skipped += skipped;
 }
 
 const literally = (text: string) => new RegExp(RegExp.escape(text));
@@ -61,6 +74,16 @@ function sideBySide(parts: readonly Part[]): readonly (readonly Part[])[] {
   return others.map((part) => (part.name === "integration" ? [...machine, part] : [part]));
 }
 
+/** If weftd does not start, the tests report that better, so they run all the same. */
+async function labImages(): Promise<AsyncDisposable | undefined> {
+  try {
+    return await keepImages(`${home}.weft/lab-images.${process.pid}`);
+  } catch (error) {
+    print(`      # each lab imports its image, because the first import failed: ${messageOf(error)}`);
+    return undefined;
+  }
+}
+
 async function main(words: readonly string[]): Promise<number> {
   const parts = chooseTests(home, words);
   if (typeof parts === "string") {
@@ -72,12 +95,12 @@ async function main(words: readonly string[]): Promise<number> {
     const began = performance.now();
     print(`\n== ${part.name}`);
     const { passed, failed, skipped } = await runPart(part);
-    total.passed += passed;
-    total.failed += failed;
-    total.skipped += skipped;
+    add(total, { passed, failed, skipped });
     const seconds = ((performance.now() - began) / 1000).toFixed(0);
     print(`== ${part.name}: ${passed} passed, ${failed} failed, ${skipped} skipped in ${seconds} s`);
   };
+  const hasLabs = !isInMachine && parts.some(({ name }) => ["integration", "alone", "full-kernel"].includes(name));
+  await using _ = hasLabs ? await labImages() : undefined;
   for (const group of sideBySide(parts)) await Promise.all(group.map(count));
   const { testName } = parts[0] ?? {};
   if (testName !== undefined && total.passed + total.failed + total.skipped === 0) {

@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { closeSync, mkdirSync, openSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { request } from "node:http";
 import { dirname } from "node:path";
@@ -79,7 +79,8 @@ export async function waitUntilReady(options: {
   readonly timeoutMs: number;
   readonly process: Detached;
 }): Promise<void> {
-  const end = Date.now() + options.timeoutMs;
+  const began = Date.now();
+  const end = began + options.timeoutMs;
   while (!(await isAnswering(options.socket))) {
     if (Date.now() > end || options.process.ended.aborted) {
       const log = await readFile(options.logFile, "utf8").catch(() => "");
@@ -89,7 +90,8 @@ export async function waitUntilReady(options: {
         `weftd ${options.process.ended.aborted ? messageOf(options.process.ended.reason) : `does not answer on ${options.socket}`}; the end of ${options.logFile}:\n${tail}`,
       );
     }
-    await sleep(50);
+    // Where a start is slow, asking is slow too, and would take the processor from the daemon.
+    await sleep(Math.max(50, Math.min((Date.now() - began) / 20, 1000)));
   }
 }
 
@@ -141,14 +143,22 @@ export async function processesMentioning(text: string): Promise<readonly Proces
 }
 
 export async function allProcesses(): Promise<readonly ProcessInfo[]> {
-  const pids = (await readdir("/proc")).filter((name) => /^\d+$/.test(name));
-  const infos = await Promise.all(
-    pids.map(async (pid) => {
-      const line = await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
-      return { pid: Number(pid), command: line.split("\0").filter((word) => word !== "") };
-    }),
-  );
-  return infos.filter((info) => info.command.length > 0);
+  return (await readdir("/proc"))
+    .filter((name) => /^\d+$/.test(name))
+    .map((pid) => ({ pid: Number(pid), command: commandOf(pid) }))
+    .filter((info) => info.command.length > 0);
+}
+
+/** Reading hundreds of these files through the pool of threads would take several times as long. */
+function commandOf(pid: string): readonly string[] {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, "utf8")
+      .split("\0")
+      .filter((word) => word !== "");
+  } catch {
+    // The process has ended meanwhile.
+    return [];
+  }
 }
 
 /** Finds the processes in the network namespace that is bound to `path`. */

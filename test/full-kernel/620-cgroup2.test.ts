@@ -2,16 +2,14 @@
 // AppArmor.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { addCrun, eventually, installAppArmor, patience, withLab } from "./support.ts";
+import { eventually, installAppArmor, patience, useRuntime, withLab } from "./support.ts";
 
 test("containers in cgroups of version 2, by runc", (t) => runContainers(t, "runc"));
 
-test("containers in cgroups of version 2, by crun", (t) => {
-  addCrun();
-  return runContainers(t, "crun");
-});
+test("containers in cgroups of version 2, by crun", (t) => runContainers(t, "crun"));
 
-async function runContainers(t: TestContext, runtime: string): Promise<void> {
+async function runContainers(t: TestContext, runtime: "runc" | "crun"): Promise<void> {
+  useRuntime(runtime);
   await installAppArmor();
   await withLab("wrtv2", 1, async (lab) => {
     const inside = (script: string) => lab.ok(1, "exec", "limited", "sh", "-c", script);

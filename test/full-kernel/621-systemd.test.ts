@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { startHost } from "../../src/lab/mod.ts";
-import { addCrun, command, eventually, patience, withLab } from "./support.ts";
+import { command, eventually, patience, withLab } from "./support.ts";
 
 const isInside = process.env["UNDER_SYSTEMD"] !== undefined;
 
@@ -39,7 +39,6 @@ async function bootSystemd(): Promise<void> {
 }
 
 async function upgradeToSystemd(): Promise<void> {
-  addCrun();
   await withLab("wsysd", 1, async (lab) => {
     const groupOf = async (name: string) => {
       const pid = await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", name);

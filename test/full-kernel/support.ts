@@ -16,11 +16,16 @@ export async function installAppArmor(): Promise<void> {
   assert.equal(copied.code, 0, copied.output);
 }
 
-/** Adds crun for labs that open afterwards. weftd uses it by itself. */
-export function addCrun(): void {
+const pathWithoutCrun = process.env["PATH"];
+
+/** Chooses the runtime of labs that open afterwards. weftd takes crun if it finds it. */
+export function useRuntime(runtime: "runc" | "crun"): void {
   const directory = fileURLToPath(new URL("../../.weft/tools/crun/bin", import.meta.url));
-  process.env["PATH"] = `${directory}:${process.env["PATH"]}`;
+  process.env["PATH"] = runtime === "crun" ? `${directory}:${pathWithoutCrun}` : pathWithoutCrun;
 }
+
+// Here runc needs three times as long to start a process.
+useRuntime("crun");
 
 type Docker = (...args: readonly string[]) => Promise<string>;
 

@@ -16,6 +16,7 @@ import {
   powerOn,
   startHost,
 } from "../../src/lab/mod.ts";
+import { copyImages } from "./lab-images.ts";
 
 /** True inside the virtual machine of tools/full-kernel. */
 export const isEmulated = process.env["FULL_KERNEL"] !== undefined;
@@ -75,7 +76,7 @@ export async function withLab(
   await using _ = await takeTurn(name);
   await labDown(lab, () => {});
   try {
-    await prepare?.(lab);
+    await (prepare?.(lab) ?? copyImages(lab, count));
     const hosts = await labUp(lab, count, () => {}, new AbortController().signal);
     for (const host of hosts) up.add(host);
     const [ended] = await Promise.allSettled([body(testLab(lab, hosts))]);
@@ -166,8 +167,8 @@ export function command(
     });
     let stdout = "";
     let stderr = "";
-    child.stdout?.on("data", (chunk: Buffer) => (stdout += String(chunk)));
-    child.stderr?.on("data", (chunk: Buffer) => (stderr += String(chunk)));
+    child.stdout?.setEncoding("utf8").on("data", (chunk: string) => (stdout += chunk));
+    child.stderr?.setEncoding("utf8").on("data", (chunk: string) => (stderr += chunk));
     child.on("error", reject);
     child.on("close", (code) => {
       seen.push(`${words.join(" ").slice(0, 300)}\n    ended with ${code}: ${(stdout + stderr).trim().slice(-600)}`);

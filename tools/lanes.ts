@@ -1,0 +1,47 @@
+// Runs test files side by side. Some compute all the time and others mostly wait, so no fixed number keeps the
+// processors busy without starving the tests.
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+
+export interface Lanes {
+  /** This many files always run. */
+  readonly least: number;
+  readonly most: number;
+  /** Watches the machine for a moment, and tells whether it had time to spare. */
+  readonly hasRoom: () => Promise<boolean>;
+}
+
+/** Starts the files in their order, and resolves when all have ended. */
+export async function runInLanes(
+  files: readonly string[],
+  { least, most, hasRoom }: Lanes,
+  runFile: (file: string) => Promise<void>,
+): Promise<void> {
+  const running = new Set<Promise<void>>();
+  for (const file of files) {
+    while (running.size >= least) {
+      const answer = await Promise.race([...running, ...(running.size < most ? [hasRoom()] : [])]);
+      if (answer === true) break;
+    }
+    const one: Promise<void> = runFile(file).finally(() => running.delete(one));
+    running.add(one);
+  }
+  await Promise.all(running);
+}
+
+/** The time is long enough for a file that was just started to show what it needs. */
+const watchMs = 2000;
+const spareShare = 0.15;
+
+export async function processorsHaveRoom(): Promise<boolean> {
+  const before = processorTicks();
+  await sleep(watchMs);
+  const after = processorTicks();
+  return (after.idle - before.idle) / (after.all - before.all) > spareShare;
+}
+
+function processorTicks(): { readonly idle: number; readonly all: number } {
+  // The fields are user, nice, system, idle, iowait, irq, softirq and steal: see proc_stat(5).
+  const ticks = readFileSync("/proc/stat", "utf8").split(/\s+/, 9).slice(1).map(Number);
+  return { idle: (ticks[3] ?? 0) + (ticks[4] ?? 0), all: ticks.reduce((sum, one) => sum + one) };
+}
