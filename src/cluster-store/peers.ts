@@ -4,7 +4,7 @@ import { messageOf } from "../base/errors.ts";
 import { formatCidr, type IpAddress } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Scope } from "../base/scope.ts";
-import type { OverlayPeer, PeerTable, RemoteName } from "../network/mod.ts";
+import { type OverlayPeer, type PeerTable, type RemoteName, usualBalancing } from "../network/mod.ts";
 import type { Claims } from "./claims.ts";
 import type { DockerdHosts } from "./dockerd-hosts.ts";
 import type { Followed } from "./followed.ts";
@@ -276,7 +276,7 @@ function nameOf({ id, address, host }: EndpointRecord, name: string, taskAliases
     address: address.address,
     owner: host,
     ...{ serviceName: "", serviceId: "", virtualIp: undefined, serviceAliases: [], ingressPorts: [] },
-    ...{ disabled: false, isWeft: false, sourceAffinity: false, masquerade: false },
+    ...{ disabled: false, isWeft: false, ...usualBalancing },
   };
 }
 

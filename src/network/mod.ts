@@ -3,6 +3,7 @@
  * contain and answers DNS; `kernel/` applies it. It hears about the cluster through `SwarmNetworks` and `PeerTable`.
  */
 
+export { usualBalancing } from "./balancing.ts";
 export { networkCodec } from "./catalogue/records.ts";
 export { defaultNetworksConfig, type NetworksConfig } from "./config.ts";
 export type { ContainerNetworks } from "./containers.ts";

@@ -1,4 +1,5 @@
 import type { Cidr, IpAddress, MacAddress } from "../base/ip.ts";
+import type { Balancing } from "./balancing.ts";
 
 export type Scope = "local" | "swarm" | "global";
 
@@ -94,7 +95,7 @@ export function plainEndpoint(network: string): EndpointRequest {
 }
 
 /** The addresses that the manager assigned to a task on one network. */
-export interface TaskEndpoint {
+export interface TaskEndpoint extends Balancing {
   readonly addresses: readonly Cidr[];
   readonly serviceId: string;
   readonly serviceName: string;
@@ -106,14 +107,10 @@ export interface TaskEndpoint {
   readonly ingressPorts: readonly ServicePort[];
   /** The answers to SRV questions, on all networks except ingress. */
   readonly ports?: readonly ServicePort[];
-  /** Whether a client's connections stay with one task (service label `weft.affinity=source`). */
-  readonly sourceAffinity: boolean;
   /** Whether connections from outside stay on the node at which they come in (service label `weft.affinity=node`). */
   readonly nodeAffinity?: true;
   /** How long requests that have begun may go on after the task has left (service label `weft.http.drain`). */
   readonly drainMs?: number;
-  /** Whether the mesh hides the client's address (service label `weft.client-address=hide`). */
-  readonly masquerade: boolean;
 }
 
 /** A port that a service's tasks listen at. */

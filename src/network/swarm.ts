@@ -1,4 +1,5 @@
 import type { Cidr, IpAddress, MacAddress } from "../base/ip.ts";
+import type { Balancing } from "./balancing.ts";
 import type { Network, NetworkSpec, ServicePort } from "./model.ts";
 
 /**
@@ -54,7 +55,7 @@ export interface OverlayPeer {
 }
 
 /** A name of a remote endpoint on a swarm network, from gossip. */
-export interface RemoteName {
+export interface RemoteName extends Balancing {
   readonly endpointId: string;
   readonly name: string;
   readonly serviceName: string;
@@ -73,8 +74,6 @@ export interface RemoteName {
   readonly ports?: readonly ServicePort[];
   /** Whether the host that runs the task is a Weft node. */
   readonly isWeft: boolean;
-  readonly sourceAffinity: boolean;
-  readonly masquerade: boolean;
   /** Only set on ingress: the task's other networks, where a client's address may belong to another container. */
   readonly near?: readonly Cidr[];
   /**

@@ -1,5 +1,6 @@
 import { shortId } from "../../base/ids.ts";
 import { type Cidr, containsCidr, familyOf, type IpAddress } from "../../base/ip.ts";
+import { balancingOf, usualBalancing } from "../balancing.ts";
 import type { NameTable } from "../dns/dns.ts";
 import type { Endpoint, TaskEndpoint } from "../model.ts";
 import { connectsHosts } from "../scope.ts";
@@ -83,8 +84,7 @@ function containerRecord(endpoint: Endpoint, address: IpAddress): RemoteName | u
     disabled: false,
     ingressPorts: [],
     isWeft: true,
-    sourceAffinity: false,
-    masquerade: false,
+    ...usualBalancing,
     owner: undefined,
   };
 }
@@ -106,8 +106,7 @@ function taskRecord(endpoint: Endpoint, task: TaskEndpoint, address: IpAddress):
     ingressPorts: task.ingressPorts,
     ...(task.ports !== undefined && { ports: task.ports }),
     isWeft: true,
-    sourceAffinity: task.sourceAffinity,
-    masquerade: task.masquerade,
+    ...balancingOf(task),
     owner: undefined,
   };
 }

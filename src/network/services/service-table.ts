@@ -1,6 +1,7 @@
 import { Hub } from "../../base/async.ts";
 import { valueFor } from "../../base/groups.ts";
 import type { Cidr, IpAddress } from "../../base/ip.ts";
+import { type Balancing, balancingOf, usualBalancing } from "../balancing.ts";
 import type { ServicePort } from "../model.ts";
 import type { RemoteName } from "../swarm.ts";
 
@@ -21,13 +22,11 @@ export interface Backend {
 }
 
 /** A service on one network, combined from the records of its tasks. */
-export interface ServiceState {
+export interface ServiceState extends Balancing {
   readonly networkId: string;
   readonly serviceId: string;
   readonly name: string;
   readonly virtualIp: IpAddress | undefined;
-  readonly sourceAffinity: boolean;
-  readonly masquerade: boolean;
   /** The tasks in the order of their endpoint ids; empty if the service is gone from the network. */
   readonly backends: readonly Backend[];
 }
@@ -125,8 +124,7 @@ export class ServiceTable {
       serviceId,
       name: speaking?.serviceName ?? "",
       virtualIp: virtualIpOf(records.map(([, record]) => record)) ?? last?.virtualIp,
-      sourceAffinity: speaking?.sourceAffinity ?? false,
-      masquerade: speaking?.masquerade ?? false,
+      ...balancingOf(speaking ?? usualBalancing),
       backends: records.map(([endpointId, record]) => ({
         endpointId,
         address: record.address,
