@@ -10,6 +10,9 @@ export interface TemplateScope {
   readonly functions?: Readonly<Record<string, TemplateFunction>>;
 }
 
+/** Parentheses are read by recursion, so they need a limit. */
+const deepest = 100;
+
 type Token =
   | { readonly kind: "field"; readonly path: readonly string[] }
   | { readonly kind: "text"; readonly value: string }
@@ -45,6 +48,7 @@ class Action {
   readonly #tokens: readonly Token[];
   readonly #scope: TemplateScope;
   #at = 0;
+  #depth = 0;
 
   constructor(text: string, tokens: readonly Token[], scope: TemplateScope) {
     this.#text = text;
@@ -76,7 +80,9 @@ class Action {
       case "field":
         return this.#field(token.path);
       case "open": {
+        if (++this.#depth > deepest) throw refuse(this.#text, `more than ${deepest} levels of parentheses`);
         const value = this.#expression();
+        this.#depth -= 1;
         if (this.#tokens[this.#at]?.kind !== "close") throw refuse(this.#text, "unclosed left paren");
         this.#at += 1;
         return value;

@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../base/errors.ts";
+import { parseForeignJson } from "../base/json.ts";
 import { findJsonFault } from "../base/json-fault.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { fileOnlyKeys, type Option, options, strayKeys } from "./options.ts";
@@ -90,7 +91,7 @@ function parseObject(path: string, text: string): Readonly<Record<string, unknow
   if (text.trim() === "") return {};
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseForeignJson(text);
   } catch (cause) {
     const { why, at } = findJsonFault(text) ?? { why: messageOf(cause), at: 0 };
     const before = text.slice(0, at).split("\n");
@@ -130,8 +131,13 @@ function toValue(path: string, option: Option, key: string, value: unknown): Val
     case "map":
     case "switches":
       if (!isMap) throw refuse("an object");
+      if (Object.values(value).flat().some(isObject)) throw refuse("an object of texts");
       return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, String(item)]));
   }
+}
+
+function isObject(value: unknown): boolean {
+  return typeof value === "object" && value !== null;
 }
 
 /** Converts `[{"base":"10.0.0.0/8","size":24}]` to the flag's format. */
@@ -184,6 +190,7 @@ function ulimitTexts(value: object, refuse: (wanted: string) => SyntaxError): re
   return Object.entries(value).map(([key, item]) => {
     const { name = key, soft, hard } = fieldsOf(item);
     if (!Number.isInteger(soft) || !Number.isInteger(hard)) throw refuse("an object of limits with Soft and Hard");
+    if (typeof name !== "string") throw refuse("an object of limits whose Name is a text");
     return `${name}=${soft}:${hard}`;
   });
 }

@@ -89,9 +89,15 @@ export function encodeEndpoint(record: EndpointRecord): string {
   });
 }
 
+const countJson = z.object({ Count: z.int() });
+
+/** A missing or damaged value counts as 0, so that containers can come and go, and the audit can repair it. */
 export function decodeCount(value: string | undefined): number {
-  const json = (value === undefined ? null : JSON.parse(value)) as { readonly Count?: unknown } | null;
-  return typeof json?.Count === "number" ? json.Count : 0;
+  try {
+    return value === undefined ? 0 : countJson.parse(JSON.parse(value)).Count;
+  } catch {
+    return 0;
+  }
 }
 
 export function encodeCount(count: number): string {

@@ -21,8 +21,13 @@ export function parseEntry(text: string): Entry | undefined {
     const { log, stream, time, attrs } = JSON.parse(text) as Partial<Entry>;
     if (typeof log !== "string" || typeof time !== "string") return undefined;
     if (stream !== "stdout" && stream !== "stderr") return undefined;
-    return { log, stream, time, ...(attrs === undefined ? {} : { attrs }) };
+    return { log, stream, time, ...(isTextMap(attrs) && { attrs }) };
   } catch {
     return undefined;
   }
+}
+
+function isTextMap(value: unknown): value is NonNullable<Entry["attrs"]> {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
+  return Object.values(value).every((item) => typeof item === "string");
 }

@@ -70,20 +70,26 @@ function readChunked(socket: Duplex, head: Buffer): Promise<{ readonly body: Buf
   return collect(socket, head, decodeChunked);
 }
 
-/** Decodes a chunked body (RFC 9112 s7.1) without trailers; undefined if it is incomplete. */
+/** Decodes a chunked body (RFC 9112 s7.1) and skips its trailers; undefined if it is incomplete. */
 export function decodeChunked(bytes: Buffer): { readonly body: Buffer; readonly rest: Buffer } | undefined {
   const parts: Buffer[] = [];
   let at = 0;
   for (;;) {
     const lineEnd = bytes.indexOf("\r\n", at);
     if (lineEnd < 0) return undefined;
-    const size = Number.parseInt(bytes.toString("latin1", at, lineEnd), 16);
-    if (!Number.isInteger(size) || size < 0) throw new SyntaxError("invalid chunk size in request body");
-    const start = lineEnd + 2;
-    if (bytes.length < start + size + 2) return undefined;
-    if (size === 0) return { body: Buffer.concat(parts), rest: bytes.subarray(start + 2) };
-    parts.push(bytes.subarray(start, start + size));
-    at = start + size + 2;
+    const [, digits] = /^([\da-f]{1,16})[ \t]*(?:;|$)/i.exec(bytes.toString("latin1", at, lineEnd)) ?? [];
+    if (digits === undefined) throw new SyntaxError("invalid chunk size in request body");
+    const size = Number.parseInt(digits, 16);
+    if (size === 0) {
+      const bodyEnd = bytes.indexOf("\r\n\r\n", lineEnd);
+      return bodyEnd < 0 ? undefined : { body: Buffer.concat(parts), rest: bytes.subarray(bodyEnd + 4) };
+    }
+    const [start, end] = [lineEnd + 2, lineEnd + 2 + size];
+    if (bytes.length < end + 2) return undefined;
+    // compat: Go's words
+    if (bytes.toString("latin1", end, end + 2) !== "\r\n") throw new SyntaxError("malformed chunked encoding");
+    parts.push(bytes.subarray(start, end));
+    at = end + 2;
   }
 }
 
