@@ -21,7 +21,7 @@ export interface Part {
 /** The folders with the files of each part. The parts run in this order. */
 const folders: Readonly<Record<PartName, readonly string[]>> = {
   check: [],
-  unit: ["src/**/*.test.ts", "tools/*.test.ts", "test/faults/*.test.ts"],
+  unit: ["src/**/*.test.ts", "tools/*.test.ts", "test/faults/*.test.ts", "test/fuzz/*.test.ts"],
   simulation: ["test/simulation/**/*.test.ts"],
   integration: ["test/conformance/*.test.ts", "test/integration/*.test.ts"],
   // These tests run alone, because they need the whole machine, or decide by the time until an answer comes whether
@@ -174,7 +174,8 @@ function needsOf(parts: readonly Part[]): readonly string[] {
 if (import.meta.main) {
   const words = process.argv.slice(2);
   const isFaults = words[0] === "faults";
-  const parts = isFaults ? [] : chooseTests(fileURLToPath(new URL("..", import.meta.url)), words);
+  const parts =
+    isFaults || words[0] === "fuzz" ? [] : chooseTests(fileURLToPath(new URL("..", import.meta.url)), words);
   // If the words are invalid, the run itself reports it.
   const needs = typeof parts === "string" ? [] : isFaults ? ["first_tests", "all_tests"] : needsOf(parts);
   process.stdout.write(`${needs.join("\n")}\n`);

@@ -64,6 +64,25 @@ export const scriptCommands: readonly Command[] = [
     },
   },
   {
+    name: "test fuzz",
+    summary: "Give Weft's parsers damaged input, and check that they read or refuse it",
+    details: "The same seed gives the same inputs.",
+    takes: [{ name: "TARGET", about: "only this parser, such as daemon-json (default: all)", isOptional: true }],
+    options: {
+      seed: {
+        about: "the number that decides about the inputs (default: a random one)",
+        value: "N",
+        takes: wholeNumber,
+      },
+      minutes: { about: "how long to go on (default 5)", value: "M", takes: wholeNumber },
+    },
+    example: "weft test fuzz --seed 7 --minutes 20 labels",
+    run: (given) => {
+      const options = ["seed", "minutes"].map((name) => given.value(name) ?? "");
+      return runScript("test/fuzz/run.ts", [...options, ...given.words]);
+    },
+  },
+  {
     name: "bench",
     summary: "Measure Weft and Docker 28 side by side",
     takes: [

@@ -1,0 +1,113 @@
+import assert from "node:assert/strict";
+import dnsPacket from "dns-packet";
+import { DecodeError } from "../../src/base/errors.ts";
+import { parseCidr, parseIp, parseMac } from "../../src/base/ip.ts";
+import {
+  blockBytes,
+  decodeBlock,
+  decodeRecords,
+  encodeEntry,
+  type TarEntry,
+  withRecords,
+} from "../../src/engine/files/tar.ts";
+import { decodeDbMessage, encodeDbMessage } from "../../src/gossip/networkdb/codec.ts";
+import { decodeSerf, encodeSerf } from "../../src/gossip/serf/codec.ts";
+import { encodeMessage } from "../../src/gossip/swim/codec.ts";
+import { decodePacket, encodeCompound, encodeCompressed } from "../../src/gossip/swim/packet.ts";
+import { decodeAddress, newAddress } from "../../src/kernel/netlink/address.ts";
+import { decodeMessages, type MessageBuilder, type NetlinkMessage } from "../../src/kernel/netlink/codec.ts";
+import { decodeLink, newLink } from "../../src/kernel/netlink/link.ts";
+import { decodeNeighbour, newNeighbour } from "../../src/kernel/netlink/neighbour.ts";
+import { decodeQuery, encodeEmpty, isAnswerTo, rcode, unanswerable } from "../../src/wire/dns/codec.ts";
+import { encode, MsgpackReader } from "../../src/wire/msgpack/codec.ts";
+import type { Target } from "./fuzz.ts";
+
+const mac = parseMac("02:42:0a:00:00:02");
+const unhex = (text: string) => Buffer.from(text, "hex");
+const ping = unhex(
+  "0085a55365714e6f01a44e6f6465a26232aa536f7572636541646472a4c0a8010aaa536f75726365506f7274cd1f0aaa536f757263654e6f6465a26131",
+);
+const alive = unhex(
+  "0486ab496e6361726e6174696f6e01a44e6f6465a26131a441646472a4c0a8010aa4506f7274cd1f0aa44d657461a0a356736ea6010502000000",
+);
+const file: TarEntry = {
+  ...{ name: "dir/file", kind: "file", mode: 0o644, uid: 1, gid: 2, sizeBytes: 5, mtimeSeconds: 1e9, linkName: "" },
+  ...{ device: { major: 0, minor: 0 }, xattrs: new Map() },
+};
+
+function decoder(name: string, samples: Target["samples"], parse: Target["parse"]): Target {
+  return { name, samples, parse, refusals: [DecodeError], hasOwnTest: true };
+}
+
+function netlink(name: string, decode: (message: NetlinkMessage) => unknown, ...samples: MessageBuilder[]): Target {
+  const messages = samples.map((builder) => Uint8Array.from(builder.finish(1)));
+  return decoder(`netlink-${name}`, messages, (input) => decodeMessages(input).map(decode));
+}
+
+/** Gives a header the checksum of its damaged bytes, without which the decoder would look no further. */
+function withChecksum(input: Buffer): Buffer {
+  const block = Buffer.alloc(blockBytes);
+  input.copy(block);
+  const sum = block.fill(" ", 148, 156).reduce((total, byte) => total + byte, 0);
+  block.write(`${sum.toString(8).padStart(6, "0")}\0`, 148);
+  return block;
+}
+
+export const binaryTargets: readonly Target[] = [
+  netlink(
+    "link",
+    decodeLink,
+    newLink({ type: "veth", name: "v0", mtuBytes: 1450, master: 5, peer: { namespaceFd: 9, name: "eth0", mac } }),
+    newLink({
+      ...{ type: "vxlan", name: "x", mtuBytes: 1450, namespaceFd: 9, vni: 7 },
+      ...{ portHostOrder: 4789, outerFamily: 4, local: parseIp("10.0.0.1") },
+    }),
+  ),
+  netlink(
+    "address",
+    decodeAddress,
+    newAddress(3, parseCidr("fd00::2/64"), true),
+    newAddress(3, parseCidr("10.0.0.2/24"), false),
+  ),
+  netlink("neighbour", decodeNeighbour, newNeighbour({ kind: "fdb", linkIndex: 4, mac, vtep: parseIp("fd00::9") })),
+  decoder(
+    "msgpack",
+    [encode({ a: [1, -70_000, 2n ** 60n, null, true], b: { c: "text", d: unhex("00ff") } })],
+    (input) => new MsgpackReader(input).value("input"),
+  ),
+  decoder("memberlist", [ping, alive, encodeCompound([ping, alive]), encodeCompressed(alive)], (input) => {
+    for (const message of decodePacket(input, []).messages) {
+      const bytes = encodeMessage(message);
+      assert.deepEqual(decodePacket(bytes, []).messages.map(encodeMessage), [bytes]);
+    }
+  }),
+  decoder("networkdb", [unhex("08011216080110031a0c61316232633364346535663622026e31")], (input) => {
+    const message = decodeDbMessage(input);
+    assert.deepEqual(decodeDbMessage(Buffer.from(encodeDbMessage(message))), message);
+  }),
+  decoder(
+    "serf",
+    [
+      encodeSerf({ kind: "join", time: 3, node: "n1" }),
+      encodeSerf({ kind: "event", time: 1, name: "jl a", payload: ping }),
+    ],
+    decodeSerf,
+  ),
+  decoder(
+    "dns",
+    [
+      dnsPacket.encode({ type: "query", questions: [{ type: "A", name: "tasks.web" }] }),
+      // This query has an OPT record.
+      unhex("123401000001000000000001037765620000210001" + "00002904d0000000000000"),
+    ],
+    (input) => {
+      if (unanswerable(input) !== undefined) return;
+      const query = decodeQuery(input);
+      assert.ok(isAnswerTo(query, encodeEmpty(query, rcode.noError)));
+    },
+  ),
+  decoder("tar-header", [encodeEntry(file)], (input) => decodeBlock(withChecksum(input), 0)),
+  decoder("tar-records", ["12 path=a/b\n13 mtime=1.5\n10 size=7\n25 SCHILY.xattr.user.a=b\n"], (input) =>
+    withRecords(file, decodeRecords(input, 0), 0),
+  ),
+];

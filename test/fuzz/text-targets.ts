@@ -1,0 +1,187 @@
+import assert from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import { ZodError } from "zod";
+import { EngineError } from "../../src/base/errors.ts";
+import { expandTemplate } from "../../src/base/go-template.ts";
+import { decodeCount, decodeEndpoint, encodeCount, encodeEndpoint } from "../../src/cluster-store/records/endpoint.ts";
+import { decodePools, usedPools } from "../../src/cluster-store/records/pools.ts";
+import { buildConfig } from "../../src/daemon/config.ts";
+import { parseConfigFile, textOf } from "../../src/daemon/config-file.ts";
+import { options } from "../../src/daemon/options.ts";
+import { parseDockerfile } from "../../src/engine/dockerfile/parse.ts";
+import { expandWords } from "../../src/engine/dockerfile/variables.ts";
+import { entryFormatter, parseEntry } from "../../src/engine/logs/entry.ts";
+import { defaultSettings } from "../../src/http-routing/haproxy/settings.ts";
+import { SharedNames } from "../../src/http-routing/labels/traefik-names.ts";
+import { decodeService, encodeService } from "../../src/http-routing/node-messages.ts";
+import { readService } from "../../src/http-routing/service.ts";
+import { ServiceSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
+import { decodeChunked } from "../../src/wire/http/hijack.ts";
+import type { Target } from "./fuzz.ts";
+
+/** Reads lines of the form `label=value` as a service's labels. The nodes must accept what the manager makes of them. */
+function readLabels(input: Buffer): void {
+  const pairs = input
+    .toString()
+    .split("\n")
+    .map((line) => line.split(/=(.*)/s));
+  const labels = Object.fromEntries(pairs.map(([name = "", value = ""]) => [name, value]));
+  const spec = { annotations: { name: "web", labels }, task: { networks: [{ target: "n1" }] } };
+  const swarm = {
+    networkOf: () => ({ name: "cloth", driver: "overlay" }),
+    secretOf: () => undefined,
+    traefikNames: () => new SharedNames([labels]),
+  };
+  const read = readService(create(ServiceSchema, { id: "s1", spec }), swarm, [
+    { ...defaultSettings, readsTraefik: true },
+  ]);
+  if (read === undefined) return;
+  // The readers report every error as a fault of the labels, also their own mistakes.
+  for (const { reason } of read.faults)
+    assert.doesNotMatch(reason, /^Cannot read prop|is not (a function|iterable)$|call stack/);
+  decodeService(encodeService(read.service));
+}
+
+const lines = (prefix: string, ...rests: readonly string[]) => rests.map((rest) => prefix + rest).join("\n");
+
+export const textTargets: readonly Target[] = [
+  {
+    name: "http-chunks",
+    samples: ['4\r\n{"a"\r\nA;x=y\r\n:"0123456"\r\n1\r\n}\r\n0\r\n\r\nstdin'],
+    refusals: [SyntaxError],
+    parse(input) {
+      const { rest } = decodeChunked(input) ?? {};
+      if (rest === undefined) return;
+      assert.match(
+        input.toString("latin1", 0, input.length - rest.length),
+        /\r\n\r\n$/,
+        "a part of the body became stdin",
+      );
+    },
+  },
+  {
+    name: "labels",
+    samples: [
+      lines(
+        "com.docker.lb.",
+        "hosts=a.example,*.b.example",
+        "port=80",
+        "context_root=/app",
+        "context_root_rewrite=true",
+      ),
+      lines(
+        "com.docker.lb.",
+        "hosts=a.example",
+        "port=80",
+        "redirects=http://a.example,https://b.example",
+        "max_fails=3",
+        "fail_timeout=10s",
+        "sticky_session_cookie=id",
+      ),
+      `${lines("com.docker.lb.", "hosts=a.example", "port=80")}\n${lines("weft.http.", "sticky=header:X-Id", "drain=90s")}`,
+      "com.docker.ucp.mesh.http.1=external_route=http://a.example,internal_port=80,redirect=https://b.example",
+      lines(
+        "traefik.http.",
+        "routers.a.rule=Host(`a.example`) && (PathPrefix(`/p`) || Path(`/q`))",
+        "services.a.loadbalancer.server.port=80",
+      ),
+      lines(
+        "traefik.http.",
+        "routers.a.rule=Host(`a.example`) && PathPrefix(`/p`)",
+        "routers.a.middlewares=m",
+        "middlewares.m.stripprefix.prefixes=/p",
+        "services.a.loadbalancer.server.port=80",
+      ),
+      lines(
+        "traefik.tcp.",
+        "routers.d.rule=HostSNI(`d.example`)",
+        "routers.d.tls.passthrough=true",
+        "services.d.loadbalancer.server.port=5432",
+      ),
+    ],
+    words: ["`", "&&", "||", "!", "Host(`", "@file", "$", "#"],
+    refusals: [],
+    parse: readLabels,
+  },
+  {
+    name: "dockerfile",
+    samples: [
+      '# escape=\\\nARG V=1\nFROM --platform=linux a:$V AS b\nENV A="b c" \\\n D=e\nCOPY --from=b --chmod=755 ["a", "b"]\nEXPOSE 80/tcp\n',
+      'FROM a\nRUN --mount=type=cache,target=/c <<-E cat\n\tx\n\tE\nHEALTHCHECK --interval=5s CMD ["a"]\nONBUILD LABEL a=b\n',
+    ],
+    words: ["ONBUILD ", "<<E", "\\\n", "--a=", "#"],
+    refusals: [EngineError],
+    hasOwnTest: true,
+    parse: (input) => parseDockerfile(input.toString()),
+  },
+  {
+    name: "dockerfile-variables",
+    samples: [`$a "\${a:-\${b:+c}}" '$a' \\$a`, `\${a##*/} \${a%.?z} \${a//b*/c} \${a:?unset}`],
+    words: ["${", "${a:-", "}", "$a", "?"],
+    refusals: [EngineError],
+    parse: (input) =>
+      expandWords(input.toString(), { escapeChar: "\\", lookUp: (name) => (name === "a" ? "/a/b.gz" : undefined) }),
+  },
+  {
+    name: "go-template",
+    samples: ['a {{- .Task.Slot -}} {{/* b */}}{{join "-" (index .Labels `x`) (join "\\n" 1 .Task.Slot)}}'],
+    words: ["{{", "}}", "(join ", "/*", "*/"],
+    refusals: [EngineError],
+    parse: (input) =>
+      expandTemplate(input.toString(), { fields: { Task: { Slot: "1" }, Labels: new Map([["x", "y"]]) } }),
+  },
+  {
+    name: "daemon-json",
+    samples: [
+      '{"hosts":["unix:///run/a.sock","tcp://127.0.0.1:2375"],"tls":false,"labels":["a=b"],"debug":true,"mtu":1400,"bip":"10.1.0.1/16"}',
+      '{"log-driver":"json-file","log-opts":{"max-size":"1m"},"features":{"buildkit":true},"default-shm-size":"64m"}',
+      '{"default-address-pools":[{"base":"10.0.0.0/8","size":24}],"default-ulimits":{"nofile":{"Name":"nofile","Soft":1,"Hard":2}}}',
+      '{"runtimes":{"a":{"path":"/bin/a"}},"default-network-opts":{"bridge":{"com.docker.network.driver.mtu":"1400"}}}',
+      '{"registry-mirrors":["https://a.example"],"proxies":{"http-proxy":"http://a.example:3128"},"dns":["10.0.0.1"],"builder":{}}',
+      '{"cluster-store":"etcd://a.example:2379/p","cluster-advertise":"10.0.0.1:2376","metrics-addr":"127.0.0.1:9323"}',
+    ],
+    words: options.flatMap(({ key }) => (key === undefined ? [] : [`"${key}":"a",`])),
+    refusals: [SyntaxError],
+    parse: (input) => buildConfig(new Map(), parseConfigFile("daemon.json", textOf("daemon.json", input), new Map())),
+  },
+  {
+    name: "log-entry",
+    samples: ['{"log":"a\\u001b\\n","stream":"stdout","attrs":{"tag":"web"},"time":"2026-01-02T03:04:05.000000006Z"}'],
+    refusals: [],
+    parse(input) {
+      const entry = parseEntry(input.toString());
+      if (entry === undefined) return;
+      for (const value of Object.values(entry.attrs ?? {})) assert.equal(typeof value, "string");
+      assert.equal(parseEntry(entryFormatter(entry.stream, "", entry.attrs)(entry.log))?.log, entry.log);
+    },
+  },
+  {
+    name: "store-endpoint",
+    samples: [
+      '{"id":"e1","name":"web","anonymous":false,"myAliases":["a"],"sandbox":"s1","locator":"10.0.0.1","ep_iface":{"addr":"10.1.0.2/24","mac":"02:42:0a:01:00:02","v4PoolID":"GlobalDefault/10.1.0.0/24"}}',
+    ],
+    refusals: [SyntaxError, ZodError],
+    parse(input) {
+      const endpoint = decodeEndpoint(input.toString());
+      assert.deepEqual(decodeEndpoint(encodeEndpoint(endpoint)), endpoint);
+    },
+  },
+  {
+    name: "store-pools",
+    samples: [
+      '{"Scope":"global","Subnets":{"GlobalDefault/10.1.0.0/24/10.1.0.0/25":{"Pool":"10.1.0.0/24","RefCount":1}}}',
+    ],
+    refusals: [SyntaxError, ZodError],
+    parse: (input) => usedPools(decodePools(input.toString())),
+  },
+  {
+    name: "store-count",
+    samples: ['{"Count":3}'],
+    // The audit repairs a count that is wrong, so it must be able to read any.
+    refusals: [],
+    parse(input) {
+      const count = decodeCount(input.toString());
+      assert.equal(decodeCount(encodeCount(count)), count);
+    },
+  },
+];
