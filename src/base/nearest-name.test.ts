@@ -9,3 +9,9 @@ test("the known name that was meant: letters missing, doubled, wrong or swapped,
   assert.deepEqual(["dmeo", "insecureRegistrys"].map(meant), ["demo", "insecure-registries"]);
   assert.deepEqual(["stop", "up", ""].map(meant), [undefined, undefined, undefined]);
 });
+
+test("a very long name is not compared letter by letter", () => {
+  const before = process.threadCpuUsage();
+  assert.equal(nearestName(`metrics-a${"ddr".repeat(20_000)}`, Array(1000).fill("metrics-addr")), undefined);
+  assert.ok(process.threadCpuUsage(before).user < 500_000);
+});

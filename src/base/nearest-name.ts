@@ -8,13 +8,14 @@ export function nearestName(typed: string, known: readonly string[]): string | u
       .replaceAll("_", "-")
       .toLowerCase();
   const wanted = plain(typed);
+  const farthest = Math.max(1, Math.floor(wanted.length / 4));
   const ranked = known
+    // Names whose lengths differ too much cannot be near, and comparing a very long one would take seconds.
+    .filter((name) => Math.abs(plain(name).length - wanted.length) <= farthest)
     .map((name) => ({ name, distance: distance(wanted, plain(name)) }))
     .sort((a, b) => a.distance - b.distance);
   const [nearest] = ranked;
-  return nearest !== undefined && nearest.distance <= Math.max(1, Math.floor(wanted.length / 4))
-    ? nearest.name
-    : undefined;
+  return nearest !== undefined && nearest.distance <= farthest ? nearest.name : undefined;
 }
 
 /** The number of letters to add, drop or change, or of neighbours to swap (optimal string alignment). */
