@@ -10,6 +10,7 @@ import { quantile, type Row, table } from "./figures.ts";
 import { localNetworking } from "./local.ts";
 import { inContainer, interleaved, timed, withServer } from "./measure.ts";
 import { benchServices } from "./services-run.ts";
+import { benchTakeOver } from "./take-over.ts";
 
 const runs = Number(process.argv[2] ?? "7");
 const only = process.argv[3];
@@ -289,4 +290,5 @@ async function main(): Promise<void> {
 }
 
 if (only === "services") await benchServices(runs);
+else if (only === "take-over") await benchTakeOver(runs);
 else await main();

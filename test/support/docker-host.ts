@@ -49,13 +49,16 @@ export async function inspectAll(host: WholeHost): Promise<Inspected> {
 const reasons: readonly (readonly [string, RegExp])[] = [
   ["Weft's own directories", /(Path|Mountpoint|\.SandboxKey)$|^containers\..*\.Mounts\.\/.*\.Source$/],
   ["the names of storage drivers", /\.(Driver|GraphDriver\..*)$/],
-  ["another run", /\.State\.(Pid|StartedAt|FinishedAt|Health\..*)$|\.SandboxID$/],
+  ["another run", /\.State\.(Pid|StartedAt|FinishedAt|Health\..*)$|\.(SandboxID|ExecIDs)$/],
   ["a new connection to each network, as after every start", /EndpointID$|MacAddress$/],
   ["addresses that nobody has chosen", /^(?!.*networks\.one\.).*\.(IPAddress|IPv4Address)$/i],
   ["the default bridge, which also dockerd makes anew at each start", /NetworkID$|^networks\.bridge\.(Id|Created)$/],
   ["no record of the classic builder's steps", /^images\..*\.Parent$/],
   ["names are given at the take-over", /\.LastTagTime$/],
-  ["empty objects as null", /\.(DriverOpts|IPAMConfig)$|^networks\.(cloth|ingress)\.Labels$|gwbridge\.IPAM\.Options$/],
+  [
+    "empty objects as null",
+    /\.(DriverOpts|IPAMConfig)$|^networks\.(cloth|back|ingress)\.Labels$|gwbridge\.IPAM\.Options$/,
+  ],
   ["containers on the host's network are not listed", /^networks\.host\.Containers/],
   ["exposed ports are listed on internal networks too", /^containers\.\/inside\.NetworkSettings\.Ports\./],
   ["names that the default bridge does not resolve", /\.Networks\.bridge\.DNSNames$/],

@@ -1,0 +1,204 @@
+// A host of Docker 28 with 40 containers, which manages a swarm of three with 20 services, is taken over under requests
+// and goes back: ./weft bench RUNS take-over. Fails if `inspect` says something else afterwards without a known reason.
+import { spawn } from "node:child_process";
+import { loadavg, uptime } from "node:os";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { toolboxArchive } from "../src/lab/mod.ts";
+import { inspectAll, type Json, tenContainers, unnamedDifferences } from "../test/support/docker-host.ts";
+import { type Dockerd, withDockerd } from "../test/support/dockerd.ts";
+import { command, eventually } from "../test/support/lab.ts";
+import { dockerTools, startDockerd, WholeHost } from "../test/support/whole-host.ts";
+import { home, must } from "./engines.ts";
+import { quantile } from "./figures.ts";
+import { asks, image, thirtyContainers, twentyServices } from "./take-over-host.ts";
+
+/** The namespace of the switch between the hosts, and of the clients outside. */
+const outside = "wbtake";
+const addressOf = (host: number) => `10.30.89.${host}`;
+
+/** A way by which a client gets answers. `answers` gives the machine's uptime at each of them, in seconds. */
+interface Path {
+  readonly name: string;
+  answers(): Promise<readonly number[]>;
+}
+
+export async function benchTakeOver(runs: number): Promise<void> {
+  await using host = await WholeHost.open(dockerTools);
+  await using _ = await openSwitch();
+  await plug(String(host.pid), ["nsenter", "--target", String(host.pid), "--net"], 1);
+  const worker = (number: number) => {
+    const name = `${outside}${number}`;
+    return { name, version: "28", before: () => plug(name, ["nsenter", `--net=/run/netns/${name}`], number) } as const;
+  };
+  await withDockerd(worker(2), (second) =>
+    withDockerd(worker(3), async (third) => {
+      await fill(host, [second, third]);
+      await measure(host, second, runs);
+    }),
+  );
+}
+
+async function openSwitch(): Promise<AsyncDisposable> {
+  const remove = async () => void (await command(["ip", "netns", "del", outside]));
+  await remove();
+  await must(["ip", "netns", "add", outside]);
+  await must(["ip", "-n", outside, "link", "add", "br0", "up", "type", "bridge"]);
+  await must(["ip", "-n", outside, "addr", "add", `${addressOf(254)}/24`, "dev", "br0"]);
+  return { [Symbol.asyncDispose]: remove };
+}
+
+/** Lays a cable from the switch to a namespace. `inside` runs a program there. */
+async function plug(namespace: string, inside: readonly string[], number: number): Promise<void> {
+  const port = `port${number}`;
+  await must(["ip", "link", "add", port, "netns", outside, "type", "veth", "peer", "name", "eth0", "netns", namespace]);
+  await must(["ip", "-n", outside, "link", "set", port, "master", "br0", "up"]);
+  await must([...inside, "ip", "addr", "add", `${addressOf(number)}/24`, "dev", "eth0"]);
+  await must([...inside, "ip", "link", "set", "eth0", "up"]);
+  await must([...inside, "ip", "route", "add", "default", "via", addressOf(254)]);
+}
+
+async function fill(host: WholeHost, workers: readonly Dockerd[]): Promise<void> {
+  await host.ok(startDockerd);
+  await host.ok(`set -- ${await toolboxArchive()}; ${tenContainers}; docker tag toolbox ${image}`);
+  await host.ok(`docker swarm init --advertise-addr ${addressOf(1)}`);
+  const token = await host.ok("docker swarm join-token -q worker");
+  for (const { ok } of workers) {
+    await ok("tag", "toolbox:latest", image);
+    await ok("swarm", "join", "--token", token, `${addressOf(1)}:2377`);
+  }
+  await host.ok(twentyServices);
+  await host.ok(thirtyContainers);
+}
+
+async function measure(host: WholeHost, worker: Dockerd, runs: number): Promise<void> {
+  const running = await listRunning(host);
+  await settle(host, running);
+  using clients = openClients(host);
+  const all = [...clients.paths, ...(await containersPaths(host, worker))];
+  await sleep(5000);
+  // dockerd's mesh needs IPVS, which not every kernel has.
+  const paths: Path[] = [];
+  for (const path of all) {
+    if ((await path.answers()).length > 0) paths.push(path);
+    else console.log(`no answer under dockerd, so not measured: ${path.name}`);
+  }
+  const ways = [
+    { title: "to Weft", script: "weft take-over", gaps: [] as number[][] },
+    { title: "back to Docker", script: "weft take-over --back", gaps: [] as number[][] },
+    { title: "a restart of Docker", script: restartDockerd(running), gaps: [] as number[][] },
+  ];
+  for (let run = 0; run < runs; run++) {
+    const before = await inspectEverything(host);
+    for (const { title, script, gaps } of ways) {
+      const began = uptime();
+      console.log(`== ${title}, at load ${loadavg()[0]?.toFixed(1)}\n${await host.ok(script)}`);
+      await settle(host, running);
+      console.log(`everything runs again after ${(uptime() - began).toFixed(1)} s`);
+      gaps.push(await longestGaps(paths, began));
+      for (const difference of unnamedDifferences(before, await inspectEverything(host))) {
+        console.log(`another answer of inspect: ${JSON.stringify(difference)}`);
+        process.exitCode = 1;
+      }
+    }
+  }
+  const titles = ways.map(({ title }) => title).join(" | ");
+  console.log(`\n| longest time without an answer, in seconds | ${titles} |\n|---|---|---|---|`);
+  for (const [at, { name }] of paths.entries()) {
+    const cells = ways.map(({ gaps }) => spread(gaps.map((run) => run[at] ?? Number.NaN)));
+    console.log(`| ${name} | ${cells.join(" | ")} |`);
+  }
+}
+
+/** A script that restarts dockerd and these containers. Those that need another one start at the second attempt. */
+function restartDockerd(running: string): string {
+  const start = `printf '%s\\n' ${running.replaceAll("\n", " ")} | xargs -P 0 -n 1 docker start >/dev/null`;
+  return `pid=$(cat /run/docker.pid); kill $pid; while kill -0 $pid 2>/dev/null; do sleep 0.1; done
+    ${startDockerd}
+    ${start} || ${start}`;
+}
+
+function spread(samples: number[]): string {
+  const [median, least, most] = [0.5, 0, 1].map((share) => quantile(samples, share).toFixed(1));
+  return samples.length === 1 ? `${median}` : `${median} (${least}..${most})`;
+}
+
+const listRunning = (host: WholeHost) => host.ok("docker ps --filter is-task=false --format '{{.Names}}' | sort");
+
+/** Waits until these containers and all services run, and all nodes are ready. */
+async function settle(host: WholeHost, running: string): Promise<void> {
+  await eventually("all containers run", 120_000, async () => (await listRunning(host)) === running);
+  await eventually("all services run", 120_000, async () => {
+    const { code, stdout } = await host.run("docker service ls --format '{{.Replicas}} {{.Name}}'");
+    return code === 0 && [...stdout.matchAll(/^(\d+)\/(\d+)(?!.*completed)/gm)].every(([, is, ought]) => is === ought);
+  });
+  await eventually("all nodes are ready", 120_000, async () => {
+    return (await host.ok("docker node ls --format '{{.Status}}' | sort -u")) === "Ready";
+  });
+}
+
+async function inspectEverything(host: WholeHost): Promise<object> {
+  const ofSwarm = async (kind: string) => {
+    const found = JSON.parse(await host.ok(`docker ${kind} inspect $(docker ${kind} ls -q)`)) as readonly Json[];
+    return [`${kind}s`, Object.fromEntries(found.map((one) => [(one["Spec"] as Json)["Name"] ?? one["ID"], one]))];
+  };
+  const kinds = await Promise.all(["service", "node", "secret", "config"].map(ofSwarm));
+  return { ...(await inspectAll(host)), ...Object.fromEntries(kinds) };
+}
+
+/** The clients outside the hosts. */
+function openClients({ pid }: WholeHost): Disposable & { readonly paths: readonly Path[] } {
+  const urls = {
+    "Docker's API on its socket": `/proc/${pid}/root/run/docker.sock`,
+    "a container's published port": `http://${addressOf(1)}:8080/`,
+    "a service on this host, by its port there": `http://${addressOf(1)}:8081/`,
+    "a service on a worker, by its port there": `http://${addressOf(2)}:8082/`,
+    "the routing mesh, in by this host": `http://${addressOf(1)}:8083/`,
+    "the routing mesh, in by a worker": `http://${addressOf(2)}:8083/`,
+  };
+  const words = Object.values(urls).map((url, at) => `${at}=${url}`);
+  const program = [process.execPath, `${home}/bench/take-over-client.ts`, ...words];
+  const child = spawn("nsenter", [`--net=/run/netns/${outside}`, ...program], { stdio: ["pipe", "pipe", "inherit"] });
+  const times = words.map((): number[] => []);
+  createInterface({ input: child.stdout }).on("line", (line) => {
+    const [at = 0, time = 0] = line.split(" ").map(Number);
+    times[at]?.push(time);
+  });
+  return {
+    paths: Object.keys(urls).map((name, at) => ({ name, answers: async () => times[at] ?? [] })),
+    [Symbol.dispose]: () => void child.stdin.end(),
+  };
+}
+
+/** The clients in containers, which ask by name. */
+async function containersPaths(host: WholeHost, worker: Dockerd): Promise<readonly Path[]> {
+  const times = ({ stdout }: { readonly stdout: string }) => stdout.split("\n").filter(Boolean).map(Number);
+  const fromWorker = async (name: string, service: string): Promise<Path> => {
+    const client = `asks-${service}`;
+    await worker.ok("run", "-d", "--name", client, "--network", "cloth", image, "sh", "-c", asks(`http://${service}/`));
+    return { name, answers: async () => times(await worker.docker("exec", client, "cat", "/answers")) };
+  };
+  return [
+    {
+      name: "container to container on this host, by name",
+      answers: async () => times(await host.run("docker exec asker cat /answers")),
+    },
+    await fromWorker("a worker's container to a service on this host, by name", "own"),
+    await fromWorker("a worker's container to a service on the workers, by name", "away"),
+  ];
+}
+
+/** For each path, the longest time between two answers since `began`. Waits until each has answered again. */
+async function longestGaps(paths: readonly Path[], began: number): Promise<number[]> {
+  const now = uptime();
+  const gaps: number[] = [];
+  for (const { name, answers } of paths) {
+    const times = await eventually(`${name} answers again`, 60_000, async () => {
+      const all = await answers();
+      return (all.at(-1) ?? 0) > now && all;
+    });
+    const since = times.slice(Math.max(0, times.findIndex((time) => time > began) - 1));
+    gaps.push(Math.max(...since.slice(1).map((time, at) => time - (since[at] ?? time))));
+  }
+  return gaps;
+}
