@@ -12,6 +12,7 @@ import { openAnswers } from "./differential/builds/answers.ts";
 import { type BuildCase, type Builder, readCases } from "./differential/builds/cases.ts";
 import { build, linesThatCount, linesThatDiffer } from "./differential/builds/compare.ts";
 import { importImages } from "./differential/builds/images.ts";
+import { removeImage } from "./differential/builds/result.ts";
 import { serveFiles } from "./differential/builds/served.ts";
 
 const cases = readCases(
@@ -25,8 +26,15 @@ test("images are built by weftd as by dockerd 28", { timeout: 3_600_000 }, async
   await using dockerd = dockerdOnDemand();
   const answers = await openAnswers(cases);
   const answerOf = async (one: BuildCase, builder: Builder, socket: string, whose: "dockerd" | "weftd") => {
-    const lines = await build(one, builder, { socket, configuration: plugins.path, isDockerd: whose === "dockerd" });
-    return { one, builder, lines: linesThatCount(one, builder, lines) };
+    const place = { socket, configuration: plugins.path, isDockerd: whose === "dockerd" };
+    const needed = [...basesOf(one), one];
+    try {
+      for (const base of basesOf(one)) await build(base, builder, place);
+      return { one, builder, lines: linesThatCount(one, builder, await build(one, builder, place)) };
+    } finally {
+      // Each image that stays would make all later cases slower.
+      for (const { name } of needed.toReversed()) await removeImage(socket, `b:${name}`);
+    }
   };
   await withLab("wb669", 1, async (lab) => {
     const { socket, namespace } = lab.host(1);
@@ -34,18 +42,14 @@ test("images are built by weftd as by dockerd 28", { timeout: 3_600_000 }, async
     await using _ = await serveFiles(namespace);
     for (const one of cases) {
       for (const builder of one.builders) {
-        await t.test(`${one.name}, ${builder}`, async () => {
-          const ask = async () => {
-            const theirs = await dockerd.socket();
-            for (const base of basesOf(one)) await answerOf(base, builder, theirs, "dockerd");
-            return await answerOf(one, builder, theirs, "dockerd");
-          };
+        await t.test(`${one.name}, ${builder}`, async (t) => {
+          const ask = async () => await answerOf(one, builder, await dockerd.socket(), "dockerd");
           const [ours, asked] = await Promise.all([
             answerOf(one, builder, socket, "weftd"),
             isAllAsked ? ask() : undefined,
           ]);
           if (asked === undefined && answers.has(ours)) return;
-          if (asked === undefined) console.log(`${one.name}, ${builder}: not in answers.txt, so dockerd is asked`);
+          if (asked === undefined) t.diagnostic("this result is not in answers.txt, so dockerd is asked");
           const theirs = asked ?? (await ask());
           answers.note(theirs);
           const found = linesThatDiffer(theirs.lines, ours.lines).join("\n");
@@ -57,7 +61,7 @@ test("images are built by weftd as by dockerd 28", { timeout: 3_600_000 }, async
   if (isAllAsked) await answers.save();
 });
 
-/** The cases whose images a case starts from. dockerd may not have been asked about them. */
+/** The cases whose images a case starts from. */
 function basesOf({ files }: BuildCase): readonly BuildCase[] {
   return cases.filter(({ name }) => files.get("Dockerfile")?.includes(`FROM b:${name}\n`));
 }

@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { command, succeeds } from "../../../support/lab.ts";
 import { linesOnlyIn } from "../../../support/same-commands.ts";
 import type { BuildCase, Builder } from "./cases.ts";
-import { fileLines, imageLines, removeImage } from "./result.ts";
+import { fileLines, imageLines } from "./result.ts";
 import { buildxLines, classicLines } from "./said.ts";
 import { tolerated } from "./tolerated.ts";
 
@@ -48,7 +48,6 @@ export async function build(one: BuildCase, builder: Builder, place: Place): Pro
     const client = builder === "classic" ? "docker" : '"$DOCKER_CONFIG/cli-plugins/docker-buildx"';
     // dockerd's two builders have a cache each and ours has one for both, so what it has would not say the same.
     const line = one.command ?? `${client} build --no-cache -t ${image} ${flags} .`;
-    await removeImage(place.socket, image);
     const words = ["env", "-C", context, ...settings, "TOKEN=t0ken", "WORD=w0rd", "timeout", "100", "sh", "-c", line];
     const { code, output } = await command(words);
     const said = (builder === "classic" ? classicLines : buildxLines)(output.replaceAll(directory, "$D"));
