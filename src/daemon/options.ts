@@ -326,7 +326,7 @@ export const strayKeys = "(stray keys)";
 /** Keys of daemon.json that no flag has. */
 export const fileOnlyKeys: readonly { readonly key: string; readonly status: OptionStatus }[] = [
   { key: "proxies", status: done },
-  { key: "builder", status: ignored("the build cache stays until it is pruned") },
+  { key: "builder", status: ignored("the build cache shrinks by itself when the disk is nearly full") },
   { key: "network-diagnostic-port", status: ignored("there is no diagnostic server; see 'weft status'") },
   { key: "deprecated-key-path", status: ignored("there is no such key") },
   { key: "containerd-root", status: ignored("containerd's data is in the data root") },

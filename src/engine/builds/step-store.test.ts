@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
@@ -69,6 +69,30 @@ test("a step that has changed nothing has no layer", async () => {
   const step = await store.use(() => store.keep(key, made, { id: key, createdAt: "2024" }));
   assert.equal(step.layer, undefined);
   assert.equal((await store.find(key))?.createdAt, "2024");
+});
+
+test("a cache that is too large loses the steps that were used longest ago, and commands' caches last", async () => {
+  const store = open("one");
+  const keys = [..."abcd"].map((letter) => letter.repeat(64));
+  await store.use(async () => {
+    for (const [at, id] of keys.entries()) {
+      const made = mkdtempSync(join(place, "made-"));
+      writeFileSync(join(made, "file"), Buffer.alloc(100));
+      await store.keep(id, made, { id, createdAt: new Date().toISOString() });
+      utimesSync(join(place, "store/steps", id), at, at);
+    }
+    writeFileSync(join(place, "store/caches/file"), Buffer.alloc(10));
+    store.find(key);
+    await store.shrink(0);
+  });
+  await store[Symbol.asyncDispose]();
+  assert.equal((await store.cache())?.bytes, 410, "nothing goes while a build runs");
+  await store.shrink(250);
+  assert.deepEqual(readdirSync(join(place, "store/layers")).sort(), [keys[0], keys[3]]);
+  await store.shrink(10);
+  assert.deepEqual(readdirSync(join(place, "store/caches")), ["file"]);
+  await store.shrink(9);
+  assert.equal(await store.cache(), undefined);
 });
 
 test("the cache may grow until the disk is four fifths full", () => {

@@ -178,6 +178,35 @@ export class StepStore {
     return (await this.#remove()) ? bytes : 0;
   }
 
+  /**
+   * Deletes what was used longest ago, a quarter at a time, until the cache has at most this size. The caches of
+   * commands go last. It ends early when a build begins.
+   */
+  async shrink(mostBytes: number): Promise<void> {
+    for (;;) {
+      const { bytes = 0 } = (await this.cache()) ?? {};
+      if (bytes <= mostBytes) return;
+      this.#log.info("the disk is nearly full: the oldest part of the build cache is deleted", { bytes });
+      const entries = await this.#byLastUse("steps", "contexts");
+      if (entries.length === 0) return void (await this.#remove());
+      const isDone = await this.#whileIdle(async () => {
+        for (const { path } of entries.slice(-Math.ceil(entries.length / 4)))
+          await rm(path, { recursive: true, force: true });
+        await this.#removeOldLayers();
+      });
+      if (!isDone) return;
+    }
+  }
+
+  /** Lists what is in these parts of the cache, beginning with what was used last. */
+  async #byLastUse(...names: readonly string[]): Promise<readonly { path: string; usedMs: number }[]> {
+    const inside = async (part: string) => (await readdir(this.#path(part))).map((name) => this.#path(part, name));
+    return (await Promise.all(names.map(inside)))
+      .flat()
+      .map((path) => ({ path, usedMs: statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0 }))
+      .sort((a, b) => b.usedMs - a.usedMs);
+  }
+
   /** Deletes everything. @returns false if a build is running. */
   #remove(): Promise<boolean> {
     return this.#whileIdle(async () => {
@@ -207,10 +236,7 @@ export class StepStore {
       await this.#removeOldContexts();
       const allowed = allowedBytes(await statfs(this.#directory));
       if (this.#builds > 0 || allowed === Number.POSITIVE_INFINITY) return;
-      const { bytes = 0 } = (await this.cache()) ?? {};
-      if (bytes > allowed && (await this.#remove())) {
-        this.#log.info("the disk is nearly full: the build cache was deleted", { bytes });
-      }
+      await this.shrink(allowed);
     } catch (error) {
       this.#log.warn("cannot put the build cache in order", { error: messageOf(error) });
     }
@@ -218,13 +244,9 @@ export class StepStore {
 
   /** Deletes what clients have sent for builds, except for the last few times. */
   async #removeOldContexts(): Promise<void> {
-    const found = (await readdir(this.#path("contexts"))).map((name) => {
-      const path = this.#path("contexts", name);
-      return { path, usedMs: statSync(path).mtimeMs };
-    });
-    const old = found
-      .sort((a, b) => b.usedMs - a.usedMs)
-      .filter(({ usedMs }, at) => at >= mostContexts || usedMs < Date.now() - contextMs);
+    const old = (await this.#byLastUse("contexts")).filter(
+      ({ usedMs }, at) => at >= mostContexts || usedMs < Date.now() - contextMs,
+    );
     for (const { path } of old) await this.#whileIdle(() => rm(path, { recursive: true, force: true }));
   }
 
