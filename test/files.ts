@@ -151,6 +151,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/566-service-logs-dockerd": ["manager", "node/agent", "swarm", "engine/logs"],
   "integration/567-data-path-port": ["network/drivers/overlay", "manager"],
   "integration/568-new-address": ["node", "node/new-addresses.test.ts"],
+  "integration/569-overlay-ipv6": ["network/drivers/overlay", "network/services", "network/dns", "node/peers"],
   "integration/570-ca-rotation": ["swarm/ca", "manager"],
   "integration/571-ca-rotation-dockerd": ["swarm/ca", "manager"],
   "integration/572-ca-rotation-away": ["swarm/ca", "node"],

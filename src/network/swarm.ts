@@ -62,6 +62,8 @@ export interface RemoteName extends Balancing {
   readonly serviceId: string;
   readonly virtualIp: IpAddress | undefined;
   readonly address: IpAddress;
+  /** The same two addresses in IPv6, if the endpoint has one. Other engines do not send them. */
+  readonly ipv6?: { readonly address: IpAddress; readonly virtualIp: IpAddress | undefined };
   readonly serviceAliases: readonly string[];
   readonly taskAliases: readonly string[];
   /** Whether the task is not healthy yet. Only tasks of the same service can then find it. */

@@ -56,7 +56,8 @@ export function allocateAddress(view: ClaimsView, network: Network, wanted: stri
   const ip = wanted === "" ? undefined : (tryParseIp(wanted) ?? tryParseCidr(wanted)?.address);
   if (wanted !== "" && ip === undefined) throw new EngineError("invalid", `invalid address ${JSON.stringify(wanted)}`);
   if (ip !== undefined && familyOf(ip) !== 4) {
-    throw named(new EngineError("invalid", `containers get IPv4 addresses on a swarm network, not ${ip}`), network);
+    const why = "on a swarm network it follows from the IPv4 address; choose that with --ip";
+    throw named(new EngineError("invalid", `cannot choose the IPv6 address ${ip}: ${why}`), network);
   }
   const reserved = reservedOf(network);
   const fits = ip === undefined ? configs : configs.filter((config) => isIn(ip, config));

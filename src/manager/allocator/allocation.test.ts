@@ -60,8 +60,25 @@ describe("Allocator", () => {
     assert.match(swarm.task("web.1").networks[0]?.addresses.join() ?? "", /^10\.77\.0\.\d+\/24$/);
     assert.match(
       swarm.task("six.1").status?.err ?? "",
-      /containers get IPv4 addresses on a swarm network, not fd00:77::9/,
+      /cannot choose the IPv6 address fd00:77::9: .* choose that with --ip/,
     );
+  });
+
+  it("gives a network with IPv6 and without such a subnet a unique local one", async () => {
+    using swarm = await swarmOf();
+    await swarm.network("one", { ipv6Enabled: true });
+    await swarm.network("other", { ipv6Enabled: true });
+    await swarm.network("given", { ipv6Enabled: true, ipam: { configs: [{ subnet: "fd00:77::/64" }] } });
+    await swarm.network("plain", {});
+    await swarm.settle();
+    const ipv6Of = (id: string) => {
+      const configs = swarm.objects.get("network", id)?.ipam?.configs ?? [];
+      return configs.flatMap(({ subnet, gateway }) => (subnet.includes(":") ? `${subnet} ${gateway}` : [])).join();
+    };
+    assert.match(ipv6Of("one"), /^(fd[\da-f:]+)\/64 \1[1]$/);
+    assert.notEqual(ipv6Of("other"), ipv6Of("one"));
+    assert.equal(ipv6Of("given"), "fd00:77::/64 fd00:77::1");
+    assert.equal(ipv6Of("plain"), "");
   });
 
   it("gives none in dnsrr mode, takes them away on a change of mode, and those of a network that was dropped (T29)", async () => {

@@ -11,8 +11,9 @@ import {
   tryParseCidr,
   tryParseIp,
 } from "../../base/ip.ts";
-import { type DefaultPool, globalDefaultPools, ipam } from "../../network/ipam/mod.ts";
+import { type DefaultPool, globalDefaultPools, ipam, ulaPool } from "../../network/ipam/mod.ts";
 import { driverOf, vnisOf, vxlanIdsOption } from "../../swarm/state/network-facts.ts";
+import { isIngress } from "../../swarm/state/tasks.ts";
 import type { Cluster, Network } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   DriverSchema,
@@ -71,6 +72,9 @@ export function allocateNetwork(network: Network, context: NetworkContext): Netw
     taken.push(subnet);
     configs.push(withGateway(wanted, subnet));
   }
+  // The network's id makes the prefix, so that networks of different swarms differ too (RFC 4193 s3.2).
+  if (lacksIpv6(network))
+    configs.push(withGateway(create(IPAMConfigSchema), ipam.choosePool([ulaPool(network.id)], 6, taken, [])));
   const ipv4Count = configs.filter((config) => config.family === IPAMConfig_AddressFamily.IPV4).length;
   const options = { ...network.spec?.driverConfig?.options };
   options[vxlanIdsOption] = chooseVnis(options[vxlanIdsOption], ipv4Count, context.others).join(",");
@@ -92,6 +96,11 @@ function wantedConfigs(network: Network): readonly IPAMConfig[] {
   const any = create(IPAMConfigSchema, { family: IPAMConfig_AddressFamily.IPV4 });
   // Every IPv4 subnet has a VNI, so there must be one.
   return configs.some((config) => !config.subnet.includes(":")) ? configs : [any, ...configs];
+}
+
+function lacksIpv6(network: Network): boolean {
+  const { ipv6Enabled = false, ipam: wanted } = network.spec ?? {};
+  return ipv6Enabled && !isIngress(network) && wanted?.configs.some(({ subnet }) => subnet.includes(":")) !== true;
 }
 
 function chooseSubnet(wanted: IPAMConfig, taken: readonly Cidr[], { pools, avoid = [] }: NetworkContext): Cidr {

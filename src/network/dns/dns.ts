@@ -79,6 +79,7 @@ export interface NameRecord {
     readonly id: string;
     readonly names: readonly string[];
     readonly virtualIp: IpAddress | undefined;
+    readonly virtualIpv6?: IpAddress;
     /** Whether the task is not healthy yet. Only tasks of the same service can then resolve its names. */
     readonly isStarting?: boolean;
     /** Whether the task is about to stop. */

@@ -194,7 +194,7 @@ function namesOf(record: NameRecord): { readonly name: string; readonly addresse
     // A draining task keeps its service's virtual IP resolvable, because it is still a backend, of weight 0. A starting
     // task is no backend.
     if (service?.virtualIp !== undefined) {
-      if (service.isStarting !== true) out.push({ name, addresses: [service.virtualIp] });
+      if (service.isStarting !== true) out.push({ name, addresses: virtualIpsOf(record) });
     } else if (!draining) out.push({ name, addresses: record.addresses });
     if (!draining) out.push({ name: `tasks.${name}`, addresses: record.addresses });
   }
@@ -208,9 +208,12 @@ function reverseNamesOf(record: NameRecord): { readonly address: IpAddress; read
     name === undefined || service?.disabled === true ? [] : record.addresses.map((address) => ({ address, name }));
   const serviceName = service?.names[0];
   // Docker has no reverse name for a virtual IP, and forwards the question to an upstream that may not be reachable.
-  return service?.virtualIp === undefined || serviceName === undefined
-    ? own
-    : [...own, { address: service.virtualIp, name: serviceName }];
+  if (serviceName === undefined) return own;
+  return [...own, ...virtualIpsOf(record).map((address) => ({ address, name: serviceName }))];
+}
+
+function virtualIpsOf({ service }: NameRecord): readonly IpAddress[] {
+  return [service?.virtualIp, service?.virtualIpv6].filter((address) => address !== undefined);
 }
 
 class View implements NameView {

@@ -2,6 +2,7 @@ import { shortId } from "../../base/ids.ts";
 import { type Cidr, containsCidr, familyOf, type IpAddress } from "../../base/ip.ts";
 import { balancingOf, usualBalancing } from "../balancing.ts";
 import type { NameTable } from "../dns/dns.ts";
+import { ipv6For } from "../drivers/overlay/mod.ts";
 import type { Endpoint, TaskEndpoint } from "../model.ts";
 import { connectsHosts } from "../scope.ts";
 import type { Discovery } from "../services/discovery.ts";
@@ -28,7 +29,8 @@ export class EndpointNames {
    * not serve yet, only tasks of its service hear them. `all`: the sandbox's endpoints.
    */
   announce({ endpoint, network }: Attached, all: readonly Attached[]): void {
-    const addresses = [endpoint.ipv4?.address, endpoint.ipv6?.address].filter((address) => address !== undefined);
+    const ipv6 = endpoint.ipv6?.address;
+    const addresses = [endpoint.ipv4?.address, ipv6].filter((address) => address !== undefined);
     if (addresses.length === 0) return;
     const { task } = endpoint.request;
     if (!connectsHosts(network)) {
@@ -43,10 +45,13 @@ export class EndpointNames {
     if (isStarting && !hasNames(network)) return;
     const told = task === undefined ? containerRecord(endpoint, address) : taskRecord(endpoint, task, address);
     if (told === undefined) return;
-    const record = network.spec.ingress
-      ? { ...told, near: nearOf(all.filter((one) => one.network.id !== network.id)) }
-      : told;
-    this.#deps.discovery.set({ id: network.id, hasNames: hasNames(network) }, record, addresses);
+    const virtualIp = told.virtualIp && ipv6For(network, told.virtualIp)?.address;
+    const record = {
+      ...told,
+      ...(ipv6 !== undefined && { ipv6: { address: ipv6, virtualIp } }),
+      ...(network.spec.ingress && { near: nearOf(all.filter((one) => one.network.id !== network.id)) }),
+    };
+    this.#deps.discovery.set({ id: network.id, hasNames: hasNames(network) }, record);
     this.#deps.peerTable.publishName(network.id, record);
   }
 

@@ -5,6 +5,7 @@ import type { Random } from "../../base/random.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import { gatewayBridgeName, isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
 import type { Driver } from "../drivers/driver.ts";
+import { ipv6For } from "../drivers/overlay/mod.ts";
 import { wireOf } from "../drivers/parent/wire.ts";
 import { assignAddresses, type EndpointAddresses, noAddresses } from "../ipam/addresses.ts";
 import { isRemoteIpam } from "../ipam/remote.ts";
@@ -211,7 +212,8 @@ export class SandboxEndpoints {
     }
     // An overlay has no gateway; another endpoint is the way out (reference: network-data-plane 2.5).
     const of = (family: 4 | 6) => attachment.addresses.find((cidr) => familyOf(cidr.address) === family);
-    return { ...noAddresses, ipv4: of(4), ipv6: of(6) };
+    const ipv4 = of(4);
+    return { ...noAddresses, ipv4, ipv6: of(6) ?? (ipv4 && ipv6For(network, ipv4.address)) };
   }
 }
 

@@ -205,7 +205,8 @@ export class Settling implements Disposable {
 /** The networks by which a container may call services. */
 function balanced({ id, path }: Live, attached: readonly Attached[]): BalancedSandbox {
   const networks = attached.filter(({ network }) => connectsHosts(network) && hasNames(network));
-  return { id, path, networks: networks.map(({ network }) => network.id) };
+  const hasIpv6 = networks.some(({ endpoint }) => endpoint.ipv6 !== undefined);
+  return { id, path, networks: networks.map(({ network }) => network.id), hasIpv6 };
 }
 
 function udpPortsOf(endpoint: Endpoint | undefined): readonly number[] {

@@ -1,5 +1,4 @@
-import type { IpAddress } from "../../base/ip.ts";
-import { familyOf } from "../../base/ip.ts";
+import { familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
 import { lateTablePrefix, type NftElement, type NftTable } from "../../kernel/mod.ts";
 import type { ServiceState } from "./service-table.ts";
 import { affinitySlots, assignByHash, assignSlots, slotCounts } from "./slots.ts";
@@ -18,27 +17,40 @@ const affinitySeed = "0x77656674";
  * all protocols, ping included. Only the destination is translated. Loopback traffic, such as DNS questions, is not
  * tracked.
  */
-export const balancerTable: NftTable = {
-  family: "ip",
-  name: balancerTableName,
-  isWhole: true,
-  body: `  map services { type ipv4_addr : verdict; }
-  map slots { typeof ip daddr . numgen random mod 2 : ip daddr; }
-${slotCounts.map((count) => `  chain spread${count} { dnat ip to ip daddr . numgen random mod ${count} map @slots; }`).join("\n")}
-  chain stay { dnat ip to ip daddr . jhash ip saddr mod ${affinitySlots} seed ${affinitySeed} map @slots; }
+function tableOf(ip: "ip" | "ip6", { type, loopback }: { readonly type: string; readonly loopback: string }): NftTable {
+  return {
+    family: ip,
+    name: balancerTableName,
+    isWhole: true,
+    body: `  map services { type ${type} : verdict; }
+  map slots { typeof ${ip} daddr . numgen random mod 2 : ${ip} daddr; }
+${slotCounts.map((count) => `  chain spread${count} { dnat ${ip} to ${ip} daddr . numgen random mod ${count} map @slots; }`).join("\n")}
+  chain stay { dnat ${ip} to ${ip} daddr . jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed} map @slots; }
   chain untracked {
     type filter hook output priority raw; policy accept;
-    ip daddr 127.0.0.0/8 notrack
+    ${ip} daddr ${loopback} notrack
   }
   chain prerouting {
     type nat hook prerouting priority dstnat; policy accept;
-    ip daddr vmap @services
+    ${ip} daddr vmap @services
   }
   chain output {
     type nat hook output priority -100; policy accept;
-    ip daddr vmap @services
+    ${ip} daddr vmap @services
   }`,
+  };
+}
+
+export const balancerTables: Readonly<Record<IpFamily, NftTable>> = {
+  4: tableOf("ip", { type: "ipv4_addr", loopback: "127.0.0.0/8" }),
+  6: tableOf("ip6", { type: "ipv6_addr", loopback: "::1" }),
 };
+
+/** The service as its clients see it over IPv6: with that virtual IP, and with the tasks that have such an address. */
+export function overIpv6(state: ServiceState): ServiceState {
+  const backends = state.backends.flatMap((one) => (one.ipv6 === undefined ? [] : [{ ...one, address: one.ipv6 }]));
+  return { ...state, virtualIp: state.virtualIpv6, backends };
+}
 
 /** The elements for one service, and the slots that the next change starts from. */
 export interface BalancedService {
@@ -46,15 +58,16 @@ export interface BalancedService {
   readonly elements: readonly NftElement[];
 }
 
-/** The elements for a service; none if it has no virtual IP or no tasks. Pure. */
-export function balance(state: ServiceState, before: readonly IpAddress[]): BalancedService {
+/** The elements for a service in the table of a family; none if it has no such virtual IP or no tasks. Pure. */
+export function balance(state: ServiceState, before: readonly IpAddress[], family: IpFamily = 4): BalancedService {
   const { virtualIp, backends, sourceAffinity } = state;
-  const usable = backends.filter(({ address }) => familyOf(address) === 4);
-  if (virtualIp === undefined || familyOf(virtualIp) !== 4 || usable.length === 0) return { slots: [], elements: [] };
+  const usable = backends.filter(({ address }) => familyOf(address) === family);
+  if (virtualIp === undefined || familyOf(virtualIp) !== family || usable.length === 0)
+    return { slots: [], elements: [] };
   const taking = [...new Set(usable.filter(({ isDraining }) => !isDraining).map(({ address }) => address))];
   const slots = sourceAffinity ? assignByHash(taking) : assignSlots(before, taking);
   const element = (set: string, key: string, value: string): NftElement => {
-    return { family: balancerTable.family, table: balancerTable.name, set, key, value };
+    return { family: balancerTables[family].family, table: balancerTableName, set, key, value };
   };
   // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
   const verdict = slots.length === 0 ? "drop" : `goto ${sourceAffinity ? "stay" : `spread${slots.length}`}`;

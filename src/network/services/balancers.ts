@@ -1,12 +1,12 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { IpAddress } from "../../base/ip.ts";
+import type { IpAddress, IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import type { Kernel, KernelObject, Netns, NftElement } from "../../kernel/mod.ts";
 import type { PeerTable } from "../swarm.ts";
-import { type BalancedService, balance, balancerTable, balancerTableName } from "./balancer-table.ts";
+import { type BalancedService, balance, balancerTables, overIpv6 } from "./balancer-table.ts";
 import { cutFlows, cutForgotten } from "./cut-flows.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
@@ -24,6 +24,8 @@ export interface BalancedSandbox {
   readonly path: string;
   /** The ids of the sandbox's swarm networks with names. */
   readonly networks: readonly string[];
+  /** Whether it has an IPv6 address on one of them. Only then it gets a table for that family. */
+  readonly hasIpv6?: boolean;
 }
 
 interface Client {
@@ -37,14 +39,19 @@ interface Client {
 
 interface BalancedNetwork {
   readonly clients: Set<string>;
-  readonly services: Map<string, BalancedService>;
   readonly changed: Map<string, ServiceState>;
   readonly subscriptions: readonly Disposable[];
   isSynced: boolean;
+  readonly families: Readonly<Record<IpFamily, BalancedFamily>>;
+}
+
+/** The services of a network in one address family. */
+interface BalancedFamily {
+  readonly services: Map<string, BalancedService>;
   /** The elements of all services. The sandboxes share them; a change creates a new map. */
   parts: ReadonlyMap<string, readonly NftElement[]>;
   /** The backends that can be reached, by service. */
-  reachable: Map<string, ReadonlyMap<IpAddress, IpAddress>>;
+  readonly reachable: Map<string, ReadonlyMap<IpAddress, IpAddress>>;
 }
 
 /**
@@ -174,12 +181,10 @@ export class Balancers implements AsyncDisposable {
     ];
     const network: BalancedNetwork = {
       clients: new Set(),
-      services: new Map(),
       changed: new Map(services.services(id).map((service) => [service.serviceId, service])),
       subscriptions,
       isSynced: false,
-      parts: new Map(),
-      reachable: new Map(),
+      families: { 4: noServices(), 6: noServices() },
     };
     this.#networks.set(id, network);
     return network;
@@ -204,26 +209,10 @@ export class Balancers implements AsyncDisposable {
   #compute(): void {
     for (const network of this.#networks.values()) {
       if (network.changed.size === 0) continue;
-      const parts = new Map(network.parts);
-      const cuts = new Map<IpAddress, IpAddress>();
-      for (const [serviceId, state] of network.changed) {
-        const balanced = balance(state, network.services.get(serviceId)?.slots ?? []);
-        if (balanced.elements.length === 0) {
-          network.services.delete(serviceId);
-          parts.delete(serviceId);
-        } else {
-          network.services.set(serviceId, balanced);
-          if (!isSame(parts.get(serviceId), balanced.elements)) parts.set(serviceId, balanced.elements);
-        }
-        const reachable = reachableOf(state);
-        for (const [address, vip] of network.reachable.get(serviceId) ?? []) {
-          if (!reachable.has(address)) cuts.set(address, vip);
-        }
-        if (reachable.size === 0) network.reachable.delete(serviceId);
-        else network.reachable.set(serviceId, reachable);
-      }
+      const { families } = network;
+      const changed = [...network.changed.values()];
+      const cuts = new Map([...update(families[4], 4, changed), ...update(families[6], 6, changed.map(overIpv6))]);
       network.changed.clear();
-      network.parts = parts;
       this.#tables.mark(network.clients);
       if (cuts.size === 0) continue;
       for (const id of network.clients)
@@ -234,21 +223,20 @@ export class Balancers implements AsyncDisposable {
 
   async #apply(client: Client, signal: AbortSignal): Promise<void> {
     const { kernel } = this.#deps;
-    const { id, path, networks } = client.sandbox;
+    const { id, path, networks, hasIpv6 } = client.sandbox;
     if (client.isHeld && !this.#mayRelease(client)) return;
     const ns: Netns = { path };
-    const objects: KernelObject[] = [
-      { kind: "netns", path },
-      { kind: "nft-table", ns, table: balancerTable },
-    ];
-    let isBalanced = client.hasTable;
-    for (const networkId of networks) {
-      const parts = this.#networks.get(networkId)?.parts;
-      if (parts === undefined || parts.size === 0) continue;
-      isBalanced = true;
-      const group = { family: balancerTable.family, table: balancerTableName, name: networkId, parts };
-      objects.push({ kind: "nft-elements", ns, group });
+    const objects: KernelObject[] = [{ kind: "netns", path }];
+    for (const family of hasIpv6 ? ([4, 6] as const) : ([4] as const)) {
+      const table = balancerTables[family];
+      objects.push({ kind: "nft-table", ns, table });
+      for (const name of networks) {
+        const parts = this.#networks.get(name)?.families[family].parts;
+        if (parts === undefined || parts.size === 0) continue;
+        objects.push({ kind: "nft-elements", ns, group: { family: table.family, table: table.name, name, parts } });
+      }
     }
+    const isBalanced = client.hasTable || objects.some(({ kind }) => kind === "nft-elements");
     // The content of an old table is unknown, so it is replaced, or removed if nothing is balanced.
     if (isBalanced || client.isHeld) await kernel.reconcile(unitOf(id), objects, signal);
     if (!isBalanced && client.isHeld) await kernel.reconcile(unitOf(id), [], signal);
@@ -261,9 +249,8 @@ export class Balancers implements AsyncDisposable {
 
   /** The backends of all services on these networks, with their virtual IPs. */
   #backendsOf(networks: readonly string[]): ReadonlyMap<IpAddress, IpAddress> {
-    return new Map(
-      networks.flatMap((id) => [...(this.#networks.get(id)?.reachable.values() ?? [])].flatMap((of) => [...of])),
-    );
+    const families = networks.flatMap((id) => Object.values(this.#networks.get(id)?.families ?? {}));
+    return new Map(families.flatMap(({ reachable }) => [...reachable.values()].flatMap((of) => [...of])));
   }
 
   #mayRelease({ sandbox }: Client): boolean {
@@ -285,6 +272,40 @@ export class Balancers implements AsyncDisposable {
       this.#deps.log.debug("could not flush connection tracking", { sandbox: sandboxId, error: messageOf(error) });
     }
   }
+}
+
+function noServices(): BalancedFamily {
+  return { services: new Map(), parts: new Map(), reachable: new Map() };
+}
+
+/**
+ * Brings the services of one family up to date.
+ * @returns the backends that cannot be reached any more, with their virtual IPs.
+ */
+function update(
+  known: BalancedFamily,
+  family: IpFamily,
+  changed: readonly ServiceState[],
+): readonly [IpAddress, IpAddress][] {
+  const parts = new Map(known.parts);
+  const cuts: [IpAddress, IpAddress][] = [];
+  for (const state of changed) {
+    const { serviceId } = state;
+    const balanced = balance(state, known.services.get(serviceId)?.slots ?? [], family);
+    if (balanced.elements.length === 0) {
+      known.services.delete(serviceId);
+      parts.delete(serviceId);
+    } else {
+      known.services.set(serviceId, balanced);
+      if (!isSame(parts.get(serviceId), balanced.elements)) parts.set(serviceId, balanced.elements);
+    }
+    const reachable = reachableOf(state);
+    cuts.push(...[...(known.reachable.get(serviceId) ?? [])].filter(([address]) => !reachable.has(address)));
+    if (reachable.size === 0) known.reachable.delete(serviceId);
+    else known.reachable.set(serviceId, reachable);
+  }
+  known.parts = parts;
+  return cuts;
 }
 
 function unitOf(sandboxId: string): string {

@@ -14,17 +14,18 @@ interface DiscoveryDeps {
 interface KnownNetwork {
   readonly known: Map<string, Known>;
   readonly watch: Disposable;
-  /** By service: the virtual IP that every sandbox balances. */
-  readonly balanced: Map<string, IpAddress>;
+  /** By service: the virtual IPs that every sandbox balances, as `virtualIpsOf` spells them. */
+  readonly balanced: Map<string, string>;
   /** Services with a new virtual IP, and the names to publish when it is balanced. */
   readonly awaited: Map<string, ServiceState>;
 }
 
 interface Known {
   readonly record: RemoteName;
-  readonly addresses: readonly IpAddress[];
   /** The names that the table was given last. */
   shown: "yes" | "lost" | "draining" | "no";
+  /** The IPv6 address that these names gave the service. */
+  shownIpv6?: IpAddress | undefined;
 }
 
 /** Collects the names of all endpoints, local and remote, for the name table and the service table. */
@@ -36,16 +37,12 @@ export class Discovery {
     this.#deps = deps;
   }
 
-  /** Stores an endpoint's record. `addresses`: all addresses of the endpoint, if the record has room for fewer. */
-  set(
-    network: { readonly id: string; readonly hasNames: boolean },
-    record: RemoteName,
-    addresses: readonly IpAddress[] = [record.address],
-  ): void {
+  /** Stores an endpoint's record. */
+  set(network: { readonly id: string; readonly hasNames: boolean }, record: RemoteName): void {
     const { names, services } = this.#deps;
     const { endpointId } = record;
     if (record.isStarting === true) {
-      if (network.hasNames) names.set(network.id, endpointId, nameRecord(record, addresses, "yes"));
+      if (network.hasNames) names.set(network.id, endpointId, nameRecord(record, "yes"));
       return;
     }
     if (network.hasNames) {
@@ -54,10 +51,10 @@ export class Discovery {
       // If the endpoint is a service's, the service's state below shows its names again, because it knows which nodes
       // answer.
       if (before !== undefined && before.record.serviceId !== record.serviceId) this.#hide(network.id, endpointId);
-      known.set(endpointId, { record, addresses, shown: "no" });
+      known.set(endpointId, { record, shown: "no" });
       if (record.serviceId === "") {
         if (record.disabled) names.delete(network.id, endpointId);
-        else names.set(network.id, endpointId, nameRecord(record, addresses, "yes"));
+        else names.set(network.id, endpointId, nameRecord(record, "yes"));
       }
     }
     services.set(network.id, endpointId, record);
@@ -101,7 +98,7 @@ export class Discovery {
       network.awaited.delete(serviceId);
       return;
     }
-    if (virtualIp === undefined || network.balanced.get(serviceId) === virtualIp) {
+    if (virtualIp === undefined || network.balanced.get(serviceId) === virtualIpsOf(service)) {
       this.#showNow(service);
       return;
     }
@@ -118,19 +115,22 @@ export class Discovery {
     const service = network.awaited.get(serviceId);
     network.awaited.delete(serviceId);
     if (service === undefined || this.#networks.get(service.networkId) !== network) return;
-    if (service.virtualIp !== undefined) network.balanced.set(serviceId, service.virtualIp);
+    if (service.virtualIp !== undefined) network.balanced.set(serviceId, virtualIpsOf(service));
     this.#showNow(service);
   }
 
   /** Publishes the names of a service's tasks, except those that get no traffic. */
-  #showNow({ networkId, backends }: ServiceState): void {
+  #showNow({ networkId, backends, virtualIpv6 }: ServiceState): void {
     const known = this.#networks.get(networkId)?.known;
+    // Clients prefer IPv6, so tasks without such an address would get none of their connections.
+    const ipv6 = backends.every((one) => one.isDraining || one.ipv6 !== undefined) ? virtualIpv6 : undefined;
     for (const { endpointId, isDraining, isUnreachable } of backends) {
       const task = known?.get(endpointId);
       const wanted = isDraining ? "draining" : isUnreachable ? "lost" : "yes";
-      if (task === undefined || task.shown === wanted) continue;
+      if (task === undefined || (task.shown === wanted && task.shownIpv6 === ipv6)) continue;
       task.shown = wanted;
-      this.#deps.names.set(networkId, endpointId, nameRecord(task.record, task.addresses, wanted));
+      task.shownIpv6 = ipv6;
+      this.#deps.names.set(networkId, endpointId, nameRecord(task.record, wanted, ipv6));
     }
   }
 
@@ -139,8 +139,12 @@ export class Discovery {
   }
 }
 
+function virtualIpsOf({ virtualIp, virtualIpv6 }: ServiceState): string {
+  return `${virtualIp} ${virtualIpv6}`;
+}
+
 /** All names that an endpoint gives (reference: network-data-plane 6). */
-function nameRecord(record: RemoteName, addresses: readonly IpAddress[], shown: Known["shown"]): NameRecord {
+function nameRecord(record: RemoteName, shown: Known["shown"], virtualIpv6?: IpAddress): NameRecord {
   const {
     name,
     taskAliases,
@@ -152,8 +156,9 @@ function nameRecord(record: RemoteName, addresses: readonly IpAddress[], shown: 
     ports = [],
   } = record;
   const names = [name, ...taskAliases];
+  const addresses = record.ipv6 === undefined ? [record.address] : [record.address, record.ipv6.address];
   if (serviceName === "") return { names, addresses };
   const state = { isStarting, disabled: shown === "draining", isLost: shown === "lost" };
   const service = { id: serviceId, names: [serviceName, ...serviceAliases], virtualIp, ...state, ports };
-  return { names, addresses, service };
+  return { names, addresses, service: virtualIpv6 === undefined ? service : { ...service, virtualIpv6 } };
 }

@@ -9,6 +9,7 @@ import type { RemoteName } from "../swarm.ts";
 export interface Backend {
   readonly endpointId: string;
   readonly address: IpAddress;
+  readonly ipv6?: IpAddress;
   /** Whether the task gets no new connections, because it is stopping or its node does not answer. */
   readonly isDraining: boolean;
   /** Whether the task's node does not answer. */
@@ -27,6 +28,8 @@ export interface ServiceState extends Balancing {
   readonly serviceId: string;
   readonly name: string;
   readonly virtualIp: IpAddress | undefined;
+  /** The virtual IP for the tasks that have an IPv6 address, if there are any. */
+  readonly virtualIpv6?: IpAddress;
   /** The tasks in the order of their endpoint ids; empty if the service is gone from the network. */
   readonly backends: readonly Backend[];
 }
@@ -119,15 +122,19 @@ export class ServiceTable {
     const isLost = ({ owner }: RemoteName) => owner !== undefined && this.#unreachable.has(owner);
     // Without other tasks, a node that may come back is better than none.
     const sparesLost = records.some(([, record]) => !record.disabled && !isLost(record));
+    const virtualIp = virtualIpOf(records.map(([, record]) => record)) ?? last?.virtualIp;
+    const virtualIpv6 = records.find(([, one]) => one.virtualIp === virtualIp && one.ipv6)?.[1].ipv6?.virtualIp;
     return {
       networkId,
       serviceId,
       name: speaking?.serviceName ?? "",
-      virtualIp: virtualIpOf(records.map(([, record]) => record)) ?? last?.virtualIp,
+      virtualIp,
+      ...(virtualIpv6 !== undefined && { virtualIpv6 }),
       ...balancingOf(speaking ?? usualBalancing),
       backends: records.map(([endpointId, record]) => ({
         endpointId,
         address: record.address,
+        ...(record.ipv6 !== undefined && { ipv6: record.ipv6.address }),
         isDraining: record.disabled || (sparesLost && isLost(record)),
         isUnreachable: isLost(record),
         isWeft: record.isWeft,

@@ -1,7 +1,7 @@
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { formatCidr, type IpAddress, parseCidr, parseIp, parseMac, tryParseIp } from "../../base/ip.ts";
+import { familyOf, formatCidr, type IpAddress, parseCidr, parseIp, parseMac, tryParseIp } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { seldom } from "../../base/seldom.ts";
 import type { Gossip, TableEvent } from "../../gossip/mod.ts";
@@ -372,6 +372,8 @@ export function encodeName(name: RemoteName): Uint8Array {
       weftMasquerade: name.masquerade,
       weftPorts: (name.ports ?? []).map(encodePort),
       weftNear: (name.near ?? []).map(formatCidr),
+      weftEndpointIpv6: name.ipv6?.address ?? "",
+      weftVirtualIpv6: name.ipv6?.virtualIp ?? "",
     }),
   );
 }
@@ -384,8 +386,14 @@ function decodePort({ name, protocol, targetPort, publishedPort }: PortConfig): 
   return { name, protocol: protocolOf({ protocol }), targetPort, publishedPort };
 }
 
+function ipv6In(text: string): IpAddress | undefined {
+  const address = tryParseIp(text);
+  return address !== undefined && familyOf(address) === 6 ? address : undefined;
+}
+
 /** @throws {SyntaxError} for an invalid endpoint address. An invalid VIP means "none". */
 export function decodeName(endpointId: string, record: EndpointRecord, owner?: IpAddress): RemoteName {
+  const ipv6 = ipv6In(record.weftEndpointIpv6);
   return {
     endpointId,
     name: record.name,
@@ -393,6 +401,7 @@ export function decodeName(endpointId: string, record: EndpointRecord, owner?: I
     serviceId: record.serviceId,
     virtualIp: tryParseIp(record.virtualIp),
     address: parseIp(record.endpointIp),
+    ...(ipv6 !== undefined && { ipv6: { address: ipv6, virtualIp: ipv6In(record.weftVirtualIpv6) } }),
     serviceAliases: record.aliases,
     taskAliases: record.taskAliases,
     disabled: record.serviceDisabled,

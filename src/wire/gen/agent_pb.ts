@@ -13,7 +13,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file agent.proto.
  */
 export const file_agent: GenFile = /*@__PURE__*/
-  fileDesc("CgthZ2VudC5wcm90bxIKbGlibmV0d29yayLqAgoORW5kcG9pbnRSZWNvcmQSDAoEbmFtZRgBIAEoCRIUCgxzZXJ2aWNlX25hbWUYAiABKAkSEgoKc2VydmljZV9pZBgDIAEoCRISCgp2aXJ0dWFsX2lwGAQgASgJEhMKC2VuZHBvaW50X2lwGAUgASgJEi0KDWluZ3Jlc3NfcG9ydHMYBiADKAsyFi5saWJuZXR3b3JrLlBvcnRDb25maWcSDwoHYWxpYXNlcxgHIAMoCRIUCgx0YXNrX2FsaWFzZXMYCCADKAkSGAoQc2VydmljZV9kaXNhYmxlZBgJIAEoCBINCgR3ZWZ0GOkHIAEoDRIdChR3ZWZ0X3NvdXJjZV9hZmZpbml0eRjqByABKAgSGAoPd2VmdF9tYXNxdWVyYWRlGOsHIAEoCBIrCgp3ZWZ0X3BvcnRzGOwHIAMoCzIWLmxpYm5ldHdvcmsuUG9ydENvbmZpZxISCgl3ZWZ0X25lYXIY7QcgAygJIqIBCgpQb3J0Q29uZmlnEgwKBG5hbWUYASABKAkSMQoIcHJvdG9jb2wYAiABKA4yHy5saWJuZXR3b3JrLlBvcnRDb25maWcuUHJvdG9jb2wSEwoLdGFyZ2V0X3BvcnQYAyABKA0SFgoOcHVibGlzaGVkX3BvcnQYBCABKA0iJgoIUHJvdG9jb2wSBwoDVENQEAASBwoDVURQEAESCAoEU0NUUBACYgZwcm90bzM");
+  fileDesc("CgthZ2VudC5wcm90bxIKbGlibmV0d29yayKjAwoORW5kcG9pbnRSZWNvcmQSDAoEbmFtZRgBIAEoCRIUCgxzZXJ2aWNlX25hbWUYAiABKAkSEgoKc2VydmljZV9pZBgDIAEoCRISCgp2aXJ0dWFsX2lwGAQgASgJEhMKC2VuZHBvaW50X2lwGAUgASgJEi0KDWluZ3Jlc3NfcG9ydHMYBiADKAsyFi5saWJuZXR3b3JrLlBvcnRDb25maWcSDwoHYWxpYXNlcxgHIAMoCRIUCgx0YXNrX2FsaWFzZXMYCCADKAkSGAoQc2VydmljZV9kaXNhYmxlZBgJIAEoCBINCgR3ZWZ0GOkHIAEoDRIdChR3ZWZ0X3NvdXJjZV9hZmZpbml0eRjqByABKAgSGAoPd2VmdF9tYXNxdWVyYWRlGOsHIAEoCBIrCgp3ZWZ0X3BvcnRzGOwHIAMoCzIWLmxpYm5ldHdvcmsuUG9ydENvbmZpZxISCgl3ZWZ0X25lYXIY7QcgAygJEhsKEndlZnRfZW5kcG9pbnRfaXB2NhjuByABKAkSGgoRd2VmdF92aXJ0dWFsX2lwdjYY7wcgASgJIqIBCgpQb3J0Q29uZmlnEgwKBG5hbWUYASABKAkSMQoIcHJvdG9jb2wYAiABKA4yHy5saWJuZXR3b3JrLlBvcnRDb25maWcuUHJvdG9jb2wSEwoLdGFyZ2V0X3BvcnQYAyABKA0SFgoOcHVibGlzaGVkX3BvcnQYBCABKA0iJgoIUHJvdG9jb2wSBwoDVENQEAASBwoDVURQEAESCAoEU0NUUBACYgZwcm90bzM");
 
 /**
  * @generated from message libnetwork.EndpointRecord
@@ -118,6 +118,20 @@ export type EndpointRecord = Message<"libnetwork.EndpointRecord"> & {
    * @generated from field: repeated string weft_near = 1005;
    */
   weftNear: string[];
+
+  /**
+   * bare; empty if the endpoint has none
+   *
+   * @generated from field: string weft_endpoint_ipv6 = 1006;
+   */
+  weftEndpointIpv6: string;
+
+  /**
+   * bare; the service's virtual IP for endpoints that have an IPv6 address
+   *
+   * @generated from field: string weft_virtual_ipv6 = 1007;
+   */
+  weftVirtualIpv6: string;
 };
 
 /**

@@ -11,6 +11,7 @@ import {
 } from "../../../base/ip.ts";
 import type { KernelObject, Netns } from "../../../kernel/mod.ts";
 import type { Endpoint, IpamPool, Network } from "../../model.ts";
+import { ipv6Pool } from "./ipv6.ts";
 import { parseOverlayOptions } from "./options.ts";
 
 /** The facts about the host that the driver needs. */
@@ -80,11 +81,8 @@ export function networkObjects(network: Network, host: OverlayHost): readonly Ke
     });
     if (subnet.pool.gateway !== undefined) objects.push(gatewayAddress(ns, subnet.bridge, subnet.pool));
   }
-  const first = subnets[0];
-  for (const pool of network.pools) {
-    if (familyOf(pool.subnet.address) !== 6 || pool.gateway === undefined || first === undefined) continue;
-    objects.push(gatewayAddress(ns, first.bridge, pool));
-  }
+  const [first, six] = [subnets[0], ipv6Pool(network)];
+  if (first !== undefined && six?.gateway !== undefined) objects.push(gatewayAddress(ns, first.bridge, six));
   return objects;
 }
 

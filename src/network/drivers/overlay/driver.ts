@@ -13,6 +13,7 @@ import type { Driver } from "../driver.ts";
 import { endpointObjects, networkObjects, overlayNamespace, type Subnet, subnetFor, subnetsOf } from "./desired.ts";
 import { Encryption, type NetworkSecurity } from "./encryption/mod.ts";
 import type { EncryptionKey, EncryptionReport } from "./encryption/model.ts";
+import { ipv6For } from "./ipv6.ts";
 import { overlayOptionKeys, parseOverlayOptions } from "./options.ts";
 import { PeerProgrammer } from "./peer-programmer.ts";
 import { type PeerKey, PeerSet } from "./peer-set.ts";
@@ -432,8 +433,8 @@ function faultOf(subnets: readonly Subnet[], peer: OverlayPeer, family: 4 | 6 | 
 }
 
 /**
- * The objects for one address of a peer. The neighbour entry answers ARP, and the forwarding entry says where frames
- * go. They are separate units because two addresses can share a hardware address for a while.
+ * The objects for one address of a peer. Neighbour entries answer ARP and IPv6's solicitations, and the forwarding entry
+ * says where frames go. They are separate units because two addresses can share a hardware address for a while.
  */
 function peerObjects(installed: Installed, key: PeerKey, netnsDirectory: string): readonly KernelObject[] {
   const ns = overlayNamespace(installed.network, netnsDirectory);
@@ -442,7 +443,9 @@ function peerObjects(installed: Installed, key: PeerKey, netnsDirectory: string)
     const address = { address: key.ip, prefix: key.prefix };
     const mac = installed.peers.macOf(address);
     const link = subnetFor(subnets, address)?.tunnel;
-    return mac === undefined || link === undefined ? [] : [{ kind: "neighbour", ns, link, ip: key.ip, mac }];
+    if (mac === undefined || link === undefined) return [];
+    const ipv6 = ipv6For(installed.network, key.ip)?.address;
+    return [key.ip, ...(ipv6 === undefined ? [] : [ipv6])].map((ip) => ({ kind: "neighbour", ns, link, ip, mac }));
   }
   const owner = installed.peers.ownerOf(key.mac);
   const link = owner === undefined ? undefined : subnetFor(subnets, owner.address)?.tunnel;

@@ -10,10 +10,12 @@ const neighbourThresholds = { gc_thresh1: 8192, gc_thresh2: 49152, gc_thresh3: 6
  */
 export async function tuningObjects(): Promise<readonly KernelObject[]> {
   const objects: KernelObject[] = [];
-  for (const [name, wanted] of Object.entries(neighbourThresholds)) {
-    const text = await readFile(`/proc/sys/net/ipv4/neigh/default/${name}`, "utf8").catch(() => undefined);
-    if (text === undefined || Number(text) >= wanted) continue;
-    objects.push({ kind: "sysctl", ns: "host", key: `net.ipv4.neigh.default.${name}`, value: String(wanted) });
+  for (const family of ["ipv4", "ipv6"]) {
+    for (const [name, wanted] of Object.entries(neighbourThresholds)) {
+      const text = await readFile(`/proc/sys/net/${family}/neigh/default/${name}`, "utf8").catch(() => undefined);
+      if (text === undefined || Number(text) >= wanted) continue;
+      objects.push({ kind: "sysctl", ns: "host", key: `net.${family}.neigh.default.${name}`, value: String(wanted) });
+    }
   }
   return objects;
 }
