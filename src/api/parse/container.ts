@@ -116,8 +116,10 @@ function parseHost(host: HostBody, defaults: Defaults, version: ApiVersion): Hos
   const mounts = version < 44 ? asked.map(readonlyAtTop) : asked;
   const tmpfs: Record<string, string> = {};
   for (const [target, options] of Object.entries(host.Tmpfs)) {
-    if (cleanPath(target) === "/") throw invalid("invalid specification: destination can't be '/'");
-    tmpfs[cleanPath(target)] = options;
+    // A relative path stays as it is, and the engine refuses it.
+    const path = target.startsWith("/") ? cleanPath(target) : target;
+    if (path === "/") throw invalid("invalid specification: destination can't be '/'");
+    tmpfs[path] = options;
   }
   refuseDuplicates([...mounts.map((mount) => mount.target), ...Object.keys(tmpfs)]);
   const [rows = 0, columns = 0] = host.ConsoleSize;

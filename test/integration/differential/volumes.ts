@@ -99,8 +99,8 @@ export const script: Script = {
     docker run --rm --tmpfs /x:rw,size=1m,mode=700,uid=5,noexec toolbox sh -c 'grep " /x " /proc/mounts; stat -c "%a %u" /x'
     docker run --rm --tmpfs /x toolbox grep ' /x ' /proc/mounts
     docker run --rm --mount type=tmpfs,dst=/x,tmpfs-size=2m,tmpfs-mode=1770 toolbox sh -c 'grep " /x " /proc/mounts; stat -c %a /x'
-    docker run --rm -v /nosuchdirofours/deep:/x toolbox ls -ld /x | awk '{print $1,$3}'
-    rmdir /nosuchdirofours/deep /nosuchdirofours; true
+    docker run --rm -v $D/nosuchdir/deep:/x toolbox ls -ld /x | awk '{print $1,$3}'
+    rmdir $D/nosuchdir/deep $D/nosuchdir
     docker run --rm -v /etc/passwd:/etc/passwd:ro toolbox sh -c 'echo x >> /etc/passwd'
     docker run --rm -v /etc/passwd:/tmp toolbox true 2>&1 | grep -c 'Are you trying to mount a directory onto a file'
     docker run --rm -v /tmp:/etc/passwd toolbox true 2>&1 | grep -c 'Are you trying to mount a directory onto a file'
