@@ -23,7 +23,6 @@ export const firstTier: readonly string[] = [
 /** Files that take minutes. They start first, also in a new checkout, so that the run does not end with one alone. */
 export const longFiles: readonly string[] = [
   "integration/669-build-against-dockerd",
-  "integration/562-reboot-machine",
   "integration/898-differential-cli",
   "integration/899-differential-swarm",
   "integration/930-packages",

@@ -21,7 +21,7 @@ test("without words the first tier runs, and nothing that needs a virtual machin
 
 test("all runs every part, the first tier's files too", () => {
   const all = chosen("all");
-  assert.deepEqual(all.names, ["check", "unit", "simulation", "integration", "alone", "full-kernel"]);
+  assert.deepEqual(all.names, ["check", "unit", "simulation", "integration", "alone", "full-kernel", "machines"]);
   assert.deepEqual(
     chosen().files.filter((file) => !all.files.includes(file)),
     [],

@@ -8,7 +8,7 @@ import { about, firstTier, inBrowser, longFiles, ownMachines } from "../test/fil
 import { readFailedFiles } from "./failed-files.ts";
 import { dependentsOf, readImports } from "./imports.ts";
 
-export type PartName = "check" | "unit" | "simulation" | "integration" | "alone" | "full-kernel";
+export type PartName = "check" | "unit" | "simulation" | "integration" | "alone" | "full-kernel" | "machines";
 
 /** Test files that run together. The part `check` has none. */
 export interface Part {
@@ -28,6 +28,8 @@ const folders: Readonly<Record<PartName, readonly string[]>> = {
   // there is one.
   alone: ["test/integration/alone/*.test.ts"],
   "full-kernel": ["test/full-kernel/*.test.ts"],
+  // These tests boot machines of their own. Beside the one above, they would get too little of the processors.
+  machines: ownMachines.map((name) => `test/${name}.test.ts`),
 };
 const partNames = Object.keys(folders) as readonly PartName[];
 /** The words that a command line can have. `conformance` names a part of the integration tests. */
@@ -38,7 +40,8 @@ const firstFiles = firstTier.map(pathOf);
 const nameOf = (path: string) => path.replace(/^test\/(.*)\.test\.ts$/, "$1");
 
 function filesOf(home: string, part: PartName): readonly string[] {
-  return folders[part].flatMap((pattern) => globSync(pattern, { cwd: home }).sort());
+  const found = folders[part].flatMap((pattern) => globSync(pattern, { cwd: home }).sort());
+  return found.filter((file) => partOf(file) === part);
 }
 
 /** The number with which a test file's name begins. */
@@ -93,7 +96,7 @@ function filesFor(home: string, word: string): readonly string[] {
  * integration tests.
  */
 function partOf(file: string): PartName {
-  return partNames.find((name) => folders[name].some((pattern) => matchesGlob(file, pattern))) ?? "integration";
+  return partNames.findLast((name) => folders[name].some((pattern) => matchesGlob(file, pattern))) ?? "integration";
 }
 
 /**
@@ -141,7 +144,9 @@ export function testsOf(home: string, changed: readonly string[]): readonly stri
 
 /** Finds test files without a line in test/files.ts, and lines without files. Returns a line for each. */
 export function findUnmappedTests(home: string): readonly string[] {
-  const files = (["integration", "alone", "full-kernel"] as const).flatMap((name) => filesOf(home, name)).map(nameOf);
+  const files = (["integration", "alone", "full-kernel", "machines"] as const)
+    .flatMap((name) => filesOf(home, name))
+    .map(nameOf);
   const fault = (text: string) => `test/files.ts: ${text}`;
   return [
     ...files.filter((name) => !(name in about)).map((name) => fault(`say in "about" which sources "${name}" is about`)),
@@ -161,7 +166,7 @@ function needsOf(parts: readonly Part[]): readonly string[] {
   const files = parts.flatMap((part) => (part.name === "unit" || part.name === "simulation" ? [] : part.files));
   if (parts.every((part) => part.name === "check")) return [];
   const isFirst = files.every((file) => firstFiles.includes(file));
-  const isMachine = files.some((file) => file.startsWith("test/full-kernel/") || ownMachines.includes(nameOf(file)));
+  const isMachine = parts.some(({ name }) => name === "full-kernel" || name === "machines");
   const hasPages = files.some((file) => inBrowser.includes(nameOf(file)));
   return [
     "first_tests",

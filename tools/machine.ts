@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { imagesVariable } from "../test/support/lab-images.ts";
+import { machineCommand } from "../test/support/machine.ts";
 import type { Part } from "./choose.ts";
 import type { Totals } from "./report.ts";
 import { type Print, runScript } from "./script.ts";
@@ -10,12 +11,6 @@ import { type Print, runScript } from "./script.ts";
  * The time limit for all of test/full-kernel, in seconds. An emulated machine starts a process 15 to 50 times slower.
  */
 const limitSeconds = 5400;
-
-/**
- * Starts the machine in a session of its own with a higher priority, because the integration tests that run meanwhile
- * would leave it too little. The kernel shares processors between sessions before it looks at single processes.
- */
-const first = ["setsid", "sh", "-c", 'echo -10 >/proc/self/autogroup; exec nice -n -10 "$@"', "sh"];
 
 /**
  * Under emulation, machine code that V8 makes costs more than it saves, because QEMU has to translate it again. With
@@ -86,9 +81,7 @@ export async function runMachine(
   const fault = warmNodeCache(home, cache, files);
   if (fault !== undefined) return fail(fault);
   const command = [
-    // The machine must not outlive this process.
-    ...["setpriv", "--pdeathsig", "TERM", "--", ...first],
-    ...[`${home}tools/full-kernel`, "-m", "6000", "-t", String(limitSeconds)],
+    ...[...machineCommand, "-m", "6000", "-t", String(limitSeconds)],
     ...Object.entries(environment).flatMap(([name, value]) => ["-e", `${name}=${value}`]),
     ...["--", process.execPath, ...emulatedFlags, `${home}tools/test.ts`],
     ...[...files, ...(testName === undefined ? [] : [testName])],

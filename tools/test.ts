@@ -50,7 +50,7 @@ async function runPart(part: Part): Promise<Totals> {
 
 function lanesOf(part: PartName): Lanes {
   const hasRoom = processorsHaveRoom;
-  if (part === "alone" || isInMachine) return { least: 1, most: 1, hasRoom };
+  if (part === "alone" || part === "machines" || isInMachine) return { least: 1, most: 1, hasRoom };
   const processors = availableParallelism();
   return { least: processors, most: processors * 3, hasRoom };
 }
@@ -64,14 +64,16 @@ function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: T
 const literally = (text: string) => new RegExp(RegExp.escape(text));
 
 /**
- * Groups the parts that run at the same time. The emulated machine keeps one processor busy, and the integration tests
- * can do with the others.
+ * Runs the parts in their order, except that emulated machines run beside the integration tests. A machine keeps one
+ * processor busy, and those tests can do with the others.
  */
-function sideBySide(parts: readonly Part[]): readonly (readonly Part[])[] {
-  const machine = parts.filter(({ name }) => name === "full-kernel");
-  const others = parts.filter(({ name }) => name !== "full-kernel");
-  if (!others.some(({ name }) => name === "integration")) return [...others, ...machine].map((part) => [part]);
-  return others.map((part) => (part.name === "integration" ? [...machine, part] : [part]));
+async function runParts(parts: readonly Part[], runOne: (part: Part) => Promise<void>): Promise<void> {
+  const inTurn = async (...names: readonly PartName[]) => {
+    for (const part of parts) if (names.includes(part.name)) await runOne(part);
+  };
+  await inTurn("check", "unit", "simulation");
+  await Promise.all([inTurn("full-kernel", "machines"), inTurn("integration")]);
+  await inTurn("alone");
 }
 
 /** If weftd does not start, the tests report that better, so they run all the same. */
@@ -101,7 +103,7 @@ async function main(words: readonly string[]): Promise<number> {
   };
   const hasLabs = !isInMachine && parts.some(({ name }) => ["integration", "alone", "full-kernel"].includes(name));
   await using _ = hasLabs ? await labImages() : undefined;
-  for (const group of sideBySide(parts)) await Promise.all(group.map(count));
+  await runParts(parts, count);
   const { testName } = parts[0] ?? {};
   if (testName !== undefined && total.passed + total.failed + total.skipped === 0) {
     print(

@@ -6,7 +6,16 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { command, eventually, type Result } from "./lab.ts";
 
-const program = fileURLToPath(new URL("../../tools/full-kernel", import.meta.url));
+/**
+ * The words that start a machine, which does not outlive this process. It has a session of its own with a higher
+ * priority, because the integration tests that run meanwhile would leave it too little. The kernel shares processors
+ * between sessions before it looks at single processes.
+ */
+export const machineCommand: readonly string[] = [
+  ...["setpriv", "--pdeathsig", "TERM", "--"],
+  ...["setsid", "sh", "-c", 'echo -10 >/proc/self/autogroup; exec nice -n -10 "$@"', "sh"],
+  fileURLToPath(new URL("../../tools/full-kernel", import.meta.url)),
+];
 
 export interface Machine extends AsyncDisposable {
   /** Resolves with the exit status of the machine's command. */
@@ -19,9 +28,8 @@ export interface Machine extends AsyncDisposable {
 
 /** Boots a machine for one command. `options` are those of tools/full-kernel. */
 export function bootMachine(options: readonly string[], words: readonly string[]): Machine {
-  // The machine must not outlive this process.
-  const args = ["--pdeathsig", "TERM", "--", program, ...options, "--", ...words];
-  const machine = spawn("setpriv", args, { stdio: ["ignore", "pipe", "pipe"] });
+  const [program = "", ...args] = [...machineCommand, ...options, "--", ...words];
+  const machine = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"] });
   let output = "";
   for (const stream of [machine.stdout, machine.stderr])
     stream.on("data", (chunk: Buffer) => (output += String(chunk)));

@@ -73,8 +73,9 @@ export function allocateNetwork(network: Network, context: NetworkContext): Netw
     configs.push(withGateway(wanted, subnet));
   }
   // The network's id makes the prefix, so that networks of different swarms differ too (RFC 4193 s3.2).
-  if (lacksIpv6(network))
+  if (lacksIpv6(network)) {
     configs.push(withGateway(create(IPAMConfigSchema), ipam.choosePool([ulaPool(network.id)], 6, taken, [])));
+  }
   const ipv4Count = configs.filter((config) => config.family === IPAMConfig_AddressFamily.IPV4).length;
   const options = { ...network.spec?.driverConfig?.options };
   options[vxlanIdsOption] = chooseVnis(options[vxlanIdsOption], ipv4Count, context.others).join(",");
