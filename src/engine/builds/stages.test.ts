@@ -94,7 +94,8 @@ async function run(
     threads,
     receiver: {} as never,
   };
-  const store = new StepStore(join(place, "cache"), silentLog);
+  // The store is closed, so that it does not tidy up during the next run.
+  await using store = new StepStore(join(place, "cache"), silentLog);
   await using sources = new Sources(common, wanted, { files: context });
   const networks = new BuildNetworks(
     { mode: "none", extraHosts: [], directory: work, hostname: undefined },

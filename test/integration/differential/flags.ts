@@ -353,8 +353,9 @@ export const keysOfStacks: Script = {
     docker network inspect keys_inner --format '{{.Driver}} {{json .IPAM}} {{.Internal}} {{.Attachable}} {{json .Labels}} {{index .Options "com.docker.network.driver.mtu"}}'
     docker secret inspect keys_token --format '{{json .Spec}}'
     docker config inspect keys_conf --format '{{json .Spec}}'
-    for i in $(seq 300); do [ "$(docker ps -q --filter name=keys_all | wc -l)" = 2 ] && break; sleep 0.1; done; docker volume inspect keys_data --format '{{json .Options}} {{json .Labels}}'
-    for part in Config HostConfig; do docker inspect $(docker ps -q --filter name=keys_all.1) --format "{{json .$part}}"; done
+    # Only one of the two tasks gets the host's port, and it may be either.
+    for i in $(seq 300); do [ -n "$(docker ps -q --filter name=keys_all)" ] && break; sleep 0.1; done; docker volume inspect keys_data --format '{{json .Options}} {{json .Labels}}'
+    for part in Config HostConfig; do docker inspect $(docker ps -q --filter name=keys_all) --format "{{json .$part}}"; done | sed s/keys_all.2/keys_all.1/
     docker stack rm keys | sort
     for i in $(seq 100); do [ -z "$(docker network ls -q -f name=keys_inner)$(docker ps -aq --filter name=keys_all)" ] && break; sleep 0.1; done
     docker volume rm keys_data`,
