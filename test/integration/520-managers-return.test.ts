@@ -201,6 +201,7 @@ test("a removed manager that is made to go on alone takes nobody along", async (
   let later: Promise<void> | undefined;
   await whileAway([removed], async () => {
     await first.swarm.removeNode(await demote(removed, first), true);
+    await eventually("the other one has heard of it", async () => (await second.swarm.nodes()).length === 2);
     const areGone = Promise.withResolvers<void>();
     later = whileAway([first, second], async () => {
       areGone.resolve();
