@@ -194,7 +194,10 @@ class GossipEngine implements Gossip {
   }
 
   troubles(): GossipTroubles {
-    return { ...this.#troubles.report(), withoutUdp: withoutUdp(this.#node.swim) };
+    const { swim, db } = this.#node;
+    const known = new Set(membersOf(swim).map(({ address }) => address));
+    const lost = [...db.nodes.values()].filter(({ state, address }) => state.kind === "failed" && !known.has(address));
+    return { ...this.#troubles.report(), withoutUdp: withoutUdp(swim), lost: lost.map(({ address }) => address) };
   }
 
   networkPeers(networkId: string): readonly Pick<GossipMember, "name" | "address">[] {

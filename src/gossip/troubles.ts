@@ -5,6 +5,8 @@ import type { IpAddress } from "../base/ip.ts";
 export interface GossipTroubles {
   /** Members that answer over TCP or through other nodes, but not to our UDP packets. */
   readonly withoutUdp: readonly IpAddress[];
+  /** Nodes that stopped answering so long ago that no member has their address. They are listed for a day. */
+  readonly lost: readonly IpAddress[];
   /** Members that answer over UDP, but do not accept TCP connections. */
   readonly withoutTcp: readonly IpAddress[];
   /**
@@ -66,7 +68,7 @@ export class TroubleBook {
     if (byMs >= lateMs) this.#late = [...this.#late, { atMs: this.#clock.now(), byMs }].slice(-maxLate);
   }
 
-  report(): Omit<GossipTroubles, "withoutUdp"> {
+  report(): Omit<GossipTroubles, "withoutUdp" | "lost"> {
     const since = this.#clock.now() - memoryMs;
     const late = this.#late.filter(({ atMs }) => atMs >= since);
     return {

@@ -254,7 +254,7 @@ function recordedGossip(joins: string[]): Gossip {
     entries: () => [],
     watch: () => ({ [Symbol.dispose]: nothing }),
     members: () => [],
-    troubles: () => ({ withoutUdp: [], withoutTcp: [], unreadable: [], late: { times: 0, worstMs: 0 } }),
+    troubles: () => ({ withoutUdp: [], lost: [], withoutTcp: [], unreadable: [], late: { times: 0, worstMs: 0 } }),
     networkPeers: () => [{ name: "self", address: parseIp("127.0.0.1") }],
     leave: async () => {},
     [Symbol.asyncDispose]: async () => {},

@@ -2,6 +2,7 @@
 // managers that do not answer.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { between, blames, doctor, found, must, onTheWire, told } from "../support/doctor.ts";
 import { command, eventually, restart, restartWith, type TestLab, withLab } from "../support/lab.ts";
@@ -129,6 +130,8 @@ async function onTheWay(t: TestContext, lab: TestLab): Promise<void> {
       const codes = (await between(lab, "near", "late")).findings.map(({ code }) => code);
       assert.deepEqual(codes, ["WEFT101", "WEFT202"]);
       await eventually("the nodes are missed", 60_000, async () => (await found(lab, 1)).includes("WEFT406"));
+      // Gossip forgets a dead member after 30 s, and the finding must outlast that.
+      await sleep(35_000);
       assert.match(await told(lab, 1, "WEFT406"), /^node host[23] \(\S+\) is up, but gossip does not reach it/);
     }),
   );

@@ -81,7 +81,7 @@ export class SimulatedGossip implements Gossip {
 
   troubles(): GossipTroubles {
     const { swim } = this.host.node;
-    return { withoutUdp: withoutUdp(swim), withoutTcp: [], unreadable: [], late: { times: 0, worstMs: 0 } };
+    return { withoutUdp: withoutUdp(swim), lost: [], withoutTcp: [], unreadable: [], late: { times: 0, worstMs: 0 } };
   }
 
   networkPeers(networkId: string): readonly Pick<GossipMember, "name" | "address">[] {

@@ -41,7 +41,7 @@ const node = {
   message: "",
   engine: "20.10.24",
 };
-const gossip = { withoutUdp: [], withoutTcp: [], unreadable: [], late: { times: 1, worstMs: 900 } };
+const gossip = { withoutUdp: [], lost: [], withoutTcp: [], unreadable: [], late: { times: 1, worstMs: 900 } };
 const swarm: SwarmReadings = {
   ...{ state: "active", error: "", aloneMs: 0, managers: ["10.30.10.111:2377"], isLeaderless: false },
   ...{ nodes: [node], silent: [], dataPort: 4789, gossip },

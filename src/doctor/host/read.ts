@@ -95,6 +95,7 @@ async function readTakenPorts({ ports }: FirewallReport): Promise<readonly Taken
 async function readSwarm({ swarm, gossip, dataPath }: ReadOptions): Promise<SwarmReadings> {
   const { state, error, controlAvailable, aloneMs, isLeaderless, remoteManagers } = swarm.info();
   const nodes = controlAvailable ? await swarm.nodes() : [];
+  const troubles = gossip()?.troubles();
   return {
     state,
     error,
@@ -103,8 +104,8 @@ async function readSwarm({ swarm, gossip, dataPath }: ReadOptions): Promise<Swar
     isLeaderless,
     nodes: nodes.map(nodeReadings),
     dataPort: dataPath()?.portHostOrder,
-    silent: silentAddresses(gossip()?.members() ?? []),
-    gossip: gossip()?.troubles(),
+    silent: [...silentAddresses(gossip()?.members() ?? []), ...(troubles?.lost ?? [])],
+    gossip: troubles,
   };
 }
 
