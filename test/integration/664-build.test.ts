@@ -1,7 +1,7 @@
 // Tests `docker build` by the unmodified command, and docker-compose's `build:`.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
+import { globSync } from "node:fs";
 import { mkdir, readdir, rm, statfs, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -204,21 +204,23 @@ RUN curl -s http://web:1/; echo $?; grep -o far /etc/hosts; ls /sys/class/net; u
     assert.match((await ask("docker", "builder", "prune", "-af")).output, /Total reclaimed space: [1-9]/);
   });
 
-  await t.test("on a disk that is nearly full the cache goes after a build", async () => {
+  await t.test("on a disk that is nearly full the cache shrinks after a build", async () => {
     const builds = join(host.directory, "data/builds");
     await run("mount", ["-t", "tmpfs", "-o", "size=300m", "tmpfs", builds]);
     try {
       const dockerfile = "FROM toolbox\nRUN head -c 40000000 /dev/urandom > /large\n";
       const first = await build(dockerfile);
       assert.equal(first.code, 0, first.output);
+      assert.equal(globSync(join(builds, "layers/*/large")).length, 1);
       const { bsize, blocks, bavail } = await statfs(builds);
       await writeFile(join(builds, "ballast"), Buffer.alloc((bavail - blocks * 0.15) * bsize));
       const again = await build(dockerfile);
       assert.match(again.output, /Using cache/);
-      await eventually("the cache is gone", 60_000, () => !existsSync(join(builds, "layers")));
+      await eventually("the large layer is gone", 60_000, () => globSync(join(builds, "layers/*/large")).length === 0);
       await rm(join(builds, "ballast"));
       const last = await build(dockerfile);
       assert.equal(last.code, 0, last.output);
+      assert.doesNotMatch(last.output, /Using cache/);
     } finally {
       await run("umount", ["-l", builds]);
     }

@@ -24,7 +24,7 @@ interface Cli {
 
 function cliOf(version: string, base: string, lab: TestLab): Cli {
   const directory = join(base, version);
-  const binary = `${tools}/docker-${version}/usr/bin/docker`;
+  const binary = `${tools}/docker-${version === "26" ? "26.1" : version}/usr/bin/docker`;
   const run = (...args: readonly string[]) =>
     command(["env", `HOME=${directory}`, binary, "-H", `unix://${lab.host(1).socket}`, ...args]);
   return {
