@@ -78,6 +78,10 @@ async function hostByHost(t: import("node:test").TestContext, lab: TestLab, mana
     assert.match(found.text, /^the swarm has 1 other manager, .* run: docker node demote wtakeaw$/);
     await manager.ok("node", "demote", "wtakeaw");
     await eventually("one is left", 60_000, async () => (await check())?.kind === "comes");
+    await eventually("the other has a worker's certificate", 60_000, async () => {
+      const [first] = await swarmPart.check(runningAt(worker), new AbortController().signal);
+      return first?.text.startsWith("this host stays a worker");
+    });
   });
 
   await manager.ok("network", "create", "-d", "overlay", "--attachable", "cloth");

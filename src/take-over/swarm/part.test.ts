@@ -107,3 +107,11 @@ test("madeSince() names what dockerd does not know, also changed services", asyn
   const made = await swarmPart.madeSince(hostOf(sample), async (path) => (path === "/services" ? more : null), forever);
   assert.deepEqual(made, ["the changes of service web", "service late"]);
 });
+
+test("a demoted dockerd that still has a manager's certificate is told to wait", async () => {
+  using sample = openSample("20");
+  rmSync(join(sample.directory, "raft"), { recursive: true });
+  const [finding] = await swarmPart.check(hostOf(sample), forever);
+  assert.equal(finding?.kind, "stops");
+  assert.match(finding.text, /has a manager's certificate, but no records .* just demoted/);
+});

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import { type KeptMember, storeKeptMember } from "../../node/mod.ts";
@@ -83,6 +84,11 @@ async function readRecords(docker: DockerHost, member: DockerMember, signal: Abo
     return await readManagerRecords(directory, recordKeys);
   } catch (error) {
     signal.throwIfAborted();
+    // A demoted dockerd deletes its records before it has a worker's certificate.
+    if ((error as NodeJS.ErrnoException).code === "ENOENT" && !existsSync(join(directory, "wal-v3-encrypted"))) {
+      const found = `this host has a manager's certificate, but no records in ${directory}`;
+      throw new EngineError("conflict", `${found}. If it was just demoted, let Docker run for a minute and try again`);
+    }
     // A running dockerd may have replaced the log by a snapshot between two reads.
     if (docker.get === undefined || !hasCode(error, "invalid")) throw error;
     return await readManagerRecords(directory, recordKeys);
