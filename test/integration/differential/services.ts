@@ -303,14 +303,16 @@ const stacks = `
     for i in $(seq 100); do [ -z "$(docker network ls -q -f name=st_inner)" ] && break; sleep 0.1; done; docker network ls -q -f name=st_inner`;
 
 const end = `
+    # Each engine keeps 256 events, so it depends on its other events which earlier ones are left.
+    date +%s.%N > began
     docker service rm plain full nosuch | sort
     docker service rm every job nowhere dyn bad noimage says | sort
     docker service ls -q
     for i in $(seq 100); do [ -z "$(docker ps -aq --filter is-task=true)" ] && break; sleep 0.1; done; docker ps -aq --filter is-task=true
     docker secret rm s1 s2 nosuch
     docker config rm c1 c2 bigger nosuch
-    docker events --since 5m --until $(($(date +%s)+1)) --filter type=service --filter event=remove --format '{{.Type}} {{.Action}} {{.Actor.Attributes.name}} {{.Scope}}' | grep -v ' x ' | sort
-    docker events --since 5m --until $(($(date +%s)+1)) --filter type=secret --filter type=config --format '{{.Type}} {{.Action}} {{.Actor.Attributes.name}} {{.Scope}}' | grep -v ' x ' | sort
+    docker events --since $(cat began) --until $(($(date +%s)+1)) --filter type=service --filter event=remove --format '{{.Type}} {{.Action}} {{.Actor.Attributes.name}} {{.Scope}}' | grep -v ' x ' | sort
+    docker events --since $(cat began) --until $(($(date +%s)+1)) --filter type=secret --filter type=config --format '{{.Type}} {{.Action}} {{.Actor.Attributes.name}} {{.Scope}}' | grep -v ' x ' | sort
     docker network rm front own
     docker swarm leave
     docker swarm leave --force
