@@ -52,7 +52,7 @@ function lanesOf(part: PartName): Lanes {
   const hasRoom = processorsHaveRoom;
   if (part === "alone" || part === "machines" || isInMachine) return { least: 1, most: 1, hasRoom };
   const processors = availableParallelism();
-  return { least: processors, most: processors * 3, hasRoom };
+  return { least: processors, most: processors * (part === "integration" ? 3 : 1), hasRoom };
 }
 
 function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: Totals): void {

@@ -13,7 +13,8 @@ const more = () => {
     const socket = net.connect(Number(port), host);
     let isOpen = false;
     socket.on("connect", () => { isOpen = true; trying--; opened++; socket.write(word); });
-    socket.on("error", () => {});
+    // A server may accept a connection and reset it before this process has heard that it is open.
+    socket.on("error", ({ code }) => { if (!isOpen && code === "ECONNRESET") { isOpen = true; trying--; opened++; } });
     socket.on("close", () => { if (isOpen) closed++; else trying--; });
     socket.resume();
   }
