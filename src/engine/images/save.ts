@@ -24,7 +24,7 @@ export interface Saved {
   readonly entry: CatalogEntry;
   /** The canonical names with their tags. */
   readonly names: readonly string[];
-  /** Its platform in an index. If the images have one, the archive holds them as one image for several platforms. */
+  /** If the images name their platforms here, the archive holds them as one image for several platforms. */
   readonly platform?: Platform;
 }
 

@@ -14,7 +14,7 @@ interface DiscoveryDeps {
 interface KnownNetwork {
   readonly known: Map<string, Known>;
   readonly watch: Disposable;
-  /** By service: the virtual IPs that every sandbox balances, as `virtualIpsOf` spells them. */
+  /** This has the virtual IPs of each service that every sandbox balances, as `virtualIpsOf` spells them. */
   readonly balanced: Map<string, string>;
   /** Services with a new virtual IP, and the names to publish when it is balanced. */
   readonly awaited: Map<string, ServiceState>;
