@@ -142,8 +142,11 @@ export interface Route {
   readonly table?: number;
 }
 
-/** Sends IPv4 packets with a mark to a routing table of their own. */
+/** Sends packets with a mark to a routing table of their own. */
 export interface Rule {
+  /** The packets' family; IPv4 if none is given. */
+  readonly family?: 4 | 6;
+  /** With 0 the rule is for all packets, marked or not. */
   readonly mark: number;
   readonly table: number;
   /** Rules with lower numbers come first; the main table has 32766. */
@@ -244,7 +247,7 @@ export function objectKey(object: KernelObject): string {
     case "route":
       return `route ${nsKey(object.ns)} ${object.route.table ?? 254} ${object.route.destination.address}/${object.route.destination.prefix}`;
     case "rule":
-      return `rule ${nsKey(object.ns)} ${object.rule.priority} ${object.rule.mark} ${object.rule.table}`;
+      return `rule ${nsKey(object.ns)} ${object.rule.family ?? 4} ${object.rule.priority} ${object.rule.mark} ${object.rule.table}`;
     case "neighbour":
       return `neighbour ${nsKey(object.ns)} ${object.link} ${object.ip}`;
     case "fdb":

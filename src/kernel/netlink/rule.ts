@@ -7,9 +7,11 @@ const RTM_DELRULE = 33;
 const FRA = { PRIORITY: 6, FWMARK: 10, TABLE: 15 } as const;
 const FR_ACT_TO_TBL = 1;
 const AF_INET = 2;
+const AF_INET6 = 10;
 
-/** Routes IPv4 packets with a mark through their own table. */
+/** Routes packets with a mark through their own table. */
 export interface RuleRequest {
+  readonly family?: 4 | 6;
   readonly mark: number;
   readonly table: number;
   readonly priority: number;
@@ -25,9 +27,9 @@ export function deleteRule(rule: RuleRequest): MessageBuilder {
 }
 
 /** struct fib_rule_hdr: family, dst and src prefix, tos, table, two reserved, action (u8 each), flags (u32). */
-function ruleMessage(type: number, extraFlags: number, { mark, table, priority }: RuleRequest): MessageBuilder {
+function ruleMessage(type: number, extraFlags: number, { family, mark, table, priority }: RuleRequest): MessageBuilder {
   return new MessageBuilder(type, flags.request | flags.acknowledge | extraFlags)
-    .raw(Uint8Array.of(AF_INET, 0, 0, 0, 0, 0, 0, FR_ACT_TO_TBL, 0, 0, 0, 0))
+    .raw(Uint8Array.of(family === 6 ? AF_INET6 : AF_INET, 0, 0, 0, 0, 0, 0, FR_ACT_TO_TBL, 0, 0, 0, 0))
     .u32(FRA.PRIORITY, priority)
     .u32(FRA.FWMARK, mark)
     .u32(FRA.TABLE, table);
