@@ -7,7 +7,6 @@ import { createZstdDecompress } from "node:zlib";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import type { Secret } from "../base/secret.ts";
-import { addDigestNames } from "../engine/mod.ts";
 import { syncFileSystem } from "../kernel/files/mod.ts";
 import { readArchive } from "./archive.ts";
 import type { BackupDeps, RestoreReport } from "./backups.ts";
@@ -154,7 +153,7 @@ async function restoreImages(
   const warnings: string[] = [];
   for (const image of images) {
     if (image.isWhole) {
-      await addDigestNames(deps.containerd, image.id, image.digests);
+      await deps.images.addDigestNames(image.id, image.digests);
       continue;
     }
     try {

@@ -1,5 +1,4 @@
 import { type StatsFs, statfsSync } from "node:fs";
-import { statfs } from "node:fs/promises";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 
@@ -20,7 +19,7 @@ interface DiskRoomOptions {
   /** Any path on the disk that is watched. */
   readonly path: string;
   readonly clock: Clock;
-  readonly readDisk?: (path: string) => Promise<Disk>;
+  readonly readDisk?: (path: string) => Disk | Promise<Disk>;
 }
 
 /**
@@ -30,7 +29,7 @@ interface DiskRoomOptions {
  * @throws {EngineError} `exhausted`
  */
 export async function leaveRoom<T>(
-  { path, clock, readDisk = statfs }: DiskRoomOptions,
+  { path, clock, readDisk = statfsSync }: DiskRoomOptions,
   act: (signal: AbortSignal) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {
@@ -49,7 +48,7 @@ export async function leaveRoom<T>(
   } catch (error) {
     throw full.signal.aborted ? full.signal.reason : error;
   } finally {
-    done.abort();
+    done.abort("done");
     await watching;
   }
 }

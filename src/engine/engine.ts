@@ -152,6 +152,11 @@ export interface Images {
   /** Bytes that the container has written, and all of its file system's. */
   containerBytes(container: ContainerRecord): Promise<{ readonly writtenBytes: number; readonly totalBytes: number }>;
   tag(source: string, target: string): Promise<void>;
+  /**
+   * Adds registry names (`app@sha256:…`) that no image has yet. Archives do not include them, but services refer to
+   * images by them. Idempotent.
+   */
+  addDigestNames(id: string, references: readonly string[]): Promise<void>;
   /** Returns what `docker rmi` prints. @throws {EngineError} `conflict` when a container uses it. */
   remove(
     term: string,

@@ -67,7 +67,6 @@ export {
   type ProbeResult,
 } from "./health/model.ts";
 export {
-  addDigestNames,
   type LinkedImage,
   LinkedImages,
   noteMovedLinks,

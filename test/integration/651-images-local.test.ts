@@ -19,6 +19,7 @@ import {
   openImagesWorld,
   type TestImage,
 } from "../support/images-world.ts";
+import { eventually } from "../support/lab.ts";
 
 const noUser = { force: false, noPrune: false, usedBy: () => [] };
 
@@ -272,6 +273,17 @@ describe("Images without a registry", { timeout: 1_800_000 }, () => {
   it("lists the newest first", async () => {
     const id = await importTar(await makeTar({ newest: "1" }));
     assert.equal((await world.images.list())[0]?.id, id);
+  });
+
+  it("sees the names that another program gives and takes in containerd", async () => {
+    const id = await importTar(await makeTar({ foreign: "1" }));
+    const { images } = world.containerd;
+    const name = "docker.io/library/foreign:1";
+    const hasNames = (count: number) => async () => (await world.images.find(id)).repoTags.length === count;
+    await images.create({ image: { name, target: (await images.get({ name: id })).image?.target ?? {} } });
+    await eventually("the name comes", 30_000, hasNames(1));
+    await images.delete({ name });
+    await eventually("the name goes", 30_000, hasNames(0));
   });
 
   it("adds the anchor of an image that a kill left with its name alone, and drops stale leases", async () => {

@@ -167,7 +167,7 @@ RUN --mount=type=cache,target=/cache,id=woven ls /cache && rm /cache/new
     await ask("docker", "network", "create", "cloth");
     await ask("docker", "run", "-d", "--network", "cloth", "--name", "web", "toolbox", "sleep", "100000");
     const look = `FROM toolbox
-RUN curl -s http://web:1/; echo $?; grep -o far /etc/hosts; ls /sys/class/net; ulimit -n; nproc; ls /proc | grep -c '^[0-9]'
+RUN grep -q '^Seccomp:.2' /proc/self/status || echo unfiltered; curl -s http://web:1/; echo $?; grep -o far /etc/hosts; ls /sys/class/net; ulimit -n; nproc; ls /proc | grep -c '^[0-9]'
 `;
     const seen = async (...args: readonly string[]) => {
       const { code, output } = await build(look, "--no-cache", ...args);

@@ -1,4 +1,5 @@
-import { mkdir, mkdtemp, realpath, rm } from "node:fs/promises";
+import { mkdirSync, mkdtempSync } from "node:fs";
+import { mkdir, realpath, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
@@ -28,6 +29,7 @@ import type { ImageSource, MissingImage, Plan } from "./plan/plan.ts";
 import { planBuild } from "./plan/planner.ts";
 import { buildPlatforms } from "./platforms.ts";
 import { Receiver, type ReceiverOfBuild } from "./received.ts";
+import { removeTree } from "./remove-tree.ts";
 import type { BuildRequest, PlatformBuild } from "./request.ts";
 import { Caches } from "./run/caches.ts";
 import { type BuildNetworkDeps, BuildNetworks } from "./run/network.ts";
@@ -130,6 +132,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
   readonly #work: string;
   readonly #store: StepStore;
   readonly #caches: Caches;
+  readonly #digests: Digests;
   readonly #outputs: Outputs;
   readonly #threads = new FilesThreads();
   readonly #receiver: Receiver;
@@ -141,6 +144,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
     this.#work = work;
     this.#store = new StepStore(options.directory, options.log);
     this.#caches = new Caches(join(options.directory, "caches"));
+    this.#digests = new Digests(this.#threads, this.#store);
     this.#receiver = new Receiver(join(options.directory, "contexts"), this.#threads);
     this.#outputs = new Outputs({ images: options.images, store: this.#store, threads: this.#threads });
   }
@@ -163,11 +167,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
     const asked = { request, context, tell };
     const id = await this.#inWork((place, until) => this.#build(asked, place, until), signal);
     if (id === undefined) return undefined;
-    const tags: string[] = [];
-    for (const tag of request.tags) {
-      await this.#options.images.tag(id, tag);
-      tags.push(familiarString(withDefaultTag(parseReference(tag))));
-    }
+    const tags = request.tags.map((tag) => familiarString(withDefaultTag(parseReference(tag))));
     await tell({ kind: "built", id, tags });
     for (const name of request.pushed ?? []) await this.#outputs.push(name, { request, tell }, signal);
     return id;
@@ -214,13 +214,13 @@ class EngineBuilds implements Builds, AsyncDisposable {
     const { clock } = this.#options;
     const all = AbortSignal.any([signal, this.#closed.signal]);
     const running = this.#store.use(async () => {
-      await mkdir(this.#work, { recursive: true, mode: 0o700 });
-      const work = await mkdtemp(join(this.#work, "build-"));
+      mkdirSync(this.#work, { recursive: true, mode: 0o700 });
+      const work = mkdtempSync(join(this.#work, "build-"));
       try {
         using receiver = this.#receiver.open(work);
         return await leaveRoom({ path: this.#work, clock }, (until) => act({ work, receiver }, until), all);
       } finally {
-        await rm(work, { recursive: true, force: true, maxRetries: 5 });
+        await removeTree(work);
       }
     });
     this.#running.add(running);
@@ -242,13 +242,11 @@ class EngineBuilds implements Builds, AsyncDisposable {
     await tell({ kind: "planned", stepCount: plan.stepCount });
     for (const task of plan.globals) await during(task, tell, async () => {});
     const directory = join(work, "network");
-    await mkdir(directory);
     const { networkMode: mode, extraHosts, outputs = ["image"] } = request;
     // compat: the names in BuildKit's containers, and in those of the classic builder.
     const hostname = request.client === undefined ? undefined : "buildkitsandbox";
     await using networks = new BuildNetworks({ mode, extraHosts, directory, hostname }, this.#options);
-    const digests = new Digests(this.#threads, this.#store);
-    const own = { store: this.#store, caches: this.#caches, threads: this.#threads, digests };
+    const own = { store: this.#store, caches: this.#caches, threads: this.#threads, digests: this.#digests };
     const imported = new ImportedSteps(sources);
     if (request.isCacheUsed) await imported.open(request.cacheFrom ?? [], tell, signal);
     const all = { ...common, ...own, sources, networks, imported };
@@ -261,12 +259,10 @@ class EngineBuilds implements Builds, AsyncDisposable {
     if (target === undefined) throw new EngineError("internal", "the Dockerfile has no stages");
     const made = { plan, target, stages, work, request, tell };
     const id = outputs.includes("image") ? await this.#outputs.addImage(made, signal) : undefined;
-    // compat: BuildKit's images have no parent.
-    const parent = request.client === undefined ? target.files.base : undefined;
-    if (id !== undefined && parent !== undefined) await this.#options.images.noteParent(id, parent);
     for (const output of outputs) {
       if (output !== "image") await output.take(await this.#outputs.files(made, output, signal), signal);
     }
+    if (id !== undefined) for (const tag of request.tags) await this.#options.images.tag(id, tag);
     return id;
   }
 
@@ -275,7 +271,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
     const { environment } = this.#options;
     const { seccompProfile, apparmorProfile = async () => undefined, crun = () => undefined } = this.#options.runtime;
     const runtime = { seccompProfile, apparmorProfile, crun };
-    const common = { ...this.#options, ...place, runtime, tell, proxies: proxyVariables(environment()) };
+    const common = { ...this.#options, ...place, runtime, tell, proxies: () => proxyVariables(environment()) };
     // The next build of a project usually has the same name, and often another tag.
     const key = ["archive", request.dockerfile, request.tags.map((tag) => parseReference(tag).path)];
     const opened = await openContext(context, place.work, { ...common, key }, signal);

@@ -1,8 +1,8 @@
-import { once } from "node:events";
-import { readFileSync, realpathSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { Readable } from "node:stream";
+import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Images } from "../engine.ts";
@@ -15,7 +15,7 @@ import type { ReceivedFiles, ReceiverOfBuild } from "./received.ts";
 export interface OpenContext {
   readonly files: string;
   /** Says what the files are, if a client has sent them. */
-  readonly index?: string;
+  readonly index?: ReceivedFiles["index"];
   /** The path of a Dockerfile that is not among the files. */
   readonly dockerfile?: string;
   /** The directory of the Dockerfile, if it is not among the files. */
@@ -37,7 +37,7 @@ export interface ContextDeps {
   readonly images: Pick<Images, "openAddress">;
   readonly clock: Clock;
   /** Environment variables for programs that fetch. */
-  readonly proxies: Readonly<Record<string, string>>;
+  readonly proxies: () => Readonly<Record<string, string>>;
 }
 
 const largestDockerfileBytes = 4 << 20;
@@ -109,12 +109,12 @@ async function beginningOf(
 
 /** Waits until a stream that gives nothing has more, or has ended. */
 async function untilMore(source: Readable, signal: AbortSignal): Promise<void> {
-  const done = new AbortController();
-  const until = { signal: AbortSignal.any([signal, done.signal]) };
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  source.on("readable", resolve).on("end", resolve).on("error", reject);
   try {
-    await Promise.race([once(source, "readable", until), once(source, "end", until)]);
+    await withSignal(promise, signal);
   } finally {
-    done.abort();
+    source.off("readable", resolve).off("end", resolve).off("error", reject);
   }
 }
 
@@ -164,9 +164,11 @@ function pathIn(directory: string, name: string): string {
 
 /** Where a name in the directory leads; undefined if it does not exist or leads out. */
 export function pathInside(directory: string, name: string): string | undefined {
+  // Most names that are looked for are missing, and an exception takes long.
+  if (!existsSync(join(directory, name))) return undefined;
   try {
-    const root = realpathSync(directory);
-    const path = realpathSync(join(root, name));
+    const root = realpathSync.native(directory);
+    const path = realpathSync.native(join(root, name));
     return relative(root, path).startsWith("..") ? undefined : path;
   } catch {
     return undefined;

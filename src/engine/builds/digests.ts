@@ -1,12 +1,18 @@
 import type { Selection } from "./files/select.ts";
 import type { FilesThreads } from "./files/threads.ts";
 import type { SourceFiles } from "./sources.ts";
-import type { StepStore } from "./step-store.ts";
+import { hashOf, type StepStore } from "./step-store.ts";
 
-/** Digests of the files that steps take. Those of images and finished stages are computed only once. */
+const mostRecent = 1000;
+
+/**
+ * Digests of the files that steps take. Those of images and finished stages are computed only once, and those of a
+ * client's files once as long as none of them changes.
+ */
 export class Digests {
   readonly #threads: FilesThreads;
   readonly #store: StepStore;
+  readonly #recent = new Map<string, string>();
 
   constructor(threads: FilesThreads, store: StepStore) {
     this.#threads = threads;
@@ -19,8 +25,16 @@ export class Digests {
     what: Omit<Selection, "tree">,
     signal: AbortSignal,
   ): Promise<string> {
-    const compute = async () =>
-      await this.#threads.run({ kind: "digest", selection: { ...what, tree: await tree() }, index }, signal);
-    return id === undefined ? await compute() : await this.#store.remember([id, what], compute);
+    const compute = async () => {
+      const selection = { ...what, tree: await tree() };
+      return await this.#threads.run({ kind: "digest", selection, index: index?.path }, signal);
+    };
+    if (id !== undefined) return await this.#store.remember([id, what], compute);
+    if (index === undefined) return await compute();
+    const key = hashOf([index.digest, what]);
+    const digest = this.#recent.get(key) ?? (await compute());
+    if (this.#recent.size >= mostRecent) this.#recent.clear();
+    this.#recent.set(key, digest);
+    return digest;
   }
 }

@@ -39,13 +39,13 @@ export function parseGitAddress(text: string): GitAddress | undefined {
 export async function fetchRepository(
   { remote, ref, directory }: GitAddress,
   place: string,
-  { clock, proxies }: { readonly clock: Clock; readonly proxies: Readonly<Record<string, string>> },
+  { clock, proxies }: { readonly clock: Clock; readonly proxies: () => Readonly<Record<string, string>> },
   signal: AbortSignal,
 ): Promise<string> {
   if (ref.startsWith("-")) throw new EngineError("invalid", `invalid refspec: ${ref}`); // compat:
   const until = AbortSignal.any([signal, clock.timeout(longestCloneMs)]);
   const { address, environment } = apartFromPassword(remote);
-  const git = (...args: readonly string[]) => runGit([...slowest, ...args], { ...proxies, ...environment }, until);
+  const git = (...args: readonly string[]) => runGit([...slowest, ...args], { ...proxies(), ...environment }, until);
   const inside = (...args: readonly string[]) => git("-C", place, ...args);
   await git("init", "--quiet", place);
   await inside("remote", "add", "origin", address);

@@ -10,10 +10,10 @@ import {
   digestOf,
   hostPlatform,
   parseReference,
+  readOnlyMounts,
   withDefaultTag,
 } from "../images/mod.ts";
 import type { Images, IndexMember } from "../mod.ts";
-import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { cacheField } from "./cache-images.ts";
 import { type BuildListener, during, internalTask, transfersOf } from "./events.ts";
 import type { FilesThreads } from "./files/threads.ts";
@@ -86,19 +86,24 @@ export class Outputs {
     const isInline = request.cacheTo?.some(({ kind }) => kind === "inline") === true;
     const extra = isInline ? cacheField(target.files.steps, diffIdsOf(below).length) : {};
     const parts = { base: below, platform, settings: plan.result, history: target.history, extra };
-    if (request.isSquashed && layers.length > 1) return await this.#squash({ target, work }, parts, signal);
+    // compat: BuildKit's images have no parent.
+    const parent = request.client === undefined ? base : undefined;
+    if (request.isSquashed && layers.length > 1) return await this.#squash({ target, work, parent }, parts, signal);
     const configure = (diffIds: readonly string[]) => imageDocument({ ...parts, diffIds });
     const known = layers.flatMap(({ archive }) => archive?.digest ?? []);
     if (known.length === layers.length) {
       const id = digestOf(configure([...diffIdsOf(below), ...known]));
-      if (await isHere(id, images)) return id;
+      if (await isHere(id, images)) {
+        if (parent !== undefined) await images.noteParent(id, parent);
+        return id;
+      }
     }
-    return await this.#addLayers({ base, layers: layersOf(target.files), configure }, work, signal);
+    return await this.#addLayers({ base, parent, layers: layersOf(target.files), configure }, work, signal);
   }
 
   /** Adds an image of these layers, and remembers their archives. */
   async #addLayers(
-    image: Pick<BuiltImage, "base" | "configure"> & { readonly layers: readonly StageLayer[] },
+    image: Pick<BuiltImage, "base" | "parent" | "configure"> & { readonly layers: readonly StageLayer[] },
     work: string,
     signal: AbortSignal,
   ): Promise<string> {
@@ -114,8 +119,7 @@ export class Outputs {
     const { id, archives } = await this.#deps.images.addLayers({ ...image, layers }, signal);
     for (const [at, { step }] of image.layers.entries()) {
       const archive = archives[at];
-      if (archive !== undefined && archive.digest !== step.archive?.digest)
-        await this.#deps.store.noteArchive(step, archive);
+      if (archive !== undefined && archive.digest !== step.archive?.digest) this.#deps.store.noteArchive(step, archive);
     }
     return id;
   }
@@ -176,26 +180,26 @@ export class Outputs {
    */
   async #compare(layer: string, lower: Tree, place: string, signal: AbortSignal) {
     const deleted = await this.#deps.threads.run({ kind: "deleted", layer, lower, place }, signal);
-    if (deleted === "") return { left: [], right: mountsOf([layer]) };
-    return { left: mountsOf([deleted]), right: mountsOf([layer, deleted]) };
+    if (deleted === "") return { left: [], right: readOnlyMounts([layer]) };
+    return { left: readOnlyMounts([deleted]), right: readOnlyMounts([layer, deleted]) };
   }
 
   /** Makes one layer of all new ones. */
   async #squash(
-    { target, work }: Pick<Made, "target" | "work">,
+    { target, work, parent }: Pick<Made, "target" | "work"> & Pick<BuiltImage, "parent">,
     parts: Omit<ImageParts, "diffIds">,
     signal: AbortSignal,
   ): Promise<string> {
     const { base, layers, tree } = target.files;
     const short = await shortNames(await tree(), join(work, "layers"));
-    const compared = async () => ({ left: mountsOf(short.slice(layers.length)), right: mountsOf(short) });
+    const compared = async () => ({ left: readOnlyMounts(short.slice(layers.length)), right: readOnlyMounts(short) });
     const created = parts.history.findLast((line) => line.created !== undefined)?.created;
     const emptied = parts.history.map((line): HistoryLine => ({ ...line, empty_layer: true }));
     const merged = { ...(created === undefined ? {} : { created }), created_by: "", comment: "merge of all layers" };
     const configure = (diffIds: readonly string[]) =>
       imageDocument({ ...parts, history: [...emptied, merged], diffIds });
     const whole = { compared, archive: undefined, fill: undefined };
-    return (await this.#deps.images.addLayers({ base, layers: [whole], configure }, signal)).id;
+    return (await this.#deps.images.addLayers({ base, parent, layers: [whole], configure }, signal)).id;
   }
 
   /** Writes the image into a file. It only stays among the images if it was there before. */
@@ -243,14 +247,6 @@ export async function shortNames(tree: Tree, place: string): Promise<Tree> {
   await mkdir(place);
   await Promise.all(tree.map((path, at) => symlink(path, join(place, String(at)))));
   return tree.map((_, at) => join(place, String(at)));
-}
-
-/** Mounts that show a tree for reading. */
-function mountsOf(tree: Tree): readonly SnapshotMount[] {
-  if (tree.length > 1) {
-    return [{ type: "overlay", source: "overlay", options: ["ro", "index=off", `lowerdir=${tree.join(":")}`] }];
-  }
-  return tree.map((source) => ({ type: "bind", source, options: ["ro", "rbind"] }));
 }
 
 function diffIdsOf(document: Readonly<Record<string, unknown>> | undefined): readonly string[] {

@@ -11,8 +11,8 @@ import { hashOf } from "./step-store.ts";
 /** Files that a client has sent. */
 export interface ReceivedFiles {
   readonly files: string;
-  /** Says what the files are, so that nobody has to read them all. */
-  readonly index: string;
+  /** The file that says what the files are, so that nobody has to read them all. Other files give another digest. */
+  readonly index: { readonly path: string; readonly digest: string };
 }
 
 /** The files that a client sends. */
@@ -70,8 +70,9 @@ export class Receiver {
     const answer = (bytes: Uint8Array) => {
       if (stream instanceof Duplex && stream.writable) stream.write(bytes);
     };
+    let digest: string;
     try {
-      await this.#threads.run({ kind: "receive", form, feed: feed.memory, place }, signal, answer);
+      digest = await this.#threads.run({ kind: "receive", form, feed: feed.memory, place }, signal, answer);
     } catch (error) {
       signal.throwIfAborted();
       throw fault ?? error;
@@ -84,7 +85,7 @@ export class Receiver {
     }
     const now = new Date();
     utimesSync(place, now, now);
-    return { files: join(place, "files"), index: join(place, "index") };
+    return { files: join(place, "files"), index: { path: join(place, "index"), digest } };
   }
 }
 

@@ -26,7 +26,7 @@ export interface SourceFiles {
   /** Names the content, if it never changes. */
   readonly id?: string;
   /** Says what the files are, if a client has sent them. */
-  readonly index?: string | undefined;
+  readonly index?: OpenContext["index"];
   /** The patterns of `.dockerignore`. */
   readonly ignored: readonly string[];
 }

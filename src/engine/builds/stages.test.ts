@@ -90,7 +90,7 @@ async function run(
     tell,
     clock: systemClock,
     random: systemRandom,
-    proxies: {},
+    proxies: () => ({}),
     threads,
     receiver: {} as never,
   };

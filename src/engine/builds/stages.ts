@@ -1,4 +1,5 @@
-import { chmod, chown, mkdir, mkdtemp, rm, stat, writeFile } from "node:fs/promises";
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, statSync } from "node:fs";
+import { mkdtemp, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { deferred } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -14,6 +15,7 @@ import { type Owner, root } from "./files/new-layer.ts";
 import { follow, type Tree } from "./files/tree.ts";
 import { ownerIn } from "./owner.ts";
 import type { Action, ImageSettings, Plan, PlannedStage, PlannedStep, RunAction, Source } from "./plan/plan.ts";
+import { removeTree } from "./remove-tree.ts";
 import type { BuildRequest } from "./request.ts";
 import type { Caches } from "./run/caches.ts";
 import { type CommandDeps, type OnOutput, runCommand } from "./run/command.ts";
@@ -220,19 +222,19 @@ export class Stages {
     const find = async () => store.find(key) ?? (await this.#deps.imported.find(key, this.#signal));
     const earlier = this.#request.isCacheUsed ? await find() : undefined;
     if (earlier !== undefined) return { files: withStep(files, earlier), step: earlier, isCached: true };
-    const place = await mkdtemp(join(work, "layer-"));
+    const place = mkdtempSync(join(work, "layer-"));
     const upper = join(place, "files");
-    await mkdir(upper);
+    mkdirSync(upper);
     // As containerd does it for containers: the top layer's root directory is the one that everybody sees.
     const [top] = await files.tree();
-    const below = top === undefined ? { uid: 0, gid: 0 } : await stat(top);
-    await chown(upper, below.uid, below.gid);
-    await chmod(upper, 0o755);
+    const below = top === undefined ? { uid: 0, gid: 0 } : statSync(top);
+    chownSync(upper, below.uid, below.gid);
+    chmodSync(upper, 0o755);
     await make(upper);
     this.#signal.throwIfAborted();
     const createdAt = clock.wall().toISOString();
     const step = await store.keep(key, upper, { id: isRepeatable ? key : newHexId(random), createdAt });
-    await rm(place, { recursive: true, force: true });
+    await removeTree(place);
     return { files: withStep(files, step), step, isCached: false };
   }
 
@@ -289,7 +291,7 @@ export class Stages {
       }
     };
     const code = await networks.use(action.network, start, signal);
-    await rm(place, { recursive: true, force: true });
+    await removeTree(place);
     if (code !== 0) throw commandFailed(command, code);
   }
 

@@ -1,6 +1,15 @@
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
-import { readdir, readFile, rename, rm, stat, statfs, writeFile } from "node:fs/promises";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { readdir, readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { KeyedMutex } from "../../base/async.ts";
@@ -9,6 +18,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { syncFileSystem } from "../../kernel/files/mod.ts";
 import type { LayerArchive } from "../images/mod.ts";
+import { removeTree } from "./remove-tree.ts";
 
 /** The things that builds leave for later ones: the layers of steps, and the caches of commands. */
 export interface BuildCache {
@@ -118,25 +128,25 @@ export class StepStore {
     made: string,
     { id, createdAt }: { readonly id: string; readonly createdAt: string },
   ): Promise<DoneStep> {
-    const hasLayer = (await readdir(made)).length > 0;
+    const hasLayer = readdirSync(made).length > 0;
     const layer = this.#path("layers", id);
     // Another build may make the same layer at the same time, and then the first one stays.
     return await this.#keeping.run(id, async () => {
       if (existsSync(this.#path("steps", key))) this.#hasOldLayers = true;
       const isKept = existsSync(layer) && this.find(key)?.id === id;
       // A layer without a valid record may be damaged by a power cut.
-      if (!isKept) await rm(layer, { recursive: true, force: true });
-      if (!isKept && hasLayer) await rename(made, layer);
+      if (!isKept && existsSync(layer)) await removeTree(layer);
+      if (!isKept && hasLayer) renameSync(made, layer);
       this.#hasNewLayers = true;
-      return await this.#write(key, { id, hasLayer, createdAt, boot: this.#boot });
+      return this.#write(key, { id, hasLayer, createdAt, boot: this.#boot });
     });
   }
 
   /** Remembers the archive of a layer, so that the next image need not make it again. */
-  async noteArchive({ key, id, layer, createdAt }: DoneStep, archive: LayerArchive): Promise<void> {
+  noteArchive({ key, id, layer, createdAt }: DoneStep, archive: LayerArchive): void {
     // Steps of other images are not stored here.
     if (layer !== this.#path("layers", id)) return;
-    await this.#write(key, { id, hasLayer: layer !== undefined, createdAt, boot: this.#boot, archive });
+    this.#write(key, { id, hasLayer: layer !== undefined, createdAt, boot: this.#boot, archive });
   }
 
   /**
@@ -260,11 +270,11 @@ export class StepStore {
     this.#hasOldLayers = false;
   }
 
-  async #write(key: string, content: Record): Promise<DoneStep> {
+  #write(key: string, content: Record): DoneStep {
     const path = this.#path("steps", key);
     const scratch = `${path}.${process.hrtime.bigint()}`;
-    await writeFile(scratch, JSON.stringify(content));
-    await rename(scratch, path);
+    writeFileSync(scratch, JSON.stringify(content));
+    renameSync(scratch, path);
     return this.#stepOf(key, content);
   }
 

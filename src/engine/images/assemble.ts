@@ -1,31 +1,57 @@
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
-import { syncFileSystem } from "../../kernel/files/mod.ts";
 import {
-  type ConfigDocument,
   chainIds,
   type Descriptor,
   decodeConfig,
   digestOf,
+  encodeManifest,
   type Manifest,
   mediaTypes,
 } from "./codec.ts";
 import { ensureBlob } from "./content.ts";
 import type { Leased } from "./lease.ts";
+import { type StoredImage, storedImage } from "./record-index.ts";
+import type { Unpacker } from "./unpack.ts";
+
+interface AssembleDeps {
+  readonly unpacker: Unpacker;
+  readonly clock: Clock;
+}
+
+interface Documents {
+  readonly manifest: Manifest;
+  readonly manifestBytes: Uint8Array;
+  readonly configBytes: Uint8Array;
+  /** Resolves when the layers are unpacked; undefined: they are. */
+  readonly unpacked?: Promise<void>;
+}
+
+/** Stores an image that was made on this host, with a manifest of our own. See `storeDocuments`. */
+export function storeImage(
+  leased: Leased,
+  { layers, ...image }: Pick<Documents, "configBytes" | "unpacked"> & { readonly layers: readonly Descriptor[] },
+  deps: AssembleDeps,
+  signal: AbortSignal,
+): Promise<StoredImage> {
+  const config = configDescriptor(image.configBytes);
+  const manifest: Manifest = { kind: "manifest", mediaType: mediaTypes.ociManifest, config, layers };
+  return storeDocuments(leased, { ...image, manifest, manifestBytes: encodeManifest(config, layers) }, deps, signal);
+}
 
 /**
  * Stores an image's documents so that garbage collection follows them: manifest -> config and layers, config ->
- * snapshot. The layers must be unpacked before. Idempotent. Nothing is visible until the catalog publishes the image.
+ * snapshot. Idempotent. Nothing is visible until the catalog publishes the image.
  */
 export async function storeDocuments(
   leased: Leased,
-  image: { readonly manifest: Manifest; readonly manifestBytes: Uint8Array; readonly configBytes: Uint8Array },
-  options: { readonly snapshotter: string; readonly clock: Clock },
+  image: Documents,
+  { unpacker, clock }: AssembleDeps,
   signal: AbortSignal,
-): Promise<{ readonly target: Descriptor; readonly id: string; readonly document: ConfigDocument }> {
+): Promise<StoredImage> {
   const document = decodeConfig(image.configBytes);
   const top = chainIds(document.diffIds).at(-1);
-  const configLabels = top === undefined ? {} : { [`containerd.io/gc.ref.snapshot.${options.snapshotter}`]: top };
+  const configLabels = top === undefined ? {} : { [`containerd.io/gc.ref.snapshot.${unpacker.snapshotter}`]: top };
   const config = { bytes: image.configBytes, labels: configLabels };
   const id = digestOf(image.configBytes);
   const manifestLabels = Object.fromEntries([
@@ -35,32 +61,21 @@ export async function storeDocuments(
   const manifest = { bytes: image.manifestBytes, labels: manifestLabels };
   // Each of these waits for the disk, so they do it together.
   const store = async (blob: Parameters<typeof ensureBlob>[1], name: string) => {
-    await ensureBlob(leased.containerd, blob, options.clock, signal);
+    await ensureBlob(leased.containerd, blob, clock, signal);
     crashPoint(name);
   };
-  const synced = syncStores(leased, options.snapshotter, signal);
-  await Promise.all([synced, store(config, "image.config"), store(manifest, "image.manifest")]);
+  const synced = Promise.resolve(image.unpacked).then(() => unpacker.sync(leased, signal));
+  const all = [synced, store(config, "image.config"), store(manifest, "image.manifest")];
+  // After a failure the caller ends the lease, under which nothing must be written any more.
+  await Promise.allSettled(all);
+  await Promise.all(all);
   const target = {
     mediaType: image.manifest.mediaType,
     digest: digestOf(image.manifestBytes),
     sizeBytes: image.manifestBytes.length,
     annotations: {},
   };
-  return { target, id, document };
-}
-
-/**
- * Writes the layers' files to disk. containerd's own records survive a power cut, but it leaves layers' files to the
- * kernel, which writes them half a minute later. After a power cut they would be empty for good, because a layer that
- * has its record is not unpacked again. The layers of an unpublished image need no such care: the next start deletes
- * them.
- */
-async function syncStores(leased: Leased, snapshotter: string, signal: AbortSignal): Promise<void> {
-  const filters = [`type==io.containerd.snapshotter.v1,id==${snapshotter}`];
-  const { plugins } = await leased.containerd.introspection.plugins({ filters }, { signal });
-  const root = plugins[0]?.exports["root"];
-  // A snapshotter behind a socket has no root here, and looks after its files itself.
-  if (root !== undefined) await syncFileSystem(root);
+  return { ...storedImage(target, image.manifest, document), id };
 }
 
 /** The descriptor of a configuration without a manifest. */

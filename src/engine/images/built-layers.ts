@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -5,10 +6,10 @@ import { newHexId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import { isNotFound, rawMessage } from "../containerd/mod.ts";
 import { layersOf, type SnapshotMount } from "../runtime-spec/rootfs.ts";
-import { configDescriptor, storeDocuments } from "./assemble.ts";
-import { type Catalog, findEntry } from "./catalog.ts";
-import { type Descriptor, decodeManifest, encodeManifest, maxManifestBytes, mediaTypes } from "./codec.ts";
-import { findBlob, readBlob } from "./content.ts";
+import { storeImage } from "./assemble.ts";
+import type { Catalog } from "./catalog.ts";
+import { type ConfigDocument, chainIds, type Descriptor, mediaTypes } from "./codec.ts";
+import { findBlob } from "./content.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { removeSnapshot, type Unpacker } from "./unpack.ts";
 
@@ -16,6 +17,8 @@ import { removeSnapshot, type Unpacker } from "./unpack.ts";
 export interface BuiltImage {
   /** The id of the image whose layers are below; undefined: none. */
   readonly base: string | undefined;
+  /** The id of the image that is noted as its parent. */
+  readonly parent?: string | undefined;
   /** The new layers, lowest first. */
   readonly layers: readonly BuiltLayer[];
   /** Makes the configuration document. The image's id is its digest. */
@@ -60,38 +63,45 @@ export async function addBuiltLayers(
   signal: AbortSignal,
 ): Promise<{ readonly id: string; readonly archives: readonly LayerArchive[] }> {
   return await deps.lease.run(async (leased) => {
-    const { known, rest, ...below } = await layersBelow(deps, leased, image);
-    const making = rest.map((layer) => archiveOf(deps, leased, layer, signal));
-    // An archive that cannot be made is reported by the loop, which may be busy with another layer.
-    const settled = Promise.allSettled(making);
-    const diffIds = [...below.diffIds];
-    const made: LayerArchive[] = [];
+    const { known, rest, ...below } = await deps.catalog.exclusively(() => layersBelow(deps, leased, image));
+    const layers = rest.map((layer) => ({ ...layer, made: archiveOf(deps, leased, layer, signal) }));
+    const making = layers.map(({ made }) => made);
+    const unpacked = unpackLayers(deps, leased, { below: below.diffIds, layers }, signal);
+    // The lease must last until all that has begun has ended.
+    const settled = Promise.allSettled([...making, unpacked]);
     try {
-      for (const [at, archive] of making.entries()) {
-        const fill = rest[at]?.fill;
-        const diffId = archive.then(({ digest }) => digest);
-        if (fill !== undefined) await deps.unpacker.place(leased, { fill, diffId }, diffIds, signal);
-        diffIds.push(await diffId);
-        made.push(await archive);
-        if (fill === undefined) await deps.unpacker.unpack(leased, describe(await archive), diffIds, signal);
-      }
+      const made = await Promise.all(making);
+      const configBytes = image.configure([...below.diffIds, ...made.map(({ digest }) => digest)]);
+      const parts = { configBytes, layers: [...below.layers, ...made.map(describe)], unpacked };
+      const stored = await storeImage(leased, parts, deps, signal);
+      const parents = image.parent === undefined ? [] : [image.parent];
+      await deps.catalog.exclusively(() => deps.catalog.publish(stored, [], parents));
+      return { id: stored.id, archives: [...known, ...made] };
     } finally {
       await settled;
     }
-    const configBytes = image.configure(diffIds);
-    const config = configDescriptor(configBytes);
-    const all = [...below.layers, ...made.map(describe)];
-    const documents = {
-      manifest: { kind: "manifest", mediaType: mediaTypes.ociManifest, config, layers: all } as const,
-      manifestBytes: encodeManifest(config, all),
-      configBytes,
-    };
-    const options = { snapshotter: deps.unpacker.snapshotter, clock: deps.clock };
-    const { id, target, document } = await storeDocuments(leased, documents, options, signal);
-    deps.catalog.remember(target, documents.manifest, document);
-    await deps.catalog.exclusively(() => deps.catalog.publish({ id, target, names: [] }));
-    return { id, archives: [...known, ...made] };
   });
+}
+
+/** Makes the snapshots of new layers, one on top of the other, while their archives are still being made. */
+async function unpackLayers(
+  { unpacker }: BuiltLayersDeps,
+  leased: Leased,
+  image: {
+    readonly below: readonly string[];
+    readonly layers: readonly (BuiltLayer & { readonly made: Promise<LayerArchive> })[];
+  },
+  signal: AbortSignal,
+): Promise<void> {
+  const diffIds = [...image.below];
+  for (const { fill, made } of image.layers) {
+    const diffId = made.then(({ digest }) => digest);
+    // The failure of an archive is thrown below, unless something else has failed before.
+    diffId.catch(() => {});
+    if (fill !== undefined) await unpacker.place(leased, { fill, diffId }, diffIds, signal);
+    diffIds.push(await diffId);
+    if (fill === undefined) await unpacker.unpack(leased, describe(await made), diffIds, signal);
+  }
 }
 
 function describe(archive: LayerArchive): Descriptor {
@@ -100,7 +110,7 @@ function describe(archive: LayerArchive): Descriptor {
 
 /**
  * Finds the image that has the most layers of the new one already: the base, or an earlier build. Its manifest keeps all
- * of them while the lease lasts, so they need not be kept one by one.
+ * of them while the lease lasts, so they need not be kept one by one. No image must be removed meanwhile.
  */
 async function layersBelow(
   { catalog }: BuiltLayersDeps,
@@ -113,42 +123,26 @@ async function layersBelow(
   readonly known: readonly LayerArchive[];
   readonly rest: readonly BuiltLayer[];
 }> {
-  const entries = await catalog.entries();
-  const start = base === undefined ? [] : findEntry(entries, base).document.diffIds;
+  let below = base === undefined ? undefined : await catalog.find(base);
+  const start = below?.document.diffIds ?? [];
   const unknown = layers.findIndex(({ archive }) => archive === undefined);
   const archives = layers.slice(0, unknown < 0 ? layers.length : unknown).flatMap(({ archive }) => archive ?? []);
   const wanted = [...start, ...archives.map(({ digest }) => digest)];
-  const found = entries
-    .map(({ id, target, document }) => ({ id, target, count: countShared(wanted, document.diffIds) }))
-    .filter(({ id, count }) => id === base || count > start.length)
-    .sort((a, b) => b.count - a.count);
-  for (const { id, target, count } of found) {
-    await leased.keep({ id: target.digest, type: "content" });
-    try {
-      const manifest = decodeManifest(
-        await readBlob(leased.containerd, target.digest, maxManifestBytes),
-        target.mediaType,
-      );
-      if (manifest.kind !== "manifest") throw new EngineError("internal", "an image's record points at an index");
-      const isNew = count - start.length;
-      return {
-        diffIds: wanted.slice(0, count),
-        layers: manifest.layers.slice(0, count),
-        known: archives.slice(0, isNew),
-        rest: layers.slice(isNew),
-      };
-    } catch (error) {
-      // An earlier build may have been removed just now.
-      if (id === base || !isNotFound(error)) throw error;
-    }
+  let count = start.length;
+  for (const chainId of chainIds(wanted).slice(count)) {
+    const earlier = await catalog.userOf(chainId);
+    if (earlier === undefined) break;
+    below = earlier;
+    count += 1;
   }
-  return { diffIds: [], layers: [], known: [], rest: layers };
-}
-
-/** How many layers two images have in common, counted from the lowest. */
-function countShared(one: readonly string[], other: readonly string[]): number {
-  const end = one.findIndex((diffId, at) => diffId !== other[at]);
-  return end < 0 ? one.length : end;
+  if (below !== undefined) await leased.keep({ id: below.target.digest, type: "content" });
+  const isNew = count - start.length;
+  return {
+    diffIds: wanted.slice(0, count),
+    layers: below?.layers.slice(0, count) ?? [],
+    known: archives.slice(0, isNew),
+    rest: layers.slice(isNew),
+  };
 }
 
 /** Uses the archive that is there, or has containerd make one. */
@@ -184,6 +178,9 @@ export interface OpenLayers extends Disposable {
   readonly directories: readonly string[];
 }
 
+/** The directories of the images that were opened before. They are forgotten with the image. */
+const directoriesOf = new WeakMap<ConfigDocument, readonly string[]>();
+
 /**
  * Opens an image's layers for reading.
  * @param onHeld gets a promise that resolves when nothing holds them any more, which nobody should wait for.
@@ -193,20 +190,27 @@ export async function openLayers(
   { id, onHeld }: { readonly id: string; readonly onHeld: (held: Promise<void>) => void },
   signal: AbortSignal,
 ): Promise<OpenLayers> {
-  const { chainId: parent } = await catalog.toRun(id);
-  if (parent === "") return { directories: [], [Symbol.dispose]() {} };
+  const { document } = await catalog.find(id);
+  const parent = chainIds(document.diffIds).at(-1);
+  if (parent === undefined) return { directories: [], [Symbol.dispose]() {} };
   const opened = Promise.withResolvers<readonly string[]>();
   const closed = Promise.withResolvers<void>();
-  const key = `weft-build-${newHexId(random).slice(0, 16)}`;
   const { snapshotter } = unpacker;
-  const held = lease.run(async ({ containerd }) => {
-    try {
-      const { mounts } = await containerd.snapshots.view({ snapshotter, key, parent }, { signal });
-      opened.resolve(layersOf(mounts));
-      await closed.promise;
-    } finally {
-      await removeSnapshot(containerd, snapshotter, key);
+  const held = lease.run(async ({ containerd, keep }) => {
+    await keep({ id: parent, type: `snapshots/${snapshotter}` });
+    let directories = directoriesOf.get(document);
+    // The image may have been removed before the lease kept its layers.
+    if (directories === undefined || (await catalog.named(id)) === undefined || !existsSync(directories[0] ?? "")) {
+      const key = `weft-build-${newHexId(random).slice(0, 16)}`;
+      try {
+        directories = layersOf((await containerd.snapshots.view({ snapshotter, key, parent }, { signal })).mounts);
+      } finally {
+        await removeSnapshot(containerd, snapshotter, key);
+      }
+      directoriesOf.set(document, directories);
     }
+    opened.resolve(directories);
+    await closed.promise;
   });
   held.catch((error: unknown) => {
     opened.reject(isNotFound(error) ? new EngineError("not-found", `No such image: ${id}`, { cause: error }) : error);

@@ -4,15 +4,14 @@ import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { Containerd } from "../containerd/mod.ts";
 import type { ContainerRecord } from "../model.ts";
-import { configDescriptor, storeDocuments } from "./assemble.ts";
+import { storeImage } from "./assemble.ts";
 import type { Catalog } from "./catalog.ts";
-import { chainIds, decodeManifest, encodeManifest, type Manifest, maxManifestBytes, mediaTypes } from "./codec.ts";
+import { chainIds } from "./codec.ts";
 import { commitConfig, commitDocument, imagePart } from "./commit-config.ts";
-import { type ContainerLayer, diffContainer, storeContainerLayer } from "./container-layer.ts";
-import { readBlob } from "./content.ts";
+import { diffContainer, storeContainerLayer } from "./container-layer.ts";
 import { whileFrozen } from "./freeze.ts";
 import { goTime } from "./import.ts";
-import type { Leased, WorkLease } from "./lease.ts";
+import type { WorkLease } from "./lease.ts";
 import { canonicalString, parseReference, withDefaultTag } from "./reference.ts";
 import type { Unpacker } from "./unpack.ts";
 
@@ -56,7 +55,7 @@ export async function commitContainer(
     options.config === undefined ? undefined : imagePart(options.config),
     options.changes,
   );
-  const parent = (await deps.catalog.entries()).find(({ id }) => id === container.imageId);
+  const parent = await deps.catalog.named(container.imageId);
   if (parent === undefined) {
     throw new EngineError(
       "not-found",
@@ -80,37 +79,14 @@ export async function commitContainer(
       ...{ config, author, comment, createdAt, createdBy },
       newDiffId: added?.diffId,
     });
-    const stored = await storeImage(deps, leased, { parent: parent.target, added, document }, signal);
+    const layers = [...parent.layers, ...(added === undefined ? [] : [added.layer])];
+    for (const { digest } of layers) await leased.keep({ id: digest, type: "content" });
+    const configBytes = new TextEncoder().encode(JSON.stringify(document));
+    const stored = await storeImage(leased, { configBytes, layers }, deps, signal);
     const names = name === undefined ? [] : [name];
-    await deps.catalog.exclusively(async () => {
-      await deps.catalog.publish({ id: stored.id, target: stored.target, names });
-      await deps.catalog.noteAncestors(stored.id, [parent.id]);
-    });
+    await deps.catalog.exclusively(() => deps.catalog.publish(stored, names, [parent.id]));
     return { id: stored.id, name };
   });
-}
-
-async function storeImage(
-  deps: CommitDeps,
-  leased: Leased,
-  image: {
-    readonly parent: { readonly digest: string; readonly mediaType: string };
-    readonly added: ContainerLayer | undefined;
-    readonly document: Readonly<Record<string, unknown>>;
-  },
-  signal: AbortSignal,
-) {
-  const bytes = await readBlob(deps.containerd, image.parent.digest, maxManifestBytes);
-  const parent = decodeManifest(bytes, image.parent.mediaType);
-  if (parent.kind !== "manifest") throw new EngineError("internal", "an image's record points at an index");
-  const layers = [...parent.layers, ...(image.added === undefined ? [] : [image.added.layer])];
-  for (const { digest } of layers) await leased.keep({ id: digest, type: "content" });
-  const configBytes = new TextEncoder().encode(JSON.stringify(image.document));
-  const config = configDescriptor(configBytes);
-  const manifest: Manifest = { kind: "manifest", mediaType: mediaTypes.ociManifest, config, layers };
-  const options = { snapshotter: deps.unpacker.snapshotter, clock: deps.clock };
-  const documents = { manifest, manifestBytes: encodeManifest(config, layers), configBytes };
-  return await storeDocuments(leased, documents, options, signal);
 }
 
 function targetName(text: string | undefined): string | undefined {

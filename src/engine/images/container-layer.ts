@@ -7,7 +7,7 @@ import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import { isNotFound, rawMessage } from "../containerd/mod.ts";
-import { layersOf, type SnapshotMount } from "../runtime-spec/rootfs.ts";
+import { layersOf } from "../runtime-spec/rootfs.ts";
 import { type Descriptor, mediaTypes } from "./codec.ts";
 import { coalesce, openBlob, streamBlob } from "./content.ts";
 import type { Leased } from "./lease.ts";
@@ -48,7 +48,7 @@ export async function diffContainer(
     crashPoint("commit.view");
     leased.leavesGarbage();
     const { diff } = await containerd.diff.diff(
-      { left, right: readOnly(right), mediaType: mediaTypes.ociLayer, ref: key },
+      { left, right: readOnlyMounts(layersOf(right)), mediaType: mediaTypes.ociLayer, ref: key },
       { signal },
     );
     crashPoint("commit.diff");
@@ -96,12 +96,8 @@ export async function storeContainerLayer(
   };
 }
 
-/**
- * The same mounts for reading only: the upper directory becomes the top one of the lower directories, so that nothing
- * can be changed.
- */
-function readOnly(mounts: readonly SnapshotMount[]): { type: string; source: string; options: string[] }[] {
-  const layers = layersOf(mounts);
+/** Mounts that show these directories for reading only, the first one on top. */
+export function readOnlyMounts(layers: readonly string[]): { type: string; source: string; options: string[] }[] {
   if (layers.length > 1) {
     return [{ type: "overlay", source: "overlay", options: ["ro", "index=off", `lowerdir=${layers.join(":")}`] }];
   }

@@ -62,7 +62,6 @@ export class BlobWriter implements AsyncDisposable {
   #position: number;
   /** Whether bytes were written that no later attempt can continue, because their digest is not known yet. */
   #isUseless = false;
-  #isNew = false;
 
   constructor(containerd: Containerd, stream: WriteStream, spec: BlobSpec, offset: number) {
     this.#containerd = containerd;
@@ -75,11 +74,6 @@ export class BlobWriter implements AsyncDisposable {
 
   get position(): number {
     return this.#position;
-  }
-
-  /** Whether `commit` has added the blob with its labels. One that was there already keeps its own. */
-  get isNew(): boolean {
-    return this.#isNew;
   }
 
   /** Starts over at the first byte. */
@@ -111,7 +105,6 @@ export class BlobWriter implements AsyncDisposable {
     });
     try {
       await this.#stream.committed;
-      this.#isNew = true;
       crashPoint("content.write");
     } catch (error) {
       if (/unexpected commit digest/.test(String(error))) throw new DigestMismatch(digest, { cause: error });
@@ -140,15 +133,24 @@ export async function openBlob(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<BlobWriter | undefined> {
+  const first = { action: WriteAction.STAT, expected: spec.digest ?? "", total: BigInt(spec.sizeBytes ?? 0) };
+  const stream = await beginWrite(containerd, { ref: spec.ref, ...first }, clock, signal);
+  return stream && new BlobWriter(containerd, stream, spec, Number((await stream.opened).offset));
+}
+
+/** Sends the first message of a write, and waits for the answer. @returns undefined if the content already exists. */
+async function beginWrite(
+  containerd: Containerd,
+  first: WriteInit & { readonly ref: string },
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<WriteStream | undefined> {
   for (let attempt = 0; ; attempt++) {
-    const stream = new WriteStream(containerd, spec.ref, clock, signal);
+    const stream = new WriteStream(containerd, first.ref, clock, signal);
     try {
-      await stream.send({
-        action: WriteAction.STAT,
-        expected: spec.digest ?? "",
-        total: BigInt(spec.sizeBytes ?? 0),
-      });
-      return new BlobWriter(containerd, stream, spec, Number((await stream.opened).offset));
+      await stream.send(first);
+      await stream.opened;
+      return stream;
     } catch (error) {
       await stream.close();
       if (isAlreadyExists(error)) return undefined;
@@ -168,14 +170,15 @@ export async function ensureBlob(
   signal: AbortSignal,
 ): Promise<Stored> {
   const digest = digestOf(blob.bytes);
-  const spec = { ref: `weft-${digest}`, digest, sizeBytes: blob.bytes.length, labels: blob.labels };
-  await using writer = await openBlob(containerd, spec, clock, signal);
-  if (writer !== undefined) {
-    writer.restart();
-    await writer.write(blob.bytes);
-    await writer.commit();
+  const { bytes: data, labels } = blob;
+  // One message is enough. Because its offset is 0, containerd drops what an earlier attempt has written.
+  const whole = { action: WriteAction.COMMIT, expected: digest, total: BigInt(data.length), data, labels };
+  const stream = await beginWrite(containerd, { ref: `weft-${digest}`, ...whole }, clock, signal);
+  if (stream === undefined) await ensureLabels(containerd, digest, labels, signal);
+  else {
+    crashPoint("content.write");
+    await stream.close();
   }
-  if (writer?.isNew !== true) await ensureLabels(containerd, digest, blob.labels, signal);
   return { digest, sizeBytes: blob.bytes.length };
 }
 

@@ -21,7 +21,7 @@ import type {
   RegistryAuth,
 } from "../mod.ts";
 import { addBuiltLayers, openLayers } from "./built-layers.ts";
-import { Catalog, type CatalogEntry, findEntry, releasedSnapshots } from "./catalog.ts";
+import { Catalog, findEntry } from "./catalog.ts";
 import { chainIds } from "./codec.ts";
 import { commitContainer } from "./commit.ts";
 import { thawAll } from "./freeze.ts";
@@ -40,6 +40,7 @@ import {
 } from "./platform.ts";
 import { pullImage } from "./pull.ts";
 import { type PushDeps, type PushRequest, pushImages, pushIndex } from "./push.ts";
+import type { CatalogEntry } from "./record-index.ts";
 import {
   canonicalString,
   familiarName,
@@ -56,10 +57,11 @@ import { pullError } from "./registry/errors.ts";
 import { type Login, logIn } from "./registry/login.ts";
 import { type SearchRequest, searchRegistry } from "./registry/search.ts";
 import { listTags } from "./registry/tags.ts";
-import { planRemoval } from "./removal.ts";
+import { pruneImages, removeImage } from "./remove.ts";
 import { chooseImages, type Saved, saveImages } from "./save.ts";
+import { containerBytes, snapshotBytes, usageOf } from "./sizes.ts";
 import { SharedWork, Slots } from "./transfers.ts";
-import { chainBytes, snapshotChain, Unpacker } from "./unpack.ts";
+import { Unpacker } from "./unpack.ts";
 
 export interface ImagesDeps {
   readonly containerd: Containerd;
@@ -92,14 +94,13 @@ const defaultConcurrentDownloads = 3;
 const defaultConcurrentUploads = 5;
 const defaultAttempts = 5;
 
-type Options1<M extends keyof Images> = Images[M] extends (options: infer O) => unknown ? O : never;
 type Options<M extends keyof Images> = Images[M] extends (a: never, o: infer O, ...rest: never[]) => unknown
   ? O
   : never;
 
 /**
  * Opens the images in containerd. Everything that is acknowledged is in containerd's stores; weftd keeps nothing beside
- * them. Work that an earlier weftd was killed in is cleaned up or finished here.
+ * them but a copy in memory. Work that an earlier weftd was killed in is cleaned up or finished here.
  */
 export async function openImages(deps: ImagesDeps, signal: AbortSignal): Promise<Images & AsyncDisposable> {
   const images = new OpenImages(deps);
@@ -141,6 +142,7 @@ class OpenImages implements Images, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed.abort(new EngineError("unavailable", "the engine is shutting down"));
     await Promise.allSettled(this.#running);
+    this.#catalog[Symbol.dispose]();
   }
 
   async list(): Promise<readonly ImageSummary[]> {
@@ -149,7 +151,7 @@ class OpenImages implements Images, AsyncDisposable {
   }
 
   async find(term: string): Promise<ImageDetail> {
-    return await this.#catalog.detail(findEntry(await this.#catalog.entries(), term));
+    return await this.#catalog.detail(await this.#catalog.find(term));
   }
 
   toRun(term: string): Promise<ImageToRun> {
@@ -161,19 +163,11 @@ class OpenImages implements Images, AsyncDisposable {
   }
 
   noteParent(id: string, parent: string): Promise<void> {
-    return this.#catalog.noteAncestors(id, [parent]);
+    const catalog = this.#catalog;
+    return catalog.exclusively(async () => await catalog.publish(await catalog.find(id), [], [parent]));
   }
 
-  async pull(
-    reference: string,
-    options: {
-      readonly auth?: RegistryAuth;
-      readonly platform?: string;
-      readonly allTags?: boolean;
-      readonly progress: (p: Progress) => void;
-    },
-    signal: AbortSignal,
-  ): Promise<void> {
+  async pull(reference: string, options: Options<"pull">, signal: AbortSignal): Promise<void> {
     const named = parseReference(reference);
     if (options.allTags === true && named.tag === undefined && named.digest === undefined) {
       await this.#pullAll(named, options, signal);
@@ -182,22 +176,12 @@ class OpenImages implements Images, AsyncDisposable {
     const parsed = withDefaultTag(named);
     const { platform: wanted = "" } = options;
     const platform = wanted === "" ? this.#platform : parsePlatform(wanted, this.#platform);
-    const deps = {
-      containerd: this.#deps.containerd,
-      clock: this.#deps.clock,
-      catalog: this.#catalog,
-      lease: this.#lease,
-      unpacker: this.#unpacker,
-      registry: this.#registryOptions(),
-      layers: this.#layers,
-      slots: this.#slots,
-      maxAttempts: this.#maxAttempts,
-    };
+    const deps = { ...this.#registryDeps(), layers: this.#layers, slots: this.#slots };
     const request = { reference: parsed, auth: options.auth, platform, progress: options.progress };
     await this.#work((all) => pullImage(deps, request, all), signal);
     const familiar = familiarString(parsed);
-    if (wanted !== "") await this.#warnOfPlatform(familiar, platform, options.progress);
-    const labels = await this.#labelsOf(familiar);
+    if (wanted !== "") await this.#warnOfPlatform(parsed, platform, options.progress);
+    const labels = await this.#labelsOf(parsed);
     this.#emit("pull", familiar, { ...labels, name: familiarName(parsed) });
   }
 
@@ -273,27 +257,24 @@ class OpenImages implements Images, AsyncDisposable {
 
   #save(images: readonly Saved[], signal: AbortSignal): AsyncIterable<Uint8Array> {
     const all = AbortSignal.any([signal, this.#closed.signal]);
-    const { snapshotter } = this.#unpacker;
-    const { containerd, clock } = this.#deps;
-    const archive = saveImages({ containerd, clock, snapshotter, lease: this.#lease }, images, all);
+    const archive = saveImages(this.#localDeps(), images, all);
     for (const { entry } of images) this.#emit("save", entry.id, { name: entry.id });
     return archive;
   }
 
-  async #entriesOf(members: readonly IndexMember[]) {
-    const entries = await this.#catalog.entries();
-    return members.map(({ id, platform }) => ({ entry: findEntry(entries, id), platform }));
+  #entriesOf(members: readonly IndexMember[]) {
+    return Promise.all(members.map(async ({ id, platform }) => ({ entry: await this.#catalog.find(id), platform })));
   }
 
   async push(reference: string, options: Options<"push">, signal: AbortSignal): Promise<void> {
     const request = pushRequest(reference, options);
     const parsed = request.reference;
     if (options.platform !== undefined && parsed.tag !== undefined) {
-      this.#checkPlatform(findEntry(await this.#catalog.entries(), reference), reference, options.platform);
+      this.#checkPlatform(await this.#catalog.find(reference), reference, options.platform);
     }
     await this.#work((all) => pushImages(this.#pushDeps(), request, all), signal);
     const familiar = familiarString(parsed);
-    this.#emit("push", familiar, { ...(await this.#labelsOf(familiar)), name: familiarName(parsed) });
+    this.#emit("push", familiar, { ...(await this.#labelsOf(parsed)), name: familiarName(parsed) });
   }
 
   async pushIndex(reference: string, options: Options<"pushIndex">, signal: AbortSignal): Promise<string> {
@@ -305,14 +286,7 @@ class OpenImages implements Images, AsyncDisposable {
   }
 
   #pushDeps(): PushDeps {
-    return {
-      ...this.#localDeps(),
-      containerd: this.#deps.containerd,
-      registry: this.#registryOptions(),
-      slots: this.#uploads,
-      snapshotter: this.#unpacker.snapshotter,
-      maxAttempts: this.#maxAttempts,
-    };
+    return { ...this.#registryDeps(), slots: this.#uploads };
   }
 
   async commit(
@@ -320,7 +294,7 @@ class OpenImages implements Images, AsyncDisposable {
     options: Options<"commit">,
     signal: AbortSignal,
   ): ReturnType<Images["commit"]> {
-    const deps = { ...this.#localDeps(), containerd: this.#deps.containerd, log: this.#deps.log };
+    const deps = this.#localDeps();
     const { id, name } = await this.#work((all) => commitContainer(deps, container, options, all), signal);
     const familiar = name === undefined ? "" : familiarOf(name);
     if (name !== undefined) this.#emit("tag", id, { name: familiar });
@@ -328,10 +302,10 @@ class OpenImages implements Images, AsyncDisposable {
   }
 
   async history(term: string, options: Options<"history">): Promise<readonly HistoryEntry[]> {
-    const entry = findEntry(await this.#catalog.entries(), term);
+    const entry = await this.#catalog.find(term);
     this.#checkPlatform(entry, term, options.platform);
     const chain = chainIds(entry.document.diffIds);
-    const sizes = await this.#snapshotBytes(chain);
+    const sizes = await snapshotBytes(this.#localDeps(), chain);
     const image = { id: entry.id, tags: entry.tags.map(familiarOf), document: entry.document };
     return historyOf(
       image,
@@ -340,7 +314,7 @@ class OpenImages implements Images, AsyncDisposable {
   }
 
   async findFor(term: string, platform: string): Promise<ImageDetail> {
-    const entry = findEntry(await this.#catalog.entries(), term);
+    const entry = await this.#catalog.find(term);
     this.#checkPlatform(entry, term, platform);
     return await this.#catalog.detail(entry);
   }
@@ -367,45 +341,16 @@ class OpenImages implements Images, AsyncDisposable {
     return this.#work((all) => lookUp(parsed, auth, this.#registryOptions(), all), signal);
   }
 
-  async prune(options: Options1<"prune">): ReturnType<Images["prune"]> {
-    const result = await this.#catalog.exclusively(async () => {
-      let left = await this.#catalog.entries();
-      const removed: ({ untagged: string } | { deleted: string })[] = [];
-      let reclaimedBytes = 0;
-      for (const entry of left) {
-        if (options.usedBy(entry.id).length > 0 || !options.isWanted(await this.#catalog.detail(entry))) continue;
-        left = left.filter((other) => other !== entry);
-        const released = releasedSnapshots(entry, left);
-        const sizes = await this.#snapshotBytes(released);
-        removed.push(...(await this.#removeWhole(entry)), ...released.map((deleted) => ({ deleted })));
-        for (const size of sizes.values()) reclaimedBytes += size;
-      }
-      return { removed, reclaimedBytes };
-    });
-    this.#emit("prune", "", { reclaimed: String(result.reclaimedBytes) });
-    return result;
+  prune(options: Parameters<Images["prune"]>[0]): ReturnType<Images["prune"]> {
+    return pruneImages(this.#localDeps(), options);
   }
 
   async usage(): ReturnType<Images["usage"]> {
-    const chains = (await this.#catalog.entries()).map((entry) => ({
-      id: entry.id,
-      chain: chainIds(entry.document.diffIds),
-    }));
-    const users = new Map<string, number>();
-    for (const { chain } of chains) for (const key of chain) users.set(key, (users.get(key) ?? 0) + 1);
-    const sizes = await this.#snapshotBytes([...users.keys()]);
-    const bytesOf = (keys: readonly string[]) => keys.reduce((sum, key) => sum + (sizes.get(key) ?? 0), 0);
-    return {
-      layersBytes: bytesOf([...users.keys()]),
-      sharedBytes: new Map(chains.map(({ id, chain }) => [id, bytesOf(chain.filter((key) => users.get(key) !== 1))])),
-    };
+    return await usageOf(this.#localDeps(), await this.#catalog.entries());
   }
 
-  async containerBytes(container: ContainerRecord): ReturnType<Images["containerBytes"]> {
-    const keys = await snapshotChain(this.#deps.containerd, this.#unpacker.snapshotter, container.id);
-    const sizes = await this.#snapshotBytes(keys);
-    const total = [...sizes.values()].reduce((sum, size) => sum + size, 0);
-    return { writtenBytes: sizes.get(container.id) ?? 0, totalBytes: total };
+  containerBytes(container: ContainerRecord): ReturnType<Images["containerBytes"]> {
+    return containerBytes(this.#localDeps(), container.id);
   }
 
   async tag(source: string, target: string): Promise<void> {
@@ -418,57 +363,25 @@ class OpenImages implements Images, AsyncDisposable {
       throw new EngineError("invalid", "refusing to create an ambiguous tag using digest algorithm as name");
     }
     const id = await this.#catalog.exclusively(async () => {
-      const { id, target } = await this.#catalog.lookUp(source);
-      await this.#catalog.publish({ id, target, names: [canonicalString(reference)] });
-      return id;
+      const image = await this.#catalog.find(source);
+      await this.#catalog.publish(image, [canonicalString(reference)]);
+      return image.id;
     });
     this.#emit("tag", id, { name: familiarString(reference) });
   }
 
-  async remove(
-    term: string,
-    options: {
-      readonly force: boolean;
-      readonly noPrune: boolean;
-      readonly usedBy: (imageId: string) => readonly ContainerRecord[];
-    },
-  ): Promise<readonly ({ readonly untagged: string } | { readonly deleted: string })[]> {
-    return await this.#catalog.exclusively(async () => {
-      const entries = await this.#catalog.entries();
-      const entry = findEntry(entries, term);
-      const references = [...entry.tags, ...entry.digests];
-      const containers = options.usedBy(entry.id);
-      const plan = planRemoval({ imageId: entry.id, references, term, force: options.force, containers });
-      if (!plan.deleteImage) return await this.#untag(entry, plan.untag);
-      const gone = await this.#removeWhole({ ...entry, tags: plan.untag, digests: [] });
-      // Layers that containers use are not released.
-      const others = entries.filter((other) => other !== entry);
-      const released = containers.length > 0 ? [] : releasedSnapshots(entry, others);
-      return [...gone, ...released.map((deleted) => ({ deleted }))];
+  async addDigestNames(id: string, references: readonly string[]): Promise<void> {
+    const catalog = this.#catalog;
+    await catalog.exclusively(async () => {
+      const image = await catalog.find(id);
+      for (const name of references.map((reference) => canonicalString(parseReference(reference)))) {
+        if ((await catalog.named(name)) === undefined) await catalog.publish(image, [name]);
+      }
     });
   }
 
-  /** Removes all names, and then the image. Its own layers are deleted before this returns. */
-  async #removeWhole(entry: CatalogEntry): Promise<readonly ({ untagged: string } | { deleted: string })[]> {
-    const untagged = await this.#untag(entry, [...entry.tags, ...entry.digests]);
-    await this.#catalog.forget(entry.id);
-    this.#emit("delete", entry.id, { name: entry.id });
-    return [...untagged, { deleted: entry.id }];
-  }
-
-  async #untag(entry: CatalogEntry, names: readonly string[]): Promise<readonly { untagged: string }[]> {
-    for (const name of names) {
-      await this.#catalog.forget(name);
-      this.#emit("untag", entry.id, { ...entry.document.config.labels, name: entry.id });
-    }
-    return names.map((name) => ({ untagged: familiarOf(name) }));
-  }
-
-  /** The sizes of snapshots, each without the layers below it. */
-  async #snapshotBytes(keys: readonly string[]): Promise<ReadonlyMap<string, number>> {
-    const { containerd } = this.#deps;
-    const size = (key: string) => chainBytes(containerd, this.#unpacker.snapshotter, [key]);
-    return new Map(await Promise.all(keys.map(async (key) => [key, await size(key)] as const)));
+  remove(term: string, options: Options<"remove">): ReturnType<Images["remove"]> {
+    return removeImage(this.#localDeps(), term, options);
   }
 
   /** compat: dockerd's words; `not-found` makes the CLI pull the image of the other platform. */
@@ -484,21 +397,15 @@ class OpenImages implements Images, AsyncDisposable {
   }
 
   /** compat: dockerd's words, for an image that has one platform only and not this one. */
-  async #warnOfPlatform(term: string, wanted: Platform, progress: (p: Progress) => void): Promise<void> {
-    const entry = (await this.#catalog.entries()).find(({ tags, digests }) =>
-      [...tags, ...digests].some((name) => familiarOf(name) === term),
-    );
+  async #warnOfPlatform(reference: Reference, wanted: Platform, progress: (p: Progress) => void): Promise<void> {
+    const entry = await this.#catalog.named(canonicalString(reference));
     if (entry === undefined || isForPlatform(entry.document, wanted)) return;
     progress({
       status:
         `\nWARNING: Pulled image with specified platform (${platformString(wanted)}), but the resulting image's configured ` +
         `platform (${platformString(entry.document)}) does not match.\nThis is most likely caused by a bug in the build system ` +
-        `that created the fetched image (${term}).\nPlease notify the image author to correct the configuration.`,
+        `that created the fetched image (${familiarString(reference)}).\nPlease notify the image author to correct the configuration.`,
     });
-  }
-
-  get #maxAttempts(): number {
-    return this.#deps.maxTransferAttempts ?? defaultAttempts;
   }
 
   events(listener: (event: EngineEvent) => void): Disposable {
@@ -519,14 +426,16 @@ class OpenImages implements Images, AsyncDisposable {
   }
 
   #localDeps() {
+    const { containerd, clock, random, log } = this.#deps;
     return {
-      clock: this.#deps.clock,
-      random: this.#deps.random,
-      catalog: this.#catalog,
-      lease: this.#lease,
-      unpacker: this.#unpacker,
-      platform: this.#platform,
+      ...{ containerd, clock, random, log, catalog: this.#catalog, lease: this.#lease, platform: this.#platform },
+      ...{ unpacker: this.#unpacker, snapshotter: this.#unpacker.snapshotter, emit: this.#emit.bind(this) },
     };
+  }
+
+  #registryDeps() {
+    const maxAttempts = this.#deps.maxTransferAttempts ?? defaultAttempts;
+    return { ...this.#localDeps(), registry: this.#registryOptions(), maxAttempts };
   }
 
   async #work<T>(act: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
@@ -541,14 +450,9 @@ class OpenImages implements Images, AsyncDisposable {
     }
   }
 
-  async #labelsOf(term: string): Promise<Readonly<Record<string, string>>> {
-    const found: readonly CatalogEntry[] = await this.#catalog.entries();
-    try {
-      return findEntry(found, term).document.config.labels;
-    } catch {
-      // The image has been removed again. The event still reports the pull.
-      return {};
-    }
+  /** There are none if the image has been removed again. */
+  async #labelsOf(reference: Reference): Promise<Readonly<Record<string, string>>> {
+    return (await this.#catalog.named(canonicalString(withDefaultTag(reference))))?.document.config.labels ?? {};
   }
 
   #emit(action: string, id: string, attributes: Readonly<Record<string, string>>): void {

@@ -5,10 +5,10 @@ import { newHexId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import type { ConfigJson } from "../dockerfile/config.ts";
 import { checkTar, decompress } from "./archive.ts";
-import { configDescriptor, storeDocuments } from "./assemble.ts";
+import { storeImage } from "./assemble.ts";
 import type { Catalog } from "./catalog.ts";
 import { applyChanges } from "./changes.ts";
-import { type Descriptor, encodeManifest, type Manifest, mediaTypes } from "./codec.ts";
+import { type Descriptor, mediaTypes } from "./codec.ts";
 import { coalesce, openBlob } from "./content.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import type { Platform } from "./platform.ts";
@@ -55,21 +55,9 @@ export async function importImage(
     const createdAt = goTime(deps.clock.wall(), deps.random);
     const document = configDocument({ config, diffIds, createdAt, comment: options.message, platform: deps.platform });
     const configBytes = new TextEncoder().encode(JSON.stringify(document));
-    const descriptor = configDescriptor(configBytes);
-    const manifest: Manifest = {
-      kind: "manifest",
-      mediaType: mediaTypes.ociManifest,
-      config: descriptor,
-      layers: [layer],
-    };
-    const stored = await storeDocuments(
-      leased,
-      { manifest, manifestBytes: encodeManifest(descriptor, [layer]), configBytes },
-      { snapshotter: deps.unpacker.snapshotter, clock: deps.clock },
-      signal,
-    );
+    const stored = await storeImage(leased, { configBytes, layers: [layer] }, deps, signal);
     const names = name === undefined ? [] : [name];
-    await deps.catalog.exclusively(() => deps.catalog.publish({ id: stored.id, target: stored.target, names }));
+    await deps.catalog.exclusively(() => deps.catalog.publish(stored, names));
     return { id: stored.id, name };
   });
 }

@@ -4,9 +4,9 @@ import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { type Containerd, isNotFound } from "../containerd/mod.ts";
-import { configDescriptor, storeDocuments } from "./assemble.ts";
+import { storeImage } from "./assemble.ts";
 import { Catalog } from "./catalog.ts";
-import { chainIds, type Descriptor, decodeConfig, encodeManifest, mediaTypes } from "./codec.ts";
+import { chainIds, type Descriptor, decodeConfig, mediaTypes } from "./codec.ts";
 import { coalesce, findBlob, openBlob } from "./content.ts";
 import { type Leased, WorkLease } from "./lease.ts";
 import { linkLabels, linkTo } from "./links.ts";
@@ -73,18 +73,11 @@ export class LinkedImages {
         const sizeBytes = await this.#sizeOf(layer.record);
         described.push({ mediaType: mediaTypes.ociLayer, digest: diffIds[at] ?? "", sizeBytes, annotations: {} });
       }
-      const config = configDescriptor(configBytes);
-      const documents = {
-        manifest: { kind: "manifest", mediaType: mediaTypes.ociManifest, config, layers: described } as const,
-        manifestBytes: encodeManifest(config, described),
-        configBytes,
-      };
-      const options = { snapshotter: this.#unpacker.snapshotter, clock: this.#deps.clock };
-      const { id, target } = await storeDocuments(leased, documents, options, signal);
+      const deps = { unpacker: this.#unpacker, clock: this.#deps.clock };
+      const stored = await storeImage(leased, { configBytes, layers: described }, deps, signal);
       const canonical = names.map((name) => canonicalString(parseReference(name)));
-      await this.#catalog.publish({ id, target, names: canonical });
-      await this.#catalog.noteAncestors(id, ancestors);
-      return id;
+      await this.#catalog.publish(stored, canonical, ancestors);
+      return stored.id;
     });
   }
 

@@ -24,6 +24,7 @@ import {
 import { coalesce, ensureBlob, openBlob, readBlob, type Stored } from "./content.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { isForPlatform, type Platform, platformString, selectPlatform } from "./platform.ts";
+import type { StoredImage } from "./record-index.ts";
 import { canonicalString, familiarOf, familiarString, parseReference, withDefaultTag } from "./reference.ts";
 import type { Unpacker } from "./unpack.ts";
 
@@ -63,6 +64,10 @@ const archiveManifest = z
   )
   .max(maxImages);
 
+interface LoadedImage extends StoredImage {
+  readonly names: readonly string[];
+}
+
 /**
  * `docker load`: reads a docker-archive (`manifest.json`) or an OCI layout (`index.json`). Images appear only when all
  * are stored and unpacked, so a bad archive changes nothing.
@@ -75,7 +80,7 @@ export async function loadImages(
   source: AsyncIterable<Uint8Array>,
   progress: (p: Progress) => void,
   signal: AbortSignal,
-): Promise<readonly { readonly id: string; readonly names: readonly string[] }[]> {
+): Promise<readonly LoadedImage[]> {
   try {
     return await deps.lease.run(async (leased) => {
       const files = await readFiles(deps, leased, source, signal);
@@ -308,7 +313,7 @@ async function unpackImage(
   image: ArchivedImage,
   progress: (p: Progress) => void,
   signal: AbortSignal,
-): Promise<{ readonly id: string; readonly target: Descriptor; readonly names: readonly string[] }> {
+): Promise<LoadedImage> {
   const { diffIds } = decodeConfig(image.configBytes);
   const { layers } = image.manifest;
   if (diffIds.length !== layers.length) {
@@ -327,26 +332,19 @@ async function unpackImage(
     await unpacker.unpack(leased, layer, diffIds.slice(0, i + 1), signal);
     progress({ id, status: "Loading layer", currentBytes: totalBytes, totalBytes });
   }
-  const options = { snapshotter: unpacker.snapshotter, clock };
-  const { id, target } = await storeDocuments(leased, image, options, signal);
-  return { id, target, names: image.names };
+  return { ...(await storeDocuments(leased, image, deps, signal)), names: image.names };
 }
 
-async function publish(
-  catalog: Catalog,
-  image: { readonly id: string; readonly target: Descriptor; readonly names: readonly string[] },
-  progress: (p: Progress) => void,
-): Promise<void> {
+async function publish(catalog: Catalog, image: LoadedImage, progress: (p: Progress) => void): Promise<void> {
   await catalog.exclusively(async () => {
-    for (const entry of await catalog.entries()) {
-      if (entry.id === image.id) continue;
-      for (const name of entry.tags.filter((tag) => image.names.includes(tag))) {
-        progress({
-          stream: `The image ${familiarOf(name)} already exists, renaming the old one with ID ${entry.id} to empty string\n`,
-        });
-      }
+    for (const name of new Set(image.names)) {
+      const { id = image.id } = (await catalog.named(name)) ?? {};
+      if (id === image.id) continue;
+      progress({
+        stream: `The image ${familiarOf(name)} already exists, renaming the old one with ID ${id} to empty string\n`,
+      });
     }
-    await catalog.publish(image);
+    await catalog.publish(image, image.names);
   });
   for (const name of image.names) {
     progress({ stream: `Loaded image: ${familiarString(parseReference(name))}\n` });

@@ -5,9 +5,8 @@
 export { decompress, detectCompression, drained } from "./archive.ts";
 export type { BuiltImage, BuiltLayer, LayerArchive, OpenLayers } from "./built-layers.ts";
 export { digestOf, mediaTypes } from "./codec.ts";
-export { diffContainer } from "./container-layer.ts";
+export { diffContainer, readOnlyMounts } from "./container-layer.ts";
 export { openBlob, streamBlob } from "./content.ts";
-export { addDigestNames } from "./digest-names.ts";
 export { type ImagesDeps, openImages } from "./images.ts";
 export { type Leased, WorkLease } from "./lease.ts";
 export {

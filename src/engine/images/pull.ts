@@ -3,7 +3,7 @@ import { EngineError } from "../../base/errors.ts";
 import type { Containerd } from "../containerd/mod.ts";
 import type { Progress, RegistryAuth } from "../engine.ts";
 import { storeDocuments } from "./assemble.ts";
-import { type Catalog, findPulled } from "./catalog.ts";
+import type { Catalog } from "./catalog.ts";
 import {
   type ConfigDocument,
   type Descriptor,
@@ -20,6 +20,7 @@ import { DigestMismatch, noteSource } from "./content.ts";
 import { downloadDocument, downloadLayer } from "./download.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { isExactly, type Platform, platformString, selectPlatform } from "./platform.ts";
+import type { StoredImage } from "./record-index.ts";
 import { canonicalString, familiarString, type Reference, repositoryName } from "./reference.ts";
 import { openMirrors, openRepository, type RegistryOptions, type Repository } from "./registry/client.ts";
 import { pullError, RegistryError, TransportError } from "./registry/errors.ts";
@@ -123,20 +124,15 @@ class Pull {
     checkRunnable(config, document, layers);
     await this.#bringLayers(layers, document.diffIds, signal);
     const image = { manifest: fetched.manifest, manifestBytes: fetched.bytes, configBytes };
-    const { unpacker, clock } = this.#deps;
-    const stored = await storeDocuments(this.#leased, image, { snapshotter: unpacker.snapshotter, clock }, signal);
+    const stored = await storeDocuments(this.#leased, image, this.#deps, signal);
     await this.#publish(fetched.digest, stored);
   }
 
   /** Finds the image from an earlier pull of this digest, if it is complete and has the requested platform. */
-  async #findKnown(
-    digest: string,
-    signal: AbortSignal,
-  ): Promise<{ readonly id: string; readonly target: Descriptor } | undefined> {
-    const { catalog, containerd, unpacker } = this.#deps;
+  async #findKnown(digest: string, signal: AbortSignal): Promise<StoredImage | undefined> {
+    const { catalog, unpacker } = this.#deps;
     const name = `${repositoryName(this.#request.reference)}@${digest}`;
-    if ((await findPulled(containerd, name)) === undefined) return undefined;
-    const entry = (await catalog.entries()).find(({ digests }) => digests.includes(name));
+    const entry = await catalog.named(name);
     if (entry === undefined) return undefined;
     const { document } = entry;
     // This image runs here, but the index may have a better match.
@@ -145,14 +141,14 @@ class Pull {
     return unpacked === document.diffIds.length ? entry : undefined;
   }
 
-  async #publish(digest: string, image: { readonly id: string; readonly target: Descriptor }): Promise<void> {
+  async #publish(digest: string, image: StoredImage): Promise<void> {
     const { reference, progress } = this.#request;
     const { catalog } = this.#deps;
     const byDigest = `${repositoryName(reference)}@${digest}`;
     const name = canonicalString(reference);
     const isNew = await catalog.exclusively(async () => {
-      const before = (await catalog.entries()).find((entry) => [...entry.tags, ...entry.digests].includes(name));
-      await catalog.publish({ id: image.id, target: image.target, names: [name, byDigest] });
+      const before = await catalog.named(name);
+      await catalog.publish(image, [name, byDigest]);
       return before?.id !== image.id;
     });
     const familiar = familiarString(reference);

@@ -3,7 +3,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Containerd } from "../containerd/mod.ts";
 import type { Progress, RegistryAuth } from "../engine.ts";
-import type { Catalog, CatalogEntry } from "./catalog.ts";
+import type { Catalog } from "./catalog.ts";
 import {
   type Descriptor,
   decodeManifest,
@@ -22,6 +22,7 @@ import { isWorthAnother, waitToRetry } from "./download.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { ensureArchives } from "./linked-layers.ts";
 import type { Platform } from "./platform.ts";
+import type { CatalogEntry } from "./record-index.ts";
 import {
   defaultTag,
   familiarName,
@@ -162,8 +163,8 @@ class Push {
     const { digest, sizeBytes } = await this.upload(tag, signal);
     await catalog.exclusively(async () => {
       // The image may have been removed meanwhile.
-      if ((await catalog.entries()).every(({ id }) => id !== entry.id)) return;
-      await catalog.publish({ id: entry.id, target: entry.target, names: [`${repositoryName(reference)}@${digest}`] });
+      if ((await catalog.named(entry.id)) === undefined) return;
+      await catalog.publish(entry, [`${repositoryName(reference)}@${digest}`]);
     });
     progress({ status: `${tag}: digest: ${digest} size: ${sizeBytes}` });
     progress({ aux: { Tag: tag, Digest: digest, Size: sizeBytes } });

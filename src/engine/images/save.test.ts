@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type CatalogEntry, findEntry } from "./catalog.ts";
+import { findEntry } from "./catalog.ts";
 import { decodeConfig, digestOf } from "./codec.ts";
 import { historyOf } from "./history.ts";
 import { chooseTags } from "./push.ts";
+import type { CatalogEntry } from "./record-index.ts";
 import { parseReference } from "./reference.ts";
 import { chooseImages } from "./save.ts";
 
@@ -15,6 +16,7 @@ function entry(digit: string, tags: readonly string[], digests: readonly string[
   return {
     id: digest(digit),
     target,
+    layers: [],
     tags,
     digests,
     anchored: true,

@@ -2,7 +2,6 @@ import { pack } from "tar-stream";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Containerd } from "../containerd/mod.ts";
-import type { CatalogEntry } from "./catalog.ts";
 import {
   chainIds,
   decodeManifest,
@@ -17,6 +16,7 @@ import { findBlob, readBlob, streamBlob } from "./content.ts";
 import type { WorkLease } from "./lease.ts";
 import { type ArchiveDeps, ensureArchives } from "./linked-layers.ts";
 import type { Platform } from "./platform.ts";
+import type { CatalogEntry } from "./record-index.ts";
 import { defaultTag, familiarName, parseReference } from "./reference.ts";
 
 /** An image to save, with its names in the archive. */

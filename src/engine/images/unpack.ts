@@ -3,6 +3,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
+import { syncFileSystem } from "../../kernel/files/mod.ts";
 import { type Containerd, isAlreadyExists, isNotFound, rawMessage } from "../containerd/mod.ts";
 import { layersOf, type SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { chainIds, type Descriptor } from "./codec.ts";
@@ -14,6 +15,8 @@ export class Unpacker {
   readonly snapshotter: string;
   readonly #random: Random;
   readonly #mutex = new KeyedMutex();
+  /** The directory of the snapshotter, once containerd has named it. */
+  #root: string | undefined;
 
   constructor(deps: { random: Random; snapshotter: string }) {
     this.#random = deps.random;
@@ -62,6 +65,19 @@ export class Unpacker {
     const step = { name, parent: chainIds(below).at(-1) ?? "", labels: layer.labels ?? {}, write };
     // Another image may have the same layer, and may be removed before the lease keeps it.
     while (!(await this.#make(leased.containerd, step, signal)) && !(await this.#exists(leased, await name(), signal)));
+  }
+
+  /**
+   * Writes the layers' files to disk. containerd's own records survive a power cut, but it leaves layers' files to the
+   * kernel, which writes them half a minute later. After a power cut they would be empty for good, because a layer that
+   * has its record is not unpacked again. The layers of an unpublished image need no such care: the next start deletes
+   * them.
+   */
+  async sync({ containerd }: Leased, signal: AbortSignal): Promise<void> {
+    const filters = [`type==io.containerd.snapshotter.v1,id==${this.snapshotter}`];
+    this.#root ??= (await containerd.introspection.plugins({ filters }, { signal })).plugins[0]?.exports["root"];
+    // A snapshotter behind a socket has no root here, and looks after its files itself.
+    if (this.#root !== undefined) await syncFileSystem(this.#root);
   }
 
   async #ensure(

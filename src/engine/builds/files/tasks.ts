@@ -1,10 +1,11 @@
-import { closeSync, openSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
 import { dirname } from "node:path/posix";
 import { packContents } from "../../files/pack.ts";
 import { writeAll } from "../../files/unpack.ts";
 import { digestSelection } from "./digest.ts";
 import { type FeedMemory, readFeed } from "./feed.ts";
 import { KeptFiles } from "./kept-files.ts";
+import { digestOf } from "./kept-index.ts";
 import { linkLayer, listDeleted } from "./link-layer.ts";
 import { parseMode } from "./mode.ts";
 import { asItIs, NewLayer, type Owner, root } from "./new-layer.ts";
@@ -34,6 +35,7 @@ export type FilesTask =
   /** Lists at `place` what a layer deletes. Gives an empty text if it deletes nothing. */
   | { readonly kind: "deleted"; readonly layer: string; readonly lower: Tree; readonly place: string };
 
+/** Gives the digest of the index. */
 export interface ReceiveTask {
   readonly kind: "receive";
   /** `packets` is fsutil's protocol, as BuildKit's clients speak it. */
@@ -71,7 +73,7 @@ export function perform(task: FilesTask, send: (bytes: Uint8Array) => void = () 
       if (task.form === "archive") receiveArchive(source, files);
       else receivePackets(source, files, send);
       files.finish();
-      return "";
+      return digestOf(readFileSync(`${task.place}/index`));
     }
     case "copy":
       copy(task);

@@ -29,7 +29,7 @@ export interface BuildNetworkRequest {
   /** The network for `RUN` without `--network`. */
   readonly mode: string;
   readonly extraHosts: readonly string[];
-  /** An existing directory for files. */
+  /** A directory for files. It is made when it is needed. */
   readonly directory: string;
   /** The name of the host that commands see; undefined: each network has its own. */
   readonly hostname: string | undefined;
@@ -87,7 +87,7 @@ export class BuildNetworks implements AsyncDisposable {
     const { hostname = id } = this.#request;
     const name = `build-${id}`;
     const directory = join(this.#request.directory, name);
-    await mkdir(directory);
+    await mkdir(directory, { recursive: true });
     ensureDataDirectory(directory, hostname);
     const kind = mode === "host" ? "host" : "private";
     await networks.check({ mode: kind, endpoints, publish: [] });
