@@ -98,13 +98,16 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
 function apiRooms(rooms: OpenedRooms, host: HostFacts, events: EventLog, options: DaemonOptions) {
   const { config, clock, log, recentLines } = options;
   const { containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor } = rooms;
+  // Each request asks for the settings several times. A configuration is frozen, and SIGHUP brings another one.
+  const settingsOf = new WeakMap<DaemonConfig, ReturnType<typeof apiSettings>>();
   return {
     ...{ containers, images, builds, volumes, networks, swarm, backups, doctor, events, host, clock, recentLines },
     buildClients: new BuildClients(clock),
     plugins: new Plugins({ clock, log: log.child({ room: "api" }), directories: pluginDirectories }),
     log: log.child({ room: "api" }),
     settings: () => {
-      const settings = apiSettings(config());
+      const settings = settingsOf.get(config()) ?? apiSettings(config());
+      settingsOf.set(config(), settings);
       const { advertised } = clusterStore ?? {};
       // If the setting names an interface, the API shows the interface's address.
       if (settings.clusterStore === undefined || advertised === undefined) return settings;
