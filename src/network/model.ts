@@ -109,6 +109,8 @@ export interface TaskEndpoint extends Balancing {
   readonly ports?: readonly ServicePort[];
   /** Whether connections from outside stay on the node at which they come in (service label `weft.affinity=node`). */
   readonly nodeAffinity?: true;
+  /** Whether the task takes IPv6 clients of its published ports over IPv6 (service label `weft.ipv6=direct`). */
+  readonly directIpv6?: true;
   /** How long requests that have begun may go on after the task has left (service label `weft.http.drain`). */
   readonly drainMs?: number;
 }

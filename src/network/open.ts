@@ -108,9 +108,9 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   });
   const driver = (name: string) => drivers.get(name) ?? remote.driver(name);
   const hostPorts = new HostPorts({ kernel, log, hasIpv6, ephemeral: ephemeralPorts() });
-  const bridges = () => {
+  const bridges = (): readonly string[] => {
     const own = catalogue.networks().filter(({ spec }) => spec.driver === "bridge" && !spec.configOnly);
-    return own.map((network) => bridgeName(network, bridgeDefaults));
+    return [...own.map((network) => bridgeName(network, bridgeDefaults)), ...mesh.links];
   };
   const forwardRule = new ForwardRuleKeeper({ chains: kernel.foreignChains, bridges, clock, log });
   const bridgesChanged = (signal: AbortSignal) => forwardRule.bridgesChanged(signal);
@@ -133,6 +133,8 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     ...{ kernel, catalogue, services, peerTable, hostPorts, clock, log },
     obeysInput: config.publishedPortsObeyInput,
     relays: config.userlandProxy,
+    forwardIpv6: async (signal) => hasIpv6 && (await forwarding.ensureAsHost(signal)),
+    linksChanged: bridgesChanged,
   });
   const dnsDeps = { kernel, keeper: options.socketKeeper, clock, random, log, meter };
   const sandboxes = new Sandboxes({
@@ -196,6 +198,7 @@ async function start(parts: Parts, signal: AbortSignal): Promise<void> {
   await options.kernel.reconcile("host", hostObjects(parts), signal);
   crashPoint("host.reconcile");
   await forwarding.ensure(4, signal);
+  await forwarding.resume(signal);
   await (options.forwardRule?.(signal) ?? forwardRule.ensure(signal));
   await remote.load();
   await predefined.ensureEmpty(signal);

@@ -5,6 +5,7 @@ export const serviceLabels = {
   affinity: "weft.affinity",
   clientAddress: "weft.client-address",
   drainTimeout: "weft.drain-timeout",
+  ipv6: "weft.ipv6",
   rebalance: "weft.rebalance",
   startAfter: "weft.start-after",
 } as const;
@@ -26,6 +27,7 @@ export const stackLabel = "com.docker.stack.namespace";
 const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.affinity]: ["source", "node"],
   [serviceLabels.clientAddress]: ["hide"],
+  [serviceLabels.ipv6]: ["direct"],
   [serviceLabels.rebalance]: ["auto"],
 };
 const names: readonly string[] = Object.values(serviceLabels);
@@ -39,6 +41,7 @@ export function readAffinity(labels: Labels) {
     sourceAffinity: affinity === "source",
     ...(affinity === "node" && { nodeAffinity: true as const }),
     masquerade: labels[serviceLabels.clientAddress] === "hide",
+    ...(labels[serviceLabels.ipv6] === "direct" && { directIpv6: true as const }),
   };
 }
 

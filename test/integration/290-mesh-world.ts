@@ -32,6 +32,7 @@ export interface ServiceShape {
   readonly ports: readonly ServicePort[];
   readonly sourceAffinity?: boolean;
   readonly masquerade?: boolean;
+  readonly directIpv6?: boolean;
   /** A second network of the service's tasks, and the task's address there. */
   readonly also?: { readonly network: Network; readonly address: string };
 }
@@ -48,6 +49,7 @@ export function port(
 export class Host {
   readonly name: string;
   readonly address: string;
+  readonly ipv6: string;
   readonly ns: { readonly path: string };
   readonly directory: string;
   /** The records that the node has published. */
@@ -66,6 +68,7 @@ export class Host {
     this.#world = world;
     this.name = `node${world.serial}${index}`;
     this.address = `192.0.2.${index}`;
+    this.ipv6 = `2001:db8::${index}`;
     this.ns = { path: `/run/netns/${this.name}` };
     this.directory = `${world.directory}/${this.name}`;
     this.#config = config;
@@ -146,6 +149,7 @@ export class MeshWorld implements AsyncDisposable {
   readonly serial = "abcdef"[MeshWorld.#worlds++] ?? "";
   readonly outside: { readonly path: string } = { path: `/run/netns/outside${this.serial}` };
   readonly outsideAddress = "192.0.2.200";
+  readonly outsideIpv6 = "2001:db8::200";
   readonly kernel: HostKernel & AsyncDisposable;
   ingress = overlay("ingress", "10.0.0.0/24", 4096, { ingress: true });
   #nextTask = 100;
@@ -161,14 +165,15 @@ export class MeshWorld implements AsyncDisposable {
     const directory = shell("mktemp -d /tmp/weft-mesh.XXXXXX").trim();
     const world = new MeshWorld(directory, kernel);
     shell("ip link set lo up; ip link add wire type bridge; ip link set wire up");
-    const join = (name: string, address: string) =>
+    const join = (name: string, address: string, ipv6: string) =>
       shell(`ip netns add ${name}; ip link add w-${name} type veth peer name eth0 netns ${name}
         ip link set w-${name} master wire; ip link set w-${name} up
-        ip -n ${name} addr add ${address}/24 dev eth0; ip -n ${name} link set eth0 up; ip -n ${name} link set lo up`);
-    join(`outside${world.serial}`, world.outsideAddress);
+        ip -n ${name} addr add ${address}/24 dev eth0; ip -n ${name} link set eth0 up; ip -n ${name} link set lo up
+        ip -n ${name} addr add ${ipv6}/64 dev eth0 nodad`);
+    join(`outside${world.serial}`, world.outsideAddress, world.outsideIpv6);
     for (let i = 1; i <= count; i++) {
       const host = new Host(world, i, configs[i - 1] ?? {});
-      join(host.name, host.address);
+      join(host.name, host.address, host.ipv6);
       world.hosts.push(host);
     }
     await Promise.all(world.hosts.map((host) => host.start()));
@@ -225,6 +230,7 @@ export class MeshWorld implements AsyncDisposable {
         ingressPorts: ports,
         sourceAffinity: service.sourceAffinity === true,
         masquerade: service.masquerade === true,
+        ...(service.directIpv6 === true && { directIpv6: true as const }),
       },
     });
     const { also } = service;

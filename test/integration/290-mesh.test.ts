@@ -17,8 +17,8 @@ const bigBytes = 3_000_000;
  * Runs a task's server. It answers with the task's name and the caller; `big` gets as much as a page with pictures, and
  * everything else is repeated.
  */
-async function serve(world: MeshWorld, task: Task, portHostOrder = 80): Promise<Server> {
-  const fd = world.kernel.openSocket(task.ns, { type: "tcp", address: parseIp("0.0.0.0"), portHostOrder });
+async function serve(world: MeshWorld, task: Task, portHostOrder = 80, at = "0.0.0.0"): Promise<Server> {
+  const fd = world.kernel.openSocket(task.ns, { type: "tcp", address: parseIp(at), portHostOrder });
   const server = createServer((socket) => {
     socket.on("error", () => {});
     socket.write(`${task.address} ${socket.remoteAddress}\n`);
@@ -30,6 +30,21 @@ async function serve(world: MeshWorld, task: Task, portHostOrder = 80): Promise<
   await new Promise<void>((resolve) => server.listen({ fd }, resolve));
   server.unref();
   return server;
+}
+
+/** Runs a task of a service that listens in both families. */
+function runBoth(world: MeshWorld, host: Host, service: ServiceShape): Promise<Task> {
+  return world.task(host, service, (task) => Promise.all([serve(world, task), serve(world, task, 80, "::")]));
+}
+
+/** Sends a router advertisement for the default route and the prefix `2001:db8:N::/64` (RFC 4861 s4.2, s4.6.2). */
+function advertise(world: MeshWorld, n: number): void {
+  const message = `8600000040000708${"00".repeat(8)}030440c0${"0000ffff".repeat(2)}0000000020010db8000${n}${"00".repeat(10)}`;
+  // Hosts drop the route again if their neighbour's other messages say that it is no router.
+  shell(`nsenter --net=${world.outside.path} sh -c 'echo 1 >/proc/sys/net/ipv6/conf/eth0/forwarding'`);
+  shell(`nsenter --net=${world.outside.path} python3 -c 'import socket as s
+r = s.socket(s.AF_INET6, s.SOCK_RAW, 58); r.setsockopt(41, s.IPV6_MULTICAST_HOPS, 255)
+r.sendto(bytes.fromhex("${message}"), ("ff02::1", 0, 0, s.if_nametoindex("eth0")))'`);
 }
 
 /** A connection on which the server has greeted. */
@@ -406,6 +421,118 @@ function mesh(): void {
       await world.close(old);
     });
   });
+
+  describe("IPv6 clients", () => {
+    const six: ServiceShape = { name: "six", ports: [port(8086, 80), port(8056, 53, "udp")], directIpv6: true };
+    const call6 = (host: Host, source?: string) =>
+      call(host.ipv6, world.outside, { port: 8086, ...(source !== undefined && { source }) });
+    const entry6Of = (host: Host) => `fd77:6566:7400::a00:${world.hosts.indexOf(host) + 2}`;
+    const forwards = (host: Host) => host.sh("cat /proc/sys/net/ipv6/conf/all/forwarding").trim() === "1";
+    const hears = (host: Host, n: number) =>
+      eventually(`${host.name} takes an advertisement`, 20_000, () => {
+        advertise(world, n);
+        return host.sh("ip -6 route").includes(`2001:db8:${n}::/64`);
+      });
+    const closeAll = (...tasks: readonly Task[]) => Promise.all(tasks.map((task) => world.close(task)));
+
+    test("are relayed to a service that has not asked for them, and the host does not forward IPv6", async () => {
+      const task = await run(world.host(1), { ...six, directIpv6: false });
+      assert.equal((await call6(world.host(2))).client, entryOf(world.host(2)));
+      assert.deepEqual(world.hosts.filter(forwards), []);
+      await world.close(task);
+    });
+
+    test("keep their address by every node, which keeps its advertised routes and routes for nobody else", async () => {
+      const [home, entry] = [world.host(1), world.host(2)];
+      await hears(entry, 1);
+      const task = await runBoth(world, home, six);
+      using _server = udpServer(world.kernel, task.ns, 53, 6);
+      // Only the advertised default route leads to this address.
+      const far = "2001:db8:ff::7";
+      shell(`ip -n outside${world.serial} addr add ${far}/128 dev lo`);
+      assert.equal((await call6(entry, far)).client, far);
+      shell(`ip -n outside${world.serial} addr del ${far}/128 dev lo`);
+      for (const host of world.hosts) {
+        assert.equal((await call6(host)).client, world.outsideIpv6, host.name);
+        assert.equal(await udpCall(world.kernel, world.outside, { ip: host.ipv6, port: 8056 }), world.outsideIpv6);
+        assert.equal((await call(host.address, world.outside, { port: 8086 })).client, world.outsideAddress);
+        assert.equal((await call(host.ipv6, host.ns, { port: 8086 })).client, entry6Of(host));
+        assert.equal((await call("::1", host.ns, { port: 8086 })).client, entryOf(host));
+      }
+      using line = await dial(world, world.outside, { ip: entry.ipv6, port: 8086, timeoutMs: 10_000 });
+      assert.equal(await line.drain("big"), bigBytes);
+      await assert.rejects(call(world.outsideIpv6, task.ns), /ECONNREFUSED/, "the task has no way out by ingress");
+
+      await hears(entry, 2);
+      assert.equal(entry.sh("cat /proc/sys/net/ipv6/conf/eth0/forwarding").trim(), "0");
+      for (const ip of [home.ipv6, "fd77:6566:7400:1::2"]) {
+        shell(`ip -n outside${world.serial} route add ${ip} via ${entry.ipv6}`);
+        await assert.rejects(call(ip, world.outside, { port: 8086, timeoutMs: 400 }), /nothing from/);
+        shell(`ip -n outside${world.serial} route del ${ip}`);
+      }
+      const { report } = await entry.ask({ kind: "firewall" });
+      const found = report?.ports.find(({ publish }) => publish === "[::]:8086/tcp");
+      assert.deepEqual(found?.reach[0], { who: "outside", verdict: "yes", why: "at any address of this host" });
+
+      await world.close(task);
+      for (const host of world.hosts) {
+        await assert.rejects(call6(host), /ECONNREFUSED/);
+        const look = "ip -6 addr; ip -6 neigh show nud permanent; nft list ruleset";
+        const left = host.sh(`${look}; nsenter --net=${host.directory}/netns/ingress_sbox sh -c "${look}"`);
+        assert.doesNotMatch(left, /fd77|mesh6|ip6 weft-mesh/);
+      }
+    });
+
+    test("lose it if the service hides it, or if it may be one of the task's networks'", async () => {
+      const [home, entry] = [world.host(1), world.host(2)];
+      const hiding = await runBoth(world, home, { ...six, masquerade: true });
+      assert.equal((await call6(entry)).client, entry6Of(entry));
+      await world.close(hiding);
+      const plain = overlay("dual", "10.68.0.0/24", 4102, { enableIpv6: true });
+      const pool = { subnet: parseCidr("fd00:68::/64"), auxiliary: {} };
+      const network = { ...plain, pools: [...plain.pools, pool] };
+      await home.ask({ kind: "install", network: { network, nodeAddress: parseCidr("10.68.0.9/24") } });
+      const task = await runBoth(world, home, { ...six, also: { network, address: "10.68.0.77" } });
+      shell(`ip -n outside${world.serial} addr add fd00:68::9/128 dev lo
+        ip -n ${entry.name} route add fd00:68::9 via ${world.outsideIpv6}`);
+      assert.equal((await call6(entry, "fd00:68::9")).client, entry6Of(entry));
+      assert.equal((await call6(entry)).client, world.outsideIpv6);
+      // With a default route of its own, the task would answer datagrams from another address.
+      shell(`nsenter --net=${task.ns.path} ip -6 route add default dev eth1`);
+      using _server = udpServer(world.kernel, task.ns, 53, 6);
+      assert.equal(await udpCall(world.kernel, world.outside, { ip: entry.ipv6, port: 8056 }), world.outsideIpv6);
+      await world.close(task);
+    });
+
+    test("stay with one task if the service wants that, and with one that drains until they are done", async () => {
+      const staying = { ...six, sourceAffinity: true };
+      const tasks = await Promise.all([1, 3].map((i) => runBoth(world, world.host(i), staying)));
+      using line = await dial(world, world.outside, { ip: world.host(2).ipv6, port: 8086 });
+      for (const host of [...world.hosts, ...world.hosts]) assert.equal((await call6(host)).task, line.task);
+      const leaving = tasks.find(({ address }) => address === line.task);
+      await leaving?.host.ask({ kind: "drain", sandboxId: leaving.request.sandboxId, graceMs: 1 });
+      await world.settled();
+      for (const host of world.hosts) assert.notEqual((await call6(host)).task, line.task);
+      assert.equal(await line.say("still here"), "still here");
+      await closeAll(...tasks);
+    });
+
+    test("are relayed to all tasks while one has IPv4 only, and open connections go on", async () => {
+      const entry = world.host(2);
+      const task = await runBoth(world, world.host(1), six);
+      using line = await dial(world, world.outside, { ip: entry.ipv6, port: 8086 });
+      const older = await run(world.host(3), { ...six, directIpv6: false });
+      const seen = [await call6(entry), await call6(entry)].map((one) => `${one.task} ${one.client}`);
+      assert.deepEqual(new Set(seen), new Set([task, older].map(({ address }) => `${address} ${entryOf(entry)}`)));
+      assert.equal(await line.say("still here"), "still here");
+      const { report } = await entry.ask({ kind: "firewall" });
+      assert.match(JSON.stringify(report?.ports), /weft\.ipv6=direct is not in force: some tasks/);
+      await world.close(older);
+      assert.equal((await call6(entry)).client, world.outsideIpv6);
+      await world.close(task);
+    });
+  });
+
   describe("when something is lost", () => {
     test("a port that another program holds is not published there, and is as soon as it is free", async () => {
       const [busy, other] = [world.host(2), world.host(3)];
@@ -523,7 +650,7 @@ function wishes(): void {
     return line.client;
   };
   before(async () => {
-    world = await MeshWorld.open(2, [{ publishedPortsObeyInput: true }, {}]);
+    world = await MeshWorld.open(2, [{ publishedPortsObeyInput: true }, { userlandProxy: false }]);
     const options = {
       "com.docker.network.bridge.name": "gwb0",
       "com.docker.network.bridge.enable_icc": "false",
@@ -551,6 +678,21 @@ function wishes(): void {
     await assert.rejects(seen(host));
     shell(`${inside} delete table ip own`);
     assert.equal(await seen(host), world.outsideAddress);
+  });
+
+  test("IPv6 clients obey them too, and need no relay", async () => {
+    const host = world.host(1);
+    const task = await runBoth(world, host, { name: "six", ports: [port(8086, 80)], directIpv6: true });
+    const seen6 = async ({ ipv6 }: Host, timeoutMs = 5000) => {
+      using line = await dial(world, world.outside, { ip: ipv6, port: 8086, timeoutMs });
+      return line.client;
+    };
+    for (const one of world.hosts) assert.equal(await seen6(one), world.outsideIpv6, one.name);
+    host.sh('nft "add table ip6 own; add chain ip6 own in { type filter hook input priority 0; }"');
+    host.sh("nft add rule ip6 own in tcp dport 8086 drop");
+    await assert.rejects(seen6(host, 400));
+    host.sh("nft delete table ip6 own");
+    await world.close(task);
   });
 
   test("an administrator's own rules come before ours", async () => {

@@ -1,6 +1,8 @@
-// Tests IPv6 inside overlays: addresses, names and virtual IPs across hosts, over a restart, and beside a dockerd.
+// Tests IPv6 inside overlays: addresses, names, virtual IPs and published ports across hosts, over a restart, and beside
+// a dockerd.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import { formSwarm } from "../support/app-image.ts";
 import { plugIn, withDockerd } from "../support/dockerd.ts";
 import { image, runs } from "../support/dockerd-workers.ts";
@@ -25,6 +27,15 @@ test("an overlay with IPv6", async (t) => {
         );
         return seen === hosts.map((host) => `${host} [fd00:8::a08:64]`).join("\n");
       });
+    /** Waits until host 2's requests to the published port of host 1 over IPv6 get exactly these answers. */
+    const publishedAnswers = (...answers: readonly string[]) =>
+      eventually(`the port answers ${answers.join(" and ")}`, 30_000, async () => {
+        const { stdout } = await lab.inHost(2, "curl", "-s", "-m", "2", "http://[2001:db8::1]:8080/?[1-6]");
+        return isDeepStrictEqual(new Set(stdout.trim().split("\n")), new Set(answers));
+      });
+    const direct = ["host1 [2001:db8::2]", "host2 [2001:db8::2]"];
+    for (const host of [1, 2])
+      await lab.inHost(host, "ip", "addr", "add", `2001:db8::${host}/64`, "dev", "eth0", "nodad");
     await formSwarm(lab);
     for (const host of [1, 2]) await lab.ok(host, "tag", "toolbox", image);
     const overlay = ["network", "create", "-d", "overlay", "--attachable", "--ipv6"];
@@ -45,17 +56,24 @@ test("an overlay with IPv6", async (t) => {
     await t.test("a virtual IP leads to all tasks, which see the client's own address", async () => {
       const how = ["-d", "--no-resolve-image", "--mode", "global", "--stop-signal", "KILL", "--network", "both"];
       const named = ["--name", "web", "--hostname", "{{.Node.Hostname}}", "--label", "weft.ip.both=10.8.0.200"];
-      await manager("service", "create", ...how, ...named, image, "sh", "-c", page);
+      const published = ["-p", "8080:80", "--label", "weft.ipv6=direct"];
+      await manager("service", "create", ...how, ...named, ...published, image, "sh", "-c", page);
       await answeredBy("host1", "host2");
       assert.deepEqual(await ipv6Of("web"), ["fd00:8::a08:c8"]);
       assert.equal((await ipv6Of("tasks.web")).length, 2);
+      await publishedAnswers(...direct);
     });
 
     await t.test("after a restart of weftd, it follows a task that leaves", async () => {
+      const wayIn = async () => (await lab.inHost(1, "ip", "-o", "link", "show", "weft-mesh6")).stdout;
+      const before = await wayIn();
       await restart(lab, 1);
+      await publishedAnswers(...direct);
+      assert.equal(await wayIn(), before, "the way in for IPv6 clients was never gone");
       await answeredBy("host1", "host2");
       await manager("node", "update", "--availability", "drain", "host2");
       await answeredBy("host1");
+      await publishedAnswers(...direct.slice(0, 1));
       await manager("node", "update", "--availability", "active", "host2");
       await answeredBy("host1", "host2");
     });
@@ -91,10 +109,27 @@ test("an overlay with IPv6", async (t) => {
           /^wsixdk /.test(await inClient("curl -s -m 2 web")),
         );
         assert.deepEqual(await ipv6Of("web"), []);
+        await eventually("dockerd's task answers IPv6 clients of the port", 30_000, async () =>
+          /^wsixdk /.test((await lab.inHost(2, "curl", "-s", "-m", "2", "http://[2001:db8::1]:8080/")).stdout),
+        );
         await dockerd.ok("run", "--rm", "--network", "auto", image, "true");
         await manager("node", "update", "--availability", "drain", "wsixdk");
         await answeredBy("host1", "host2");
+        await publishedAnswers(...direct);
       });
     });
+
+    await t.test(
+      "the way in for IPv6 clients goes with the service, and the host still routes for nobody",
+      async () => {
+        await manager("service", "rm", "web");
+        const state = async (host: number) => (await lab.inHost(host, "sh", "-c", "ip addr; nft list ruleset")).stdout;
+        for (const host of [1, 2]) {
+          await eventually("nothing is left", 60_000, async () => !/fd77|mesh6/.test(await state(host)));
+        }
+        await restart(lab, 2);
+        assert.match(await state(2), /table ip6 weft-closed/);
+      },
+    );
   });
 });

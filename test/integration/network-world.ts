@@ -238,9 +238,11 @@ export function tcpCall(
 }
 
 /** A UDP server that answers with the caller's address. */
-export function udpServer(kernel: Kernel, ns: Netns, port: number): Disposable {
-  const fd = kernel.openSocket(ns, { type: "udp", address: anyIp, portHostOrder: port });
-  const socket = createSocket("udp4");
+const anyIn = { 4: anyIp, 6: parseIp("::") } as const;
+
+export function udpServer(kernel: Kernel, ns: Netns, port: number, family: 4 | 6 = 4): Disposable {
+  const fd = kernel.openSocket(ns, { type: "udp", address: anyIn[family], portHostOrder: port });
+  const socket = createSocket(`udp${family}`);
   socket.on("message", (_, from) => socket.send(from.address, from.port, from.address));
   socket.bind({ fd });
   socket.unref();
@@ -248,8 +250,9 @@ export function udpServer(kernel: Kernel, ns: Netns, port: number): Disposable {
 }
 
 export function udpCall(kernel: Kernel, ns: Netns, to: { ip: string; port: number }): Promise<string | undefined> {
+  const family = to.ip.includes(":") ? 6 : 4;
   return new Promise((resolve) => {
-    const socket = createSocket("udp4");
+    const socket = createSocket(`udp${family}`);
     const done = (answer: string | undefined) => {
       clearTimeout(timer);
       clearInterval(again);
@@ -260,7 +263,7 @@ export function udpCall(kernel: Kernel, ns: Netns, to: { ip: string; port: numbe
     const again = setInterval(() => socket.send("hello", to.port, to.ip), 1000);
     socket.on("error", () => done(undefined));
     socket.on("message", (data) => done(String(data)));
-    socket.bind({ fd: kernel.openSocket(ns, { type: "udp", address: anyIp, portHostOrder: 0 }) }, () =>
+    socket.bind({ fd: kernel.openSocket(ns, { type: "udp", address: anyIn[family], portHostOrder: 0 }) }, () =>
       socket.send("hello", to.port, to.ip),
     );
   });

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, readlinkSync, renameSync, writeFi
 import { join } from "node:path";
 import type { IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
-import type { Kernel, KernelObject } from "../../kernel/mod.ts";
+import { isNotFound, type Kernel, type KernelObject } from "../../kernel/mod.ts";
 import { forwardMark, hex, letThroughMark, quoted } from "./host-table.ts";
 
 /** The state of the host's interfaces before weftd switched forwarding on. */
@@ -27,6 +27,8 @@ interface ForwardingOptions {
 /** `isOn` says whether forwarding was already on. */
 export interface ForwardingState extends BeforeForwarding {
   readonly isOn: boolean;
+  /** For IPv6: the interfaces on which the host is no router, and whether it accepts router advertisements there. */
+  readonly asHost?: readonly { readonly link: string; readonly isListening: boolean }[];
 }
 
 /**
@@ -49,9 +51,51 @@ export class HostForwarding {
   }
 
   /** Makes sure that the host forwards for containers. Idempotent; the work is done once. */
-  async ensure(family: IpFamily, signal: AbortSignal): Promise<void> {
+  ensure(family: IpFamily, signal: AbortSignal): Promise<void> {
+    return this.#once(family, () => this.#switchOn(family, signal));
+  }
+
+  /**
+   * Like `ensure` for IPv6, but the host keeps its router advertisements, and tells no neighbour that it is a router.
+   * @returns whether the host forwards IPv6, which it may not if that is left to the administrator.
+   */
+  async ensureAsHost(signal: AbortSignal): Promise<boolean> {
+    const { isOurs, look = lookAtForwarding } = this.#options;
+    await this.#once(6, async () => {
+      const { isOn, asHost = [] } = look(6);
+      const links = isOn ? [] : asHost;
+      // The switch deletes the advertised routes of every interface whose `accept_ra` is not 2.
+      for (const { link, isListening } of links) if (isListening) await this.#setOnce(`${link}/accept_ra`, "2", signal);
+      await this.#switchOn(6, signal);
+      // An interface's own setting only says how it behaves towards neighbours. Packets are forwarded all the same.
+      for (const { link } of links) await this.#setOnce(`${link}/forwarding`, "0", signal);
+    });
+    return isOurs || look(6).isOn;
+  }
+
+  /** Keeps the host closed if an earlier process has switched IPv6 forwarding on, even if nothing needs it any more. */
+  async resume(signal: AbortSignal): Promise<void> {
+    const { execRoot, look = lookAtForwarding } = this.#options;
+    if (recall(recordPath(execRoot, 6)) !== undefined && look(6).isOn) await this.ensure(6, signal);
+  }
+
+  /** Writes an interface's IPv6 setting without keeping it so, because the interface is not ours. */
+  async #setOnce(setting: string, value: string, signal: AbortSignal): Promise<void> {
+    const { kernel } = this.#options;
+    const key = `net/ipv6/conf/${setting}`;
+    try {
+      await kernel.reconcile("forwarding/link", [{ kind: "sysctl", ns: "host", key, value }], signal);
+    } catch (error) {
+      // The interface has just gone.
+      if (!isNotFound(error)) throw error;
+    } finally {
+      await kernel.reconcile("forwarding/link", [], signal);
+    }
+  }
+
+  async #once(family: IpFamily, switchOn: () => Promise<void>): Promise<void> {
     if (!this.#options.isOurs) return;
-    const done = this.#done.get(family) ?? this.#switchOn(family, signal);
+    const done = this.#done.get(family) ?? switchOn();
     this.#done.set(family, done);
     try {
       await done;
@@ -64,7 +108,8 @@ export class HostForwarding {
   async #switchOn(family: IpFamily, signal: AbortSignal): Promise<void> {
     const { kernel, isOpen, log, look = lookAtForwarding } = this.#options;
     const path = recordPath(this.#options.execRoot, family);
-    const { isOn, ...state } = look(family);
+    const { isOn, links, forwarding } = look(family);
+    const state = { links, forwarding };
     const before = isOn ? recall(path) : state;
     if (!isOn) remember(path, state);
     const tables = before === undefined || isOpen ? [] : [closedTable(family, before)];
@@ -123,17 +168,22 @@ function recordPath(execRoot: string, family: IpFamily): string {
 /** Reads the settings of the namespace in which weftd lives. */
 function lookAtForwarding(family: IpFamily): ForwardingState {
   const directory = `/proc/sys/net/ipv${family}/conf`;
-  const isOn = (name: string) => {
+  const read = (name: string, setting: string) => {
     try {
-      return readFileSync(`${directory}/${name}/forwarding`, "utf8").trim() !== "0";
+      return readFileSync(`${directory}/${name}/${setting}`, "utf8").trim();
     } catch {
       // The interface has just gone, or the kernel lacks the protocol.
-      return false;
+      return "0";
     }
   };
+  const isOn = (name: string) => read(name, "forwarding") !== "0";
   const links = list(directory).filter((name) => name !== "all" && name !== "default" && !/["\\*]/.test(name));
-  // For IPv6, only the setting for all interfaces counts.
-  return { isOn: isOn("all"), links, forwarding: family === 4 ? links.filter(isOn) : [] };
+  if (family === 4) return { isOn: isOn("all"), links, forwarding: links.filter(isOn) };
+  const asHost = ["default", ...links]
+    .filter((link) => !isOn(link))
+    .map((link) => ({ link, isListening: link !== "default" && read(link, "accept_ra") === "1" }));
+  // For IPv6, only the setting for all interfaces lets packets through.
+  return { isOn: isOn("all"), links, forwarding: [], asHost };
 }
 
 function list(directory: string): readonly string[] {

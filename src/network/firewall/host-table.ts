@@ -1,6 +1,7 @@
 import type { IpFamily } from "../../base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
 import { obeyingInput, obeyingPostrouting, obeyingPrerouting, obeyingSets } from "./obey-input.ts";
+import { wordsOf } from "./words.ts";
 
 /**
  * The mark that our tables set on every forwarded packet that they allow. Our rule in foreign FORWARD chains accepts
@@ -58,7 +59,7 @@ type HostSet =
   | "obeyingAt"
   /** UDP ports of this swarm's tunnels, to which containers must not send. */
   | "tunnels"
-  /** Addresses of the routing mesh's sandbox. IPv4 only. */
+  /** Addresses of the routing mesh's sandbox. */
   | "meshes"
   /**
    * The mesh's published ports: a map from `protocol . port` to `address . port` of its sandbox, and a set. Filled
@@ -75,8 +76,7 @@ type HostSet =
  * host passes `guard`, so it compares addresses, and looks into sets only for what concerns loopback.
  */
 export function hostTable(family: IpFamily, options: { readonly obeysInput: boolean }): KernelObject {
-  const ip = family === 4 ? "ip" : "ip6";
-  const address = family === 4 ? "ipv4_addr" : "ipv6_addr";
+  const { ip, address } = wordsOf(family);
   const icmp = family === 4 ? "icmp" : "ipv6-icmp";
   const loopback = family === 4 ? "127.0.0.0/8" : "::1";
   // Link-local sources are never translated, because replies could not find the way back (reference:
@@ -101,7 +101,10 @@ export function hostTable(family: IpFamily, options: { readonly obeysInput: bool
   map sources { type ifname : ${address}; }
   map everywhere { type inet_proto . inet_service : ${address} . inet_service; }
   map addressed { type ${address} . inet_proto . inet_service : ${address} . inet_service; }
-${options.obeysInput ? `${obeyingSets(family)}\n` : ""}${family === 4 ? meshSets : ""}  chain guard {
+${options.obeysInput ? `${obeyingSets(family)}\n` : ""}  set meshes { type ${address}; }
+  map learntMesh { type inet_proto . inet_service : ${address} . inet_service; }
+  set learntMeshPorts { type ${address} . inet_proto . inet_service; }
+  chain guard {
     type filter hook prerouting priority raw; policy accept;
     ${ip} daddr ${loopback} goto toLoopback
     ${ip} saddr ${loopback} iifname @bridges drop
@@ -120,10 +123,11 @@ ${options.obeysInput ? `${obeyingSets(family)}\n` : ""}${family === 4 ? meshSets
   }
   chain publish {${skipLinkLocal}
     dnat ${ip} to ${ip} daddr . meta l4proto . th dport map @addressed
-    dnat ${ip} to meta l4proto . th dport map @everywhere${family === 4 ? meshPublish : ""}
+    dnat ${ip} to meta l4proto . th dport map @everywhere
+    dnat ${ip} to meta l4proto . th dport map @learntMesh
   }
   chain postrouting {
-    type nat hook postrouting priority srcnat; policy accept;${family === 4 ? meshPostrouting : ""}
+    type nat hook postrouting priority srcnat; policy accept;${meshPostrouting(ip)}
     ${ip} saddr . ${ip} daddr @self masquerade
     iifname . oifname @own ct status dnat masquerade
     iifname . oifname @own accept${options.obeysInput ? obeyingPostrouting(family) : ""}
@@ -146,7 +150,8 @@ ${options.obeysInput ? `${obeyingSets(family)}\n` : ""}${family === 4 ? meshSets
     ${ip} daddr . meta l4proto . th dport @direct goto allow
     iifname . oifname @trusted ${ip} daddr . meta l4proto . th dport @published goto allow
     oifname @bridges ct status dnat ${ip} daddr . meta l4proto . th dport @published goto allow
-${family === 4 ? meshForward : ""}    oifname @bridges drop
+    oifname @bridges ct status dnat ${ip} daddr . meta l4proto . th dport @learntMeshPorts goto allow
+    oifname @bridges drop
     goto allow
   }
   chain toTunnels {
@@ -159,25 +164,16 @@ ${family === 4 ? meshForward : ""}    oifname @bridges drop
   return { kind: "nft-table", ns: "host", table: { family: ip, name: hostTableName, body } };
 }
 
-const meshSets = `  set meshes { type ipv4_addr; }
-  map learntMesh { type inet_proto . inet_service : ipv4_addr . inet_service; }
-  set learntMeshPorts { type ipv4_addr . inet_proto . inet_service; }
-`;
-
-const meshPublish = `
-    dnat ip to meta l4proto . th dport map @learntMesh`;
-
 /**
  * Rules for the mesh's clients on this host. The bridge's address becomes their source, because nobody else could
  * answer them.
  */
-const meshPostrouting = `
-    ip daddr @meshes ct status dnat fib saddr type local masquerade
-    ip daddr @meshes ct status dnat iifname @bridges masquerade
-    ip daddr @meshes ct status dnat meta protocol . ip saddr @subnets masquerade`;
-
-const meshForward = `    oifname @bridges ct status dnat ip daddr . meta l4proto . th dport @learntMeshPorts goto allow
-`;
+function meshPostrouting(ip: string): string {
+  return `
+    ${ip} daddr @meshes ct status dnat fib saddr type local masquerade
+    ${ip} daddr @meshes ct status dnat iifname @bridges masquerade
+    ${ip} daddr @meshes ct status dnat meta protocol . ${ip} saddr @subnets masquerade`;
+}
 
 /** A mark as nft writes it. */
 export function hex(mark: number): string {
@@ -187,7 +183,7 @@ export function hex(mark: number): string {
 /** One element of the host table of `family`. */
 export function hostElement(family: IpFamily, set: HostSet, key: string, value?: string): KernelObject {
   const ns: Netns = "host";
-  const element = { family: family === 4 ? ("ip" as const) : ("ip6" as const), table: hostTableName, set, key };
+  const element = { family: wordsOf(family).ip, table: hostTableName, set, key };
   return { kind: "nft-element", ns, element: value === undefined ? element : { ...element, value } };
 }
 

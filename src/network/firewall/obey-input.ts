@@ -1,6 +1,7 @@
 import type { IpAddress, IpFamily, MacAddress } from "../../base/ip.ts";
 import { parseCidr, parseIp } from "../../base/ip.ts";
 import type { KernelObject } from "../../kernel/mod.ts";
+import { wordsOf } from "./words.ts";
 
 /**
  * Published ports that obey the host's input rules (docs/decisions/network.md).
@@ -42,25 +43,21 @@ export function obeyInputObjects(families: readonly IpFamily[]): readonly Kernel
   return objects;
 }
 
-function words(family: IpFamily) {
-  return family === 4 ? { ip: "ip", address: "ipv4_addr" } : { ip: "ip6", address: "ipv6_addr" };
-}
-
 export function obeyingSets(family: IpFamily): string {
   return `  set obeying { type inet_proto . inet_service; }
-  set obeyingAt { type ${words(family).address} . inet_proto . inet_service; }`;
+  set obeyingAt { type ${wordsOf(family).address} . inet_proto . inet_service; }`;
 }
 
 export function obeyingPrerouting(family: IpFamily): string {
   return `
     iifname != "${wayOut}" meta l4proto . th dport @obeying return
-    iifname != "${wayOut}" ${words(family).ip} daddr . meta l4proto . th dport @obeyingAt return`;
+    iifname != "${wayOut}" ${wordsOf(family).ip} daddr . meta l4proto . th dport @obeyingAt return`;
 }
 
 /** Rules for containers that call a published port, so that their answers come back the same way. */
 export function obeyingPostrouting(family: IpFamily): string {
   return `
-    iifname "${wayOut}" meta protocol . ${words(family).ip} saddr @subnets oifname @bridges masquerade`;
+    iifname "${wayOut}" meta protocol . ${wordsOf(family).ip} saddr @subnets oifname @bridges masquerade`;
 }
 
 export function obeyingInput(family: IpFamily): string {
@@ -68,7 +65,7 @@ export function obeyingInput(family: IpFamily): string {
     type filter hook input priority ${lastPriority}; policy accept;
     iifname "lo" accept
     meta l4proto . th dport @obeying goto admit
-    ${words(family).ip} daddr . meta l4proto . th dport @obeyingAt goto admit
+    ${wordsOf(family).ip} daddr . meta l4proto . th dport @obeyingAt goto admit
   }
   chain admit {
     iifname @internal drop

@@ -1,9 +1,13 @@
-import { type Cidr, formatCidr, type IpAddress } from "../../base/ip.ts";
+import { type Cidr, familyOf, formatCidr, type IpAddress, type IpFamily, overlaps } from "../../base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
+import type { Balancing } from "../balancing.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
+import { wordsOf } from "../firewall/words.ts";
 import type { ServicePort } from "../model.ts";
-import type { ServiceState } from "../services/service-table.ts";
+import type { Backend, ServiceState } from "../services/service-table.ts";
 import { affinitySlots, assignByHash, assignSlots, slotCounts } from "../services/slots.ts";
+import { meshIpv6, meshNeighbour, meshPrefix, takesIpv6 } from "./ipv6.ts";
+import { ipv6WayIn, wayInObjects } from "./way-in.ts";
 
 /** The mesh's sandbox on this node. */
 export interface MeshSandbox {
@@ -12,8 +16,14 @@ export interface MeshSandbox {
   readonly ingress: { readonly link: string; readonly address: IpAddress };
   /** The MTU of the ingress network. */
   readonly mtuBytes: number;
-  /** The sandbox's interface on docker_gwbridge. */
+  /** The sandbox's interface towards the host: for IPv4, on docker_gwbridge. */
   readonly wayIn: { readonly link: string; readonly address: IpAddress };
+}
+
+/** The same sandbox with its interfaces and addresses for IPv6. */
+function overIpv6(sandbox: MeshSandbox): MeshSandbox {
+  const { link, address } = sandbox.ingress;
+  return { ...sandbox, ingress: { link, address: meshIpv6(address).address }, wayIn: ipv6WayIn.sandbox };
 }
 
 export const meshTableName = "weft-mesh";
@@ -29,7 +39,7 @@ export function portKey({ protocol, publishedPort }: MeshPort): string {
 }
 
 /**
- * The sandbox's table. Chains are fixed and all data is in sets and maps, so a change of a service is a few elements.
+ * The sandbox's table for the family of its addresses. Chains are fixed and all data is in sets and maps, so a change of a service is a few elements.
  *
  * A connection to a published port gets a slot, and the slot leads to a task under the same port. The task's own
  * namespace leads it to the port it listens at, as with Docker's tasks and balancers (reference: network-data-plane
@@ -38,45 +48,50 @@ export function portKey({ protocol, publishedPort }: MeshPort): string {
  * is limited, because neither end knows the MTU between them.
  *
  * A set with intervals is searched by `ip protocol`. For `meta l4proto`, nft 1.0.6 would swap two bytes of a value that
- * has one, and newer kernels (7.3) refuse that.
+ * has one, and newer kernels (7.3) refuse that. IPv6's field does not name the protocol if there are extension headers,
+ * so such clients never keep their address.
  */
 function sandboxTable({ ingress, wayIn, mtuBytes }: MeshSandbox): string {
+  const family = familyOf(wayIn.address);
+  const { ip, address } = wordsOf(family);
+  const [protocol, headerBytes] = family === 4 ? ["ip protocol", 40] : ["ip6 nexthdr", 60];
+  const extended = family === 4 ? "" : `\n    ${protocol} != { tcp, udp, sctp } snat to ${ingress.address}`;
   return `  map learntPorts { type inet_proto . inet_service : verdict; }
-  map learntSlots { type inet_proto . inet_service . mark : ipv4_addr; }
-  set learntKeeping { type ipv4_addr . inet_proto . inet_service; }
-  set learntNear { type ipv4_addr . inet_proto . inet_service . ipv4_addr; flags interval; }
-  set near { type ether_type . ipv4_addr; flags interval; }
-${slotChains()}
+  map learntSlots { type inet_proto . inet_service . mark : ${address}; }
+  set learntKeeping { type ${address} . inet_proto . inet_service; }
+  set learntNear { type ${address} . inet_proto . inet_service . ${address}; flags interval; }
+  set near { type ether_type . ${address}; flags interval; }
+${slotChains(ip)}
   chain lead {
     dnat to meta l4proto . th dport . meta mark map @learntSlots
   }
   chain prerouting {
     type nat hook prerouting priority dstnat; policy accept;
-    iifname "${wayIn.link}" ip daddr ${wayIn.address} meta l4proto . th dport vmap @learntPorts
+    iifname "${wayIn.link}" ${ip} daddr ${wayIn.address} meta l4proto . th dport vmap @learntPorts
   }
   chain forward {
     type filter hook forward priority filter; policy drop;
-    tcp flags & (syn | rst) == syn tcp option maxseg size set ${mtuBytes - 40}
+    tcp flags & (syn | rst) == syn tcp option maxseg size set ${mtuBytes - headerBytes}
     ct state established,related accept
     iifname "${wayIn.link}" oifname "${ingress.link}" ct status dnat accept
   }
   chain postrouting {
     type nat hook postrouting priority srcnat; policy accept;
     oifname != "${ingress.link}" return
-    meta protocol . ip saddr @near snat to ${ingress.address}
-    ip daddr . ip protocol . th dport . ip saddr @learntNear snat to ${ingress.address}
-    ip daddr . meta l4proto . th dport @learntKeeping return
+    meta protocol . ${ip} saddr @near snat to ${ingress.address}${extended}
+    ${ip} daddr . ${protocol} . th dport . ${ip} saddr @learntNear snat to ${ingress.address}
+    ${ip} daddr . meta l4proto . th dport @learntKeeping return
     ct status dnat snat to ${ingress.address}
   }`;
 }
 
 /** Each chain picks a slot, in turn or by the client's address, and stores it in the packet's mark. */
-function slotChains(): string {
+function slotChains(ip: string): string {
   const chain = (name: string, pick: string) => `  chain ${name} {\n    meta mark set ${pick} goto lead\n  }`;
   const turns = slotCounts.flatMap((count) =>
     Array.from({ length: counters }, (_, i) => chain(`turns${count}x${i}`, `numgen inc mod ${count}`)),
   );
-  return [...turns, chain("stay", `jhash ip saddr mod ${affinitySlots} seed ${affinitySeed}`)].join("\n");
+  return [...turns, chain("stay", `jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed}`)].join("\n");
 }
 
 /** The seed of the hash. It is the same on every node, so that a client reaches the same task through any node. */
@@ -86,18 +101,62 @@ const affinitySeed = "0x77656674";
  * The objects that the sandbox and the host need for any published port. `near`: clients with these addresses never
  * keep them.
  */
-export function sandboxObjects(sandbox: MeshSandbox, near: readonly Cidr[]): readonly KernelObject[] {
+export function sandboxObjects(
+  sandbox: MeshSandbox,
+  { near, hasIpv6 }: { readonly near: readonly Cidr[]; readonly hasIpv6: boolean },
+): readonly KernelObject[] {
   const ns: Netns = { path: sandbox.path };
-  return [
-    { kind: "nft-table", ns, table: { family: "ip", name: meshTableName, body: sandboxTable(sandbox) } },
+  const { link, address } = sandbox.ingress;
+  const objects: readonly KernelObject[] = [
+    ...tableObjects(sandbox, near),
     { kind: "sysctl", ns, key: "net.ipv4.ip_forward", value: "1" },
     // weftd's group may send echo requests, because `weft doctor` tries the way to other nodes from here.
     { kind: "sysctl", ns, key: "net.ipv4.ping_group_range", value: "0 0" },
     // A client's address may also exist on another interface.
     { kind: "sysctl", ns, key: `net.ipv4.conf.${sandbox.wayIn.link}.rp_filter`, value: "0" },
-    ...[...new Set(near.map(formatCidr))].map((cidr) => element(ns, "near", joined("ip", cidr))),
-    hostElement(4, "meshes", sandbox.wayIn.address),
+    { kind: "sysctl", ns, key: `net.ipv6.conf.${link}.disable_ipv6`, value: hasIpv6 ? "0" : "1" },
   ];
+  if (!hasIpv6) return objects;
+  return [
+    ...objects,
+    ...tableObjects(overIpv6(sandbox), [meshPrefix, ...near.filter((subnet) => !overlaps(subnet, meshPrefix))]),
+    ...wayInObjects(ns, sandbox.mtuBytes),
+    { kind: "sysctl", ns, key: "net.ipv6.conf.all.forwarding", value: "1" },
+    { kind: "address", ns, link, address: meshIpv6(address), noDad: true },
+  ];
+}
+
+/** The sandbox's table in one family, and its place in the host's. */
+function tableObjects(sandbox: MeshSandbox, near: readonly Cidr[]): readonly KernelObject[] {
+  const { path, wayIn } = sandbox;
+  const family = familyOf(wayIn.address);
+  const { ip } = wordsOf(family);
+  const element = meshElements(path, family);
+  return [
+    { kind: "nft-table", ns: { path }, table: { family: ip, name: meshTableName, body: sandboxTable(sandbox) } },
+    ...subnetsIn(family, near).map((subnet) => element("near", joined(ip, subnet))),
+    hostElement(family, "meshes", wayIn.address),
+  ];
+}
+
+function subnetsIn(family: IpFamily, subnets: readonly Cidr[]): readonly string[] {
+  return [...new Set(subnets.filter(({ address }) => familyOf(address) === family).map(formatCidr))];
+}
+
+/** The tasks that take new connections to the port. During an update not all tasks have it. */
+function takersOf(port: MeshPort, { backends }: ServiceState): readonly Backend[] {
+  return backends.filter(
+    ({ isDraining, ingressPorts }) => !isDraining && ingressPorts.some((one) => portKey(one) === portKey(port)),
+  );
+}
+
+/**
+ * How many of the service's tasks take IPv6 clients of this port. The kernel leads them there only with `all`, because
+ * the others would get none. With `some`, connections that it has led before go on.
+ */
+export function ipv6Takers(port: MeshPort, service: ServiceState): "none" | "some" | "all" {
+  if (!service.backends.some(takesIpv6)) return "none";
+  return takersOf(port, service).every(takesIpv6) ? "all" : "some";
 }
 
 interface BalancedPort {
@@ -106,56 +165,87 @@ interface BalancedPort {
   readonly slots: readonly IpAddress[];
 }
 
-/** One published port of a service: on the host, and in the sandbox that balances it. Pure. */
+/**
+ * One published port of a service: on the host, and in the sandbox that balances it. Pure. `hasIpv6`: whether the
+ * sandbox's objects for IPv6 are there for this port.
+ */
 export function balancePort(
   port: MeshPort,
   service: ServiceState,
   {
     sandbox,
     obeysInput,
+    hasIpv6 = false,
     isPreferred = () => false,
     before,
   }: {
     readonly sandbox: MeshSandbox;
     readonly obeysInput: boolean;
+    readonly hasIpv6?: boolean;
     readonly isPreferred?: (endpointId: string) => boolean;
     readonly before: readonly IpAddress[];
   },
 ): BalancedPort {
-  const ns: Netns = { path: sandbox.path };
-  const { protocol, publishedPort } = port;
-  const key = joined(protocol, publishedPort);
-  const to = sandbox.wayIn.address;
-  const objects = [
-    hostElement(4, "learntMesh", key, joined(to, publishedPort)),
-    hostElement(4, "learntMeshPorts", joined(to, protocol, publishedPort)),
-  ];
-  if (obeysInput) objects.push(hostElement(4, "obeying", key));
-  // During an update not all tasks have the port.
-  const all = service.backends.filter(
-    ({ isDraining, ingressPorts }) => !isDraining && ingressPorts.some((one) => portKey(one) === portKey(port)),
-  );
+  const all = takersOf(port, service);
   const preferred = all.filter(({ endpointId }) => isPreferred(endpointId));
   const live = preferred.length > 0 ? preferred : all;
   const addresses = [...new Set(live.map(({ address }) => address))];
   const slots = service.sourceAffinity ? assignByHash(addresses) : assignSlots(before, addresses);
-  const chain = service.sourceAffinity ? "stay" : `turns${slots.length}x${publishedPort % counters}`;
-  // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
-  objects.push(element(ns, "learntPorts", key, slots.length === 0 ? "drop" : `goto ${chain}`));
-  for (const [slot, address] of slots.entries()) {
-    objects.push(element(ns, "learntSlots", joined(key, slot), address));
-  }
-  if (service.masquerade) return { objects, slots };
-  const keeping = new Map(live.filter(({ isWeft }) => isWeft).map(({ address, near }) => [address, near]));
-  for (const [address, near] of keeping) {
-    const called = joined(address, protocol, publishedPort);
-    objects.push(element(ns, "learntKeeping", called));
-    for (const subnet of near) objects.push(element(ns, "learntNear", joined(called, formatCidr(subnet))));
-  }
-  return { objects, slots };
+  const balanced = { port, service, live, slots, obeysInput };
+  const objects = portObjects(sandbox, balanced);
+  if (!hasIpv6) return { objects, slots };
+  const { path, ingress } = sandbox;
+  const neighbours = service.backends
+    .filter(takesIpv6)
+    .map((one) => meshNeighbour({ path }, ingress.link, one.address));
+  const led = ipv6Takers(port, service) === "all" ? portObjects(overIpv6(sandbox), balanced) : [];
+  return { objects: [...objects, ...neighbours, ...led], slots };
 }
 
-function element(ns: Netns, set: string, key: string, value?: string): KernelObject {
-  const base = { family: "ip", table: meshTableName, set, key } as const;
-  return { kind: "nft-element", ns, element: value === undefined ? base : { ...base, value } };
+interface Balanced {
+  readonly port: MeshPort;
+  readonly service: Balancing;
+  /** The tasks that have slots. */
+  readonly live: readonly Backend[];
+  readonly slots: readonly IpAddress[];
+  readonly obeysInput: boolean;
+}
+
+/** The elements of a port in the family of the sandbox's addresses. Both families have the same slots. */
+function portObjects(
+  { path, wayIn }: MeshSandbox,
+  { port: { protocol, publishedPort }, service, live, slots, obeysInput }: Balanced,
+): readonly KernelObject[] {
+  const to = wayIn.address;
+  const family = familyOf(to);
+  const element = meshElements(path, family);
+  const inFamily = (ipv4: IpAddress) => (family === 4 ? ipv4 : meshIpv6(ipv4).address);
+  const key = joined(protocol, publishedPort);
+  const objects = [
+    hostElement(family, "learntMesh", key, joined(to, publishedPort)),
+    hostElement(family, "learntMeshPorts", joined(to, protocol, publishedPort)),
+  ];
+  if (obeysInput) objects.push(hostElement(family, "obeying", key));
+  const chain = service.sourceAffinity ? "stay" : `turns${slots.length}x${publishedPort % counters}`;
+  // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
+  objects.push(element("learntPorts", key, slots.length === 0 ? "drop" : `goto ${chain}`));
+  for (const [slot, address] of slots.entries()) {
+    objects.push(element("learntSlots", joined(key, slot), inFamily(address)));
+  }
+  if (service.masquerade) return objects;
+  const keeping = new Map(live.filter(({ isWeft }) => isWeft).map(({ address, near }) => [address, near]));
+  for (const [address, near] of keeping) {
+    const called = joined(inFamily(address), protocol, publishedPort);
+    objects.push(element("learntKeeping", called));
+    for (const subnet of subnetsIn(family, near)) objects.push(element("learntNear", joined(called, subnet)));
+  }
+  return objects;
+}
+
+/** Gives a function that makes elements of the mesh's table in one namespace and family. */
+export function meshElements(path: string, family: IpFamily) {
+  return (set: string, key: string, value?: string): KernelObject => {
+    const base = { family: wordsOf(family).ip, table: meshTableName, set, key };
+    return { kind: "nft-element", ns: { path }, element: value === undefined ? base : { ...base, value } };
+  };
 }

@@ -192,8 +192,9 @@ function refusing(kernel: FakeKernel, refusals: Map<string, number>): Kernel {
   return { ...passed, reconcile } as unknown as Kernel;
 }
 
-async function open(kernel = openFakeKernel(), refusals = new Map<string, number>()): Promise<World> {
-  await kernel.reconcile("host", [hostTable(4, { obeysInput: false })], signal);
+async function open(kernel = openFakeKernel(), refusals = new Map<string, number>(), forwards = true): Promise<World> {
+  const tables = ([4, 6] as const).map((family) => hostTable(family, { obeysInput: false }));
+  await kernel.reconcile("host", tables, signal);
   await kernel.reconcile("sandbox", [{ kind: "netns", path: sandbox.path }], signal);
   for (const name of ["eth0", "eth1"]) kernel.addStrangersLink({ path: sandbox.path }, name);
   const services = new ServiceTable();
@@ -214,7 +215,8 @@ async function open(kernel = openFakeKernel(), refusals = new Map<string, number
   } as unknown as PeerTable;
   const clock: Clock = { ...systemClock, after: () => ({ [Symbol.dispose]() {} }) };
   const common = { services, peerTable, hostPorts, clock, log: silentLog, obeysInput: false, relays: false };
-  const deps = { ...common, kernel: refusing(kernel, refusals) };
+  const forIpv6 = { forwardIpv6: async () => forwards, linksChanged: async () => {} };
+  const deps = { ...common, ...forIpv6, kernel: refusing(kernel, refusals) };
   const mesh = new RoutingMesh(deps);
   await mesh.open({ networkId: "n", sandbox, near: [] }, signal);
   mesh.recovered();
@@ -274,13 +276,48 @@ test("a port goes with its last task, and everything with the network", async ()
   assert.deepEqual([[...taken], kernel.elements("host", host, "meshes")], [[], []]);
 });
 
-test("without relays a port is published in IPv4 alone, because the way in has no IPv6", async () => {
+test("without relays a port is published in IPv4 alone, unless its tasks take IPv6 clients", async () => {
   const { services, mesh, sync } = await open();
   sync();
   services.set("n", "a", record("a", "10.0.0.5"));
   await mesh.settle();
-  const addresses = mesh.published().flatMap(({ bindings }) => bindings.map(({ hostAddress }) => hostAddress));
-  assert.deepEqual(addresses, ["0.0.0.0"]);
+  const addresses = () => mesh.published().flatMap(({ bindings }) => bindings.map(({ hostAddress }) => hostAddress));
+  assert.deepEqual(addresses(), ["0.0.0.0"]);
+  services.set("n", "a", direct);
+  await mesh.settle();
+  assert.deepEqual(addresses(), ["0.0.0.0", "::"]);
+});
+
+const direct = record("a", "10.0.0.5", { ipv6: { address: parseIp("fd77:6566:7400::a00:5"), virtualIp: undefined } });
+const host6 = { family: "ip6", name: "weft" } as const;
+
+test("IPv6 clients are led in before a restarted node has heard of their service again", async () => {
+  const first = await open();
+  first.sync();
+  first.services.set("n", "a", direct);
+  await first.mesh.settle();
+  await first.mesh[Symbol.asyncDispose]();
+  const { kernel, mesh } = await open(first.kernel.restart());
+  await kernel.sweep("/ns", signal);
+  assert.ok(mesh.hasIpv6);
+  assert.deepEqual(kernel.elements("host", host6, "learntMesh"), ["tcp . 8080 : fd77:6566:7400:1::2 . 8080"]);
+  assert.deepEqual(kernel.elements({ path: sandbox.path }, { ...inside, family: "ip6" }, "learntSlots"), [
+    "tcp . 8080 . 0 : fd77:6566:7400::a00:5",
+  ]);
+});
+
+test("IPv4 works on a host that does not forward IPv6, or whose kernel refuses the way in", async () => {
+  for (const forwards of [false, true]) {
+    const refusals = new Map<string, number>();
+    const { kernel, services, mesh, sync } = await open(openFakeKernel(), refusals, forwards);
+    refusals.set("mesh/sandbox", 1);
+    sync();
+    services.set("n", "a", direct);
+    await mesh.settle();
+    assert.equal(mesh.published()[0]?.ipv6, "node");
+    assert.equal(kernel.elements("host", host, "learntMesh").length, 1);
+    assert.deepEqual(kernel.elements("host", host6, "learntMesh"), []);
+  }
 });
 
 test("while an update changes the ports, each leads to the tasks that have it", async () => {

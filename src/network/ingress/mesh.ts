@@ -1,31 +1,28 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
-import { messageOf } from "../../base/errors.ts";
-import type { Cidr, IpAddress } from "../../base/ip.ts";
-import type { Log } from "../../base/log.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import { type Cidr, familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
-import type { Kernel } from "../../kernel/mod.ts";
 import type { PortBinding } from "../model.ts";
 import { forgetEarlierFlows } from "../portmapping/forget-flows.ts";
 import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
 import type { PeerTable } from "../swarm.ts";
-import { balancePort, type MeshPort, type MeshSandbox, sandboxObjects } from "./desired.ts";
+import { balancePort, ipv6Takers, type MeshPort, type MeshSandbox, portKey } from "./desired.ts";
+import { type EntryDeps, MeshEntry } from "./entry.ts";
 import { PortOwners } from "./port-owners.ts";
 
-export interface MeshDeps {
-  readonly kernel: Kernel;
+export interface MeshDeps extends EntryDeps {
   readonly services: ServiceTable;
   readonly peerTable: PeerTable;
   readonly hostPorts: HostPorts;
   readonly clock: Clock;
-  readonly log: Log;
   /** Whether the host's own input rules decide who reaches published ports. */
   readonly obeysInput: boolean;
   /** Whether this node's own connections go to this endpoint rather than to other nodes' tasks. */
   readonly isPreferred?: (endpointId: string) => boolean;
-  /** Whether weftd relays what the kernel cannot translate: IPv6 clients and [::1]. */
+  /** Whether weftd relays what the kernel cannot translate: IPv6 clients of tasks without IPv6, and [::1]. */
   readonly relays: boolean;
 }
 
@@ -36,11 +33,17 @@ export interface PublishedMeshPort {
   readonly bindings: readonly PortBinding[];
   readonly holder: string;
   readonly slots: readonly IpAddress[];
+  /**
+   * `direct` if the kernel leads IPv6 clients to the tasks. Otherwise what is in the way: no task has asked for them,
+   * some tasks have not, or this node cannot.
+   */
+  readonly ipv6: "direct" | "unasked" | "tasks" | "node";
 }
 
 interface Opened {
   readonly networkId: string;
   readonly sandbox: MeshSandbox;
+  readonly entry: MeshEntry;
   readonly owners: PortOwners;
   readonly stack: DisposableStack;
   /**
@@ -76,6 +79,8 @@ export class RoutingMesh implements AsyncDisposable {
   #opened: Opened | undefined;
   /** The mesh that is being closed, or could not be closed yet. */
   #closing: Opened | undefined;
+  /** The latest entry, also while it is being opened or closed. */
+  #entry: MeshEntry | undefined;
   #isRecovered = false;
   /** Resolves when old state may have been released. A new promise replaces it then. */
   #released = Promise.withResolvers<void>();
@@ -97,15 +102,16 @@ export class RoutingMesh implements AsyncDisposable {
     const before = this.#opened;
     const isSame = before?.networkId === networkId && JSON.stringify(before.sandbox) === JSON.stringify(sandbox);
     if (before !== undefined && !isSame) await this.close(before.networkId, signal);
-    await this.#deps.kernel.reconcile("mesh/sandbox", sandboxObjects(sandbox, near), signal);
+    const entry = this.#opened?.entry ?? new MeshEntry(this.#deps, sandbox);
+    this.#entry = entry;
+    await (this.#opened === undefined ? entry.open(near, signal) : entry.setNear(near, signal));
     crashPoint("mesh.sandbox");
-    if (this.#opened === undefined) this.#follow(networkId, sandbox);
+    if (this.#opened === undefined) this.#follow({ networkId, sandbox, entry });
   }
 
   /** Called when networks were added or removed. */
   async setNear(near: readonly Cidr[], signal: AbortSignal): Promise<void> {
-    if (this.#opened === undefined) return;
-    await this.#deps.kernel.reconcile("mesh/sandbox", sandboxObjects(this.#opened.sandbox, near), signal);
+    await this.#opened?.entry.setNear(near, signal);
   }
 
   /**
@@ -127,7 +133,7 @@ export class RoutingMesh implements AsyncDisposable {
       this.#deps.hostPorts.release(holder);
       closing.published.delete(key);
     }
-    await this.#deps.kernel.reconcile("mesh/sandbox", [], signal);
+    await closing.entry.close(signal);
     await this.#deps.kernel.sweepPeers("host", signal);
     crashPoint("mesh.close");
     this.#closing = undefined;
@@ -147,6 +153,11 @@ export class RoutingMesh implements AsyncDisposable {
 
   get sandbox(): MeshSandbox | undefined {
     return this.#opened?.sandbox;
+  }
+
+  /** Whether the host has the way in for IPv6 clients. */
+  get hasIpv6(): boolean {
+    return this.#entry?.hasIpv6 === true;
   }
 
   /** Resolves when every change seen so far is in the kernel. */
@@ -175,12 +186,13 @@ export class RoutingMesh implements AsyncDisposable {
     await opened?.loop.stop();
   }
 
-  #follow(networkId: string, sandbox: MeshSandbox): void {
+  #follow({ networkId, sandbox, entry }: Pick<Opened, "networkId" | "sandbox" | "entry">): void {
     const { services, peerTable, clock, log } = this.#deps;
     const stack = new DisposableStack();
     const opened: Opened = {
       networkId,
       sandbox,
+      entry,
       owners: new PortOwners(),
       stack,
       isHeld: true,
@@ -242,7 +254,10 @@ export class RoutingMesh implements AsyncDisposable {
     if (lost.length === 0) return;
     // The flows are cut when no new connections go to the lost backends. Never rejects.
     void this.#afterProgramming(() => {
-      for (const { address } of lost) this.#cut(opened, address);
+      for (const { address, ipv6 } of lost) {
+        this.#cut(opened, address);
+        if (ipv6 !== undefined) this.#cut(opened, ipv6);
+      }
     });
   }
 
@@ -268,6 +283,7 @@ export class RoutingMesh implements AsyncDisposable {
     try {
       for (const ns of ["host", { path: opened.sandbox.path }] as const)
         await kernel.sweepPeers(ns, this.#closed.signal);
+      if (!opened.stack.disposed) await opened.entry.releaseInherited(this.#closed.signal);
       crashPoint("mesh.sweep");
     } catch (error) {
       if (!opened.stack.disposed) log.warn("cannot sweep published ports that are gone", { error });
@@ -282,31 +298,65 @@ export class RoutingMesh implements AsyncDisposable {
       if (before === undefined) return;
       await kernel.reconcile(unitOf(key), [], signal);
       crashPoint("mesh.unpublish");
+      await opened.entry.releaseIpv6(key, signal);
       hostPorts.release(before.holder);
       opened.published.delete(key);
       return;
     }
     const { port, service } = owner;
     const holder = `mesh ${key}`;
-    // The ingress sandbox can only be reached by IPv4, so only a relay leads there from IPv6.
-    const families = relays ? ([4, 6] as const) : ([4] as const);
-    const bindings = before?.bindings ?? hostPorts.reserve({ ...reservation(port, holder), families });
-    const { sandbox } = opened;
+    const { sandbox, entry } = opened;
+    const takers = ipv6Takers(port, service);
+    const bindings = this.#reserve(port, { holder, before: before?.bindings, isIpv6Asked: takers !== "none" });
+    const hasIpv6 = takers !== "none" && bindings.some(isIpv6) && (await entry.useIpv6(key, signal));
+    const ipv6 = takers === "none" ? "unasked" : !hasIpv6 ? "node" : takers === "some" ? "tasks" : "direct";
     const { objects, slots } = balancePort(port, service, {
       sandbox,
       obeysInput,
+      hasIpv6,
       isPreferred,
       before: before?.slots ?? [],
     });
-    opened.published.set(key, { port, service, bindings, holder, slots });
+    opened.published.set(key, { port, service, bindings, holder, slots, ipv6 });
     await kernel.reconcile(unitOf(key), objects, signal);
     crashPoint("mesh.publish");
+    if (!hasIpv6) await entry.releaseIpv6(key, signal);
     if (relays) hostPorts.startRelays(holder, sandbox.wayIn.address, undefined);
     hostPorts.refuseOthers(holder);
-    if (before === undefined && port.protocol === "udp") {
-      forgetEarlierFlows(this.#deps, new Set([port.publishedPort]));
-    }
+    const isLedAnew = before === undefined || (before.ipv6 === "direct") !== (ipv6 === "direct");
+    if (isLedAnew && port.protocol === "udp") forgetEarlierFlows(this.#deps, new Set([port.publishedPort]));
   }
+
+  /** Reserves the port on the host. Without relays it has IPv6 only while tasks ask for that, and if it is free. */
+  #reserve(
+    port: MeshPort,
+    options: {
+      readonly holder: string;
+      readonly before: readonly PortBinding[] | undefined;
+      readonly isIpv6Asked: boolean;
+    },
+  ): readonly PortBinding[] {
+    const { hostPorts, relays, log } = this.#deps;
+    const { holder, before, isIpv6Asked } = options;
+    const reserve = (...families: IpFamily[]) => hostPorts.reserve({ ...reservation(port, holder), families });
+    if (relays) return before ?? reserve(4, 6);
+    if (before?.some(isIpv6) === isIpv6Asked) return before;
+    if (isIpv6Asked) {
+      try {
+        return reserve(4, 6);
+      } catch (error) {
+        if (!(error instanceof EngineError)) throw error;
+        log.warn("cannot publish a service's port for IPv6 clients", { port: portKey(port), reason: error.message });
+      }
+    }
+    const bindings = reserve(4);
+    if (before !== undefined) hostPorts.release(holder, bindings);
+    return bindings;
+  }
+}
+
+function isIpv6({ hostAddress }: PortBinding): boolean {
+  return familyOf(hostAddress) === 6;
 }
 
 function reservation({ protocol, publishedPort }: MeshPort, holder: string): Omit<ReserveRequest, "families"> {

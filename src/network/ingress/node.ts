@@ -1,5 +1,4 @@
 import type { Cidr } from "../../base/ip.ts";
-import { familyOf } from "../../base/ip.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
 import { parseOverlayOptions } from "../drivers/overlay/options.ts";
@@ -8,6 +7,7 @@ import { connectsHosts, ingressSandboxId } from "../scope.ts";
 import type { MeshSandbox } from "./desired.ts";
 import { type MeshDeps, RoutingMesh } from "./mesh.ts";
 import { MeshTasks } from "./tasks.ts";
+import { ipv6WayIn } from "./way-in.ts";
 
 interface NodeMeshDeps extends MeshDeps {
   readonly catalogue: Catalogue;
@@ -59,11 +59,16 @@ export class NodeMesh implements AsyncDisposable {
   get ports() {
     return {
       network: this.#networkName,
-      /** The address to which the host leads connections. */
-      sandbox: this.#mesh.sandbox?.wayIn.address,
+      /** The addresses to which the host leads connections. */
+      sandbox: { 4: this.#mesh.sandbox?.wayIn.address, 6: ipv6WayIn.sandbox.address },
       published: this.#mesh.published(),
       refused: this.#mesh.refused(),
     };
+  }
+
+  /** The mesh's own interfaces on the host. */
+  get links(): readonly string[] {
+    return this.#mesh.hasIpv6 ? [ipv6WayIn.host.link] : [];
   }
 
   /** Called when all living containers have been taken over, so that this host's own tasks are known. */
@@ -95,8 +100,7 @@ export class NodeMesh implements AsyncDisposable {
     return this.#deps.catalogue
       .networks()
       .filter((network) => connectsHosts(network) || isGatewayBridge(network))
-      .flatMap(({ pools }) => pools.map(({ subnet }) => subnet))
-      .filter(({ address }) => familyOf(address) === 4);
+      .flatMap(({ pools }) => pools.map(({ subnet }) => subnet));
   }
 }
 

@@ -1,14 +1,17 @@
-import { type IpAddress, ipToBytes, macFromIpv4, parseCidr } from "../../base/ip.ts";
+import { familyOf, type IpAddress, type IpFamily, ipToBytes, macFromIpv4, parseCidr } from "../../base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
-import { joined } from "../firewall/host-table.ts";
+import { hex, joined } from "../firewall/host-table.ts";
+import { wordsOf } from "../firewall/words.ts";
 import type { Endpoint, ServicePort } from "../model.ts";
-import { meshTableName } from "./desired.ts";
+import { meshElements, meshTableName } from "./desired.ts";
+import { meshIpv6, meshNeighbour } from "./ipv6.ts";
 
 /** A task's interface on the ingress network. */
 export interface MeshTask {
   readonly path: string;
   readonly link: string;
   readonly address: IpAddress;
+  readonly ipv6: IpAddress | undefined;
   readonly ports: readonly ServicePort[];
 }
 
@@ -17,13 +20,37 @@ export function meshTaskOf(endpoint: Endpoint, path: string): MeshTask | undefin
   const ports = endpoint.request.task?.ingressPorts ?? [];
   const address = endpoint.ipv4?.address;
   if (ports.length === 0 || address === undefined) return undefined;
-  return { path, link: endpoint.interfaceName, address, ports };
+  return { path, link: endpoint.interfaceName, address, ipv6: endpoint.ipv6?.address, ports };
 }
 
 /** The upper byte of our marks and routing tables. The lower bytes identify the node where a connection entered. */
 const markBase = 0x57000000;
 const markMask = 0xff000000;
 const rulePriority = 1000;
+/** The priority of a rule that comes after the main table. */
+const lastPriority = 40_000;
+const everywhere = { 4: parseCidr("0.0.0.0/0"), 6: parseCidr("::/0") } as const;
+
+/** The objects in a task's namespace that do not depend on other nodes. */
+export function taskObjects(task: MeshTask): readonly KernelObject[] {
+  const { link, ipv6 } = task;
+  const ns: Netns = { path: task.path };
+  const objects: readonly KernelObject[] = [
+    ...tableObjects(task),
+    // The check of the source address is loose, because a client's address is reached through another interface than it
+    // came from.
+    { kind: "sysctl", ns, key: `net.ipv4.conf.${link}.rp_filter`, value: "2" },
+  ];
+  if (ipv6 === undefined) return objects;
+  return [
+    ...objects,
+    ...tableObjects({ ...task, address: ipv6 }),
+    { kind: "sysctl", ns, key: `net.ipv6.conf.${link}.accept_ra`, value: "0" },
+    // An answer needs some route before it gets its mark, and most tasks have no default route for IPv6.
+    { kind: "route", ns, route: { destination: everywhere[6], link, table: markBase } },
+    { kind: "rule", ns, rule: { family: 6, mark: 0, table: markBase, priority: lastPriority } },
+  ];
+}
 
 /**
  * In a task's namespace, leads the published port to the task's own port and blocks everything else on the ingress
@@ -34,55 +61,51 @@ const rulePriority = 1000;
  * not recognise. So callers are remembered, and answered from the called address.
  *
  * A port that is translated to itself leaves no mark on a connection, so such ports have their own set.
+ *
+ * The task's own IPv6 connections to the outside find the route that is there for answers. They are refused at once, so
+ * that programs go on to IPv4.
  */
-export function taskObjects(task: MeshTask): readonly KernelObject[] {
-  const { link, address, ports } = task;
-  const ns: Netns = { path: task.path };
-  const body = `  map redirects { type inet_proto . inet_service : ipv4_addr . inet_service; }
+function tableObjects({ path, link, address, ports }: MeshTask): readonly KernelObject[] {
+  const family = familyOf(address);
+  const { ip, address: type } = wordsOf(family);
+  const refusal = family === 4 ? "" : `\n    oifname "${link}" ct state new meta l4proto tcp reject with tcp reset`;
+  const body = `  map redirects { type inet_proto . inet_service : ${type} . inet_service; }
   set unchanged { type inet_proto . inet_service; }
   map learntEntries { type ether_addr : mark; }
-  set callers { type ipv4_addr . inet_proto . inet_service . inet_service; size 65535; flags dynamic,timeout; timeout 3m; }
+  set callers { type ${type} . inet_proto . inet_service . inet_service; size 65535; flags dynamic,timeout; timeout 3m; }
   chain entered {
     type filter hook prerouting priority mangle; policy accept;
     iifname "${link}" ct direction original ct mark 0 ct mark set ether saddr map @learntEntries
   }
   chain arrive {
     type nat hook prerouting priority dstnat; policy accept;
-    iifname "${link}" ip daddr ${address} dnat ip to meta l4proto . th dport map @redirects
+    iifname "${link}" ${ip} daddr ${address} dnat ${ip} to meta l4proto . th dport map @redirects
   }
   chain input {
     type filter hook input priority mangle; policy accept;
     iifname != "${link}" accept
-    meta l4proto { udp, sctp } ct mark & ${hex(markMask)} == ${hex(markBase)} update @callers { ip saddr . meta l4proto . th sport . th dport }
+    meta l4proto { udp, sctp } ct mark & ${hex(markMask)} == ${hex(markBase)} update @callers { ${ip} saddr . meta l4proto . th sport . th dport }
     ct state established,related accept
     ct status dnat accept
-    ip daddr ${address} meta l4proto . th dport @unchanged accept
+    ${ip} daddr ${address} meta l4proto . th dport @unchanged accept
     meta l4proto { tcp, udp, sctp } drop
   }
   chain answer {
     type filter hook output priority raw; policy accept;
-    meta l4proto { udp, sctp } ip saddr != ${address} ip daddr . meta l4proto . th dport . th sport @callers ip saddr set ${address}
+    meta l4proto { udp, sctp } ${ip} saddr != ${address} ${ip} daddr . meta l4proto . th dport . th sport @callers ${ip} saddr set ${address}
   }
   chain back {
     type route hook output priority mangle; policy accept;
     ct mark & ${hex(markMask)} == ${hex(markBase)} meta mark set ct mark
   }
   chain output {
-    type filter hook output priority filter; policy accept;
+    type filter hook output priority filter; policy accept;${refusal}
     oifname "${link}" ct state new meta l4proto { tcp, udp, sctp } drop
   }`;
-  const table = { family: "ip", name: meshTableName, body } as const;
-  const element = (set: string, key: string, value?: string): KernelObject => ({
-    kind: "nft-element",
-    ns,
-    element: { family: "ip", table: meshTableName, set, key, ...(value === undefined ? {} : { value }) },
-  });
+  const element = meshElements(path, family);
   const published = [...new Map(ports.map((port) => [`${port.protocol} ${port.publishedPort}`, port])).values()];
   return [
-    { kind: "nft-table", ns, table },
-    // The check of the source address is loose, because a client's address is reached through another interface than it
-    // came from.
-    { kind: "sysctl", ns, key: `net.ipv4.conf.${link}.rp_filter`, value: "2" },
+    { kind: "nft-table", ns: { path }, table: { family: ip, name: meshTableName, body } },
     ...published.flatMap(({ protocol, publishedPort, targetPort }) => {
       const key = joined(protocol, publishedPort);
       const redirect = element("redirects", key, joined(address, targetPort));
@@ -94,25 +117,15 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
 /**
  * The objects that lead answers back to one of our nodes, which is identified by its address on the ingress network.
  */
-export function entryObjects(task: Pick<MeshTask, "path" | "link">, entry: IpAddress): readonly KernelObject[] {
-  const ns: Netns = { path: task.path };
+export function entryObjects({ path, link, ipv6 }: MeshTask, entry: IpAddress): readonly KernelObject[] {
+  const ns: Netns = { path };
   const [, b = 0, c = 0, d = 0] = ipToBytes(entry);
   const mark = markBase + b * 0x10000 + c * 0x100 + d;
-  const element = {
-    family: "ip",
-    table: meshTableName,
-    set: "learntEntries",
-    key: macFromIpv4(entry),
-    value: hex(mark),
-  } as const;
-  const destination = parseCidr("0.0.0.0/0");
-  return [
-    { kind: "route", ns, route: { destination, gateway: entry, link: task.link, table: mark } },
-    { kind: "rule", ns, rule: { mark, table: mark, priority: rulePriority } },
-    { kind: "nft-element", ns, element },
+  const wayBack = (family: IpFamily, gateway: IpAddress): readonly KernelObject[] => [
+    { kind: "route", ns, route: { destination: everywhere[family], gateway, link, table: mark } },
+    { kind: "rule", ns, rule: { family, mark, table: mark, priority: rulePriority } },
+    meshElements(path, family)("learntEntries", macFromIpv4(entry), hex(mark)),
   ];
-}
-
-function hex(value: number): string {
-  return `0x${value.toString(16).padStart(8, "0")}`;
+  if (ipv6 === undefined) return wayBack(4, entry);
+  return [...wayBack(4, entry), ...wayBack(6, meshIpv6(entry).address), meshNeighbour(ns, link, entry)];
 }

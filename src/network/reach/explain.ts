@@ -19,6 +19,8 @@ export interface PublishedPort extends PortBinding {
   readonly trustedInterfaces: readonly string[];
   /** Why the port is not published after all. */
   readonly fault?: string;
+  /** A warning that only the port's owner can give. */
+  readonly remark?: string | undefined;
 }
 
 /** A chain of another firewall that packets pass. */
@@ -265,6 +267,7 @@ function warningsOf(port: PublishedPort, facts: FirewallFacts): readonly string[
   const closed = chainsOf(port, facts, "input").filter((chain) => chain.policy === "drop");
   if (port.fault !== undefined) return [];
   return [
+    ...(port.remark === undefined ? [] : [port.remark]),
     ...(port.isHeld || port.hostPort === 0
       ? []
       : ["another program can take this port, because weftd could not reserve it"]),

@@ -1,8 +1,14 @@
 import { familyOf, type IpAddress } from "../../base/ip.ts";
 import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
-import type { NodeMesh } from "../ingress/mod.ts";
+import type { NodeMesh, PublishedMeshPort } from "../ingress/mod.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
 import type { PublishedPort } from "./explain.ts";
+
+/** Why the label has no effect on a port. */
+const notDirect: Partial<Record<PublishedMeshPort["ipv6"], string>> = {
+  tasks: "weft.ipv6=direct is not in force: some tasks are older than the label, or run where they have no IPv6",
+  node: "weft.ipv6=direct is not in force: this host does not forward IPv6, or weftd's log has the reason",
+};
 
 /** The ports of the routing mesh: open ones, and those that this node could not open. */
 export function meshPorts(mesh: Pick<NodeMesh, "ports">, stateOf: HostPorts["stateOf"]): readonly PublishedPort[] {
@@ -13,12 +19,14 @@ export function meshPorts(mesh: Pick<NodeMesh, "ports">, stateOf: HostPorts["sta
     gatewayMode: "nat",
     trustedInterfaces: [],
   } as const;
-  const open = published.flatMap(({ service, bindings, holder }) =>
+  const open = published.flatMap(({ service, bindings, holder, ipv6 }) =>
     bindings.map((binding): PublishedPort => {
       const { isHeld, isRelayed } = stateOf(holder, binding);
-      const target = familyOf(binding.hostAddress) === 4 ? sandbox : undefined;
+      const family = familyOf(binding.hostAddress);
+      const target = family === 4 || ipv6 === "direct" ? sandbox[family] : undefined;
+      const remark = family === 6 ? notDirect[ipv6] : undefined;
       const relays = { isRelayed: isRelayed && target === undefined, isLoopbackRelayed: isRelayed };
-      return { ...binding, ...common, container: `service ${service.name}`, target, isHeld, ...relays };
+      return { ...binding, ...common, container: `service ${service.name}`, target, isHeld, ...relays, remark };
     }),
   );
   const closed = refused.map(({ port, service, reason }): PublishedPort => {
@@ -30,7 +38,7 @@ export function meshPorts(mesh: Pick<NodeMesh, "ports">, stateOf: HostPorts["sta
       hostPort: publishedPort,
       hostAddress: "0.0.0.0" as IpAddress,
       container: `service ${service.name}`,
-      target: sandbox,
+      target: sandbox[4],
       isHeld: false,
       isRelayed: false,
       isLoopbackRelayed: false,

@@ -46,10 +46,11 @@ export class EndpointNames {
     const told = task === undefined ? containerRecord(endpoint, address) : taskRecord(endpoint, task, address);
     if (told === undefined) return;
     const virtualIp = told.virtualIp && ipv6For(network, told.virtualIp)?.address;
+    const others = all.filter((one) => one.network.id !== network.id);
     const record = {
       ...told,
       ...(ipv6 !== undefined && { ipv6: { address: ipv6, virtualIp } }),
-      ...(network.spec.ingress && { near: nearOf(all.filter((one) => one.network.id !== network.id)) }),
+      ...(network.spec.ingress && { near: nearOf(others, endpoint) }),
     };
     this.#deps.discovery.set({ id: network.id, hasNames: hasNames(network) }, record);
     this.#deps.peerTable.publishName(network.id, record);
@@ -63,13 +64,13 @@ export class EndpointNames {
 }
 
 /**
- * The IPv4 subnets of the sandbox's networks, without those that are inside others, because they become elements of one
- * interval set.
+ * The subnets of the sandbox's networks, in the families that its endpoint on ingress has. Those that are inside others
+ * are left out, because they become elements of one interval set.
  */
-function nearOf(attached: readonly Attached[]): readonly Cidr[] {
+function nearOf(attached: readonly Attached[], onIngress: Endpoint): readonly Cidr[] {
   const subnets = attached
     .flatMap(({ network }) => network.pools.map(({ subnet }) => subnet))
-    .filter(({ address }) => familyOf(address) === 4)
+    .filter(({ address }) => familyOf(address) === 4 || onIngress.ipv6 !== undefined)
     .sort((a, b) => a.prefix - b.prefix);
   return subnets.filter((one, i) => !subnets.slice(0, i).some((wider) => containsCidr(wider, one)));
 }

@@ -7,6 +7,7 @@ import { gatewayBridgeName, isGatewayBridge } from "../drivers/bridge/gateway-br
 import type { Driver } from "../drivers/driver.ts";
 import { ipv6For } from "../drivers/overlay/mod.ts";
 import { wireOf } from "../drivers/parent/wire.ts";
+import { taskIpv6 } from "../ingress/mod.ts";
 import { assignAddresses, type EndpointAddresses, noAddresses } from "../ipam/addresses.ts";
 import { isRemoteIpam } from "../ipam/remote.ts";
 import type { RemoteNetworks } from "../local/remote-networks.ts";
@@ -25,6 +26,7 @@ export interface SandboxEndpointsDeps {
   readonly driverOf: (network: Network) => Driver;
   readonly remote: Pick<RemoteNetworks, "requestAddresses" | "releaseNow">;
   readonly random: Random;
+  readonly hasIpv6: boolean;
   readonly isBeingRemoved: (networkId: string) => boolean;
   readonly ensureGatewayBridge: (signal: AbortSignal) => Promise<Network>;
 }
@@ -213,6 +215,8 @@ export class SandboxEndpoints {
     // An overlay has no gateway; another endpoint is the way out (reference: network-data-plane 2.5).
     const of = (family: 4 | 6) => attachment.addresses.find((cidr) => familyOf(cidr.address) === family);
     const ipv4 = of(4);
+    const onMesh = network.spec.ingress && this.#deps.hasIpv6 && ipv4 && taskIpv6(network, request, ipv4.address);
+    if (onMesh) return { ...noAddresses, ipv4, ipv6: onMesh };
     return { ...noAddresses, ipv4, ipv6: of(6) ?? (ipv4 && ipv6For(network, ipv4.address)) };
   }
 }

@@ -42,8 +42,9 @@ describe("records", () => {
     assert.equal(record.virtualIp, "<nil>");
     assert.deepEqual(decodeName("e1", record), name);
     const ports = [{ name: "http", protocol: "udp", targetPort: 80, publishedPort: 0 }] as const;
-    const near = [parseCidr("10.0.5.0/24")];
+    const near = [parseCidr("10.0.5.0/24"), parseCidr("fd00:5::/64")];
     const withPorts = fromBinary(EndpointRecordSchema, encodeName({ ...name, ports, near }));
+    assert.deepEqual(withPorts.weftNear, ["10.0.5.0/24"], "earlier releases expect IPv4 there");
     assert.deepEqual(decodeName("e1", withPorts), { ...name, ports, near });
   });
 });

@@ -355,6 +355,7 @@ export function decodePeer(endpointId: string, record: PeerRecord): OverlayPeer 
 }
 
 export function encodeName(name: RemoteName): Uint8Array {
+  const nearIn = (family: 4 | 6) => (name.near ?? []).filter(({ address }) => familyOf(address) === family);
   return toBinary(
     EndpointRecordSchema,
     create(EndpointRecordSchema, {
@@ -371,7 +372,8 @@ export function encodeName(name: RemoteName): Uint8Array {
       weftSourceAffinity: name.sourceAffinity,
       weftMasquerade: name.masquerade,
       weftPorts: (name.ports ?? []).map(encodePort),
-      weftNear: (name.near ?? []).map(formatCidr),
+      weftNear: nearIn(4).map(formatCidr),
+      weftNearIpv6: nearIn(6).map(formatCidr),
       weftEndpointIpv6: name.ipv6?.address ?? "",
       weftVirtualIpv6: name.ipv6?.virtualIp ?? "",
     }),
@@ -394,6 +396,7 @@ function ipv6In(text: string): IpAddress | undefined {
 /** @throws {SyntaxError} for an invalid endpoint address. An invalid VIP means "none". */
 export function decodeName(endpointId: string, record: EndpointRecord, owner?: IpAddress): RemoteName {
   const ipv6 = ipv6In(record.weftEndpointIpv6);
+  const near = [...record.weftNear, ...record.weftNearIpv6].map(parseCidr);
   return {
     endpointId,
     name: record.name,
@@ -407,7 +410,7 @@ export function decodeName(endpointId: string, record: EndpointRecord, owner?: I
     disabled: record.serviceDisabled,
     ingressPorts: record.ingressPorts.map(decodePort),
     ...(record.weftPorts.length > 0 && { ports: record.weftPorts.map(decodePort) }),
-    ...(record.weftNear.length > 0 && { near: record.weftNear.map(parseCidr) }),
+    ...(near.length > 0 && { near }),
     isWeft: record.weft > 0,
     sourceAffinity: record.weftSourceAffinity,
     masquerade: record.weftMasquerade,

@@ -116,7 +116,7 @@ function familyElements(
  * Settings for IPv6 on a bridge. Router advertisements are ignored, because a container must not become the host's
  * router.
  */
-function ipv6Sysctls(name: string): readonly KernelObject[] {
+export function ipv6Sysctls(name: string): readonly KernelObject[] {
   return [
     { kind: "sysctl", ns: "host", key: `net.ipv6.conf.${name}.disable_ipv6`, value: "0" },
     { kind: "sysctl", ns: "host", key: `net.ipv6.conf.${name}.accept_ra`, value: "0" },

@@ -11,6 +11,7 @@ import {
 } from "../../../base/ip.ts";
 import type { KernelObject, Netns } from "../../../kernel/mod.ts";
 import type { Endpoint, IpamPool, Network } from "../../model.ts";
+import { ingressSandboxId } from "../../scope.ts";
 import { ipv6Pool } from "./ipv6.ts";
 import { parseOverlayOptions } from "./options.ts";
 
@@ -140,8 +141,12 @@ export function endpointObjects(
       },
     },
     { kind: "address", ns, link, address: ipv4 },
-    { kind: "sysctl", ns, key: `net.ipv6.conf.${link}.disable_ipv6`, value: endpoint.ipv6 === undefined ? "1" : "0" },
   ];
+  // In its own sandbox the routing mesh switches IPv6 on and off.
+  if (endpoint.sandboxId !== ingressSandboxId) {
+    const value = endpoint.ipv6 === undefined ? "1" : "0";
+    objects.push({ kind: "sysctl", ns, key: `net.ipv6.conf.${link}.disable_ipv6`, value });
+  }
   if (endpoint.ipv6 !== undefined) objects.push({ kind: "address", ns, link, address: endpoint.ipv6, noDad: true });
   const { gateway } = own.pool;
   for (const other of subnets) {

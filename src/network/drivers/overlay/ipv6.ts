@@ -10,10 +10,15 @@ const leastMtuBytes = 1280;
 const firstPool = ({ pools }: Network, family: 4 | 6) =>
   pools.find(({ subnet }) => familyOf(subnet.address) === family);
 
+/** Whether the overlay's MTU is large enough for IPv6. */
+export function carriesIpv6(network: Network): boolean {
+  return parseOverlayOptions(network.spec.options).mtuBytes >= leastMtuBytes;
+}
+
 /** The overlay's IPv6 subnet; undefined if it has none, or cannot carry IPv6. */
 export function ipv6Pool(network: Network): IpamPool | undefined {
   const pool = firstPool(network, 6);
-  return pool !== undefined && parseOverlayOptions(network.spec.options).mtuBytes >= leastMtuBytes ? pool : undefined;
+  return pool !== undefined && carriesIpv6(network) ? pool : undefined;
 }
 
 /**

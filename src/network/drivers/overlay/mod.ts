@@ -6,4 +6,4 @@
 
 export { type OverlayDeps, type OverlayDriver, openOverlayDriver } from "./driver.ts";
 export { cannotEncrypt } from "./encryption/mod.ts";
-export { ipv6For } from "./ipv6.ts";
+export { carriesIpv6, ipv6For } from "./ipv6.ts";
