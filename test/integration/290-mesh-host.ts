@@ -81,7 +81,7 @@ const peerTable: PeerTable = {
   watchPeers: (networkId, listener) => watch("peer", networkId, listener),
   watchNames: (networkId, listener) => watch("name", networkId, listener),
   whenSynced(_networkId, listener) {
-    if (isSynced) listener();
+    if (isSynced) queueMicrotask(listener);
     else waits.add(listener);
     return { [Symbol.dispose]: () => void waits.delete(listener) };
   },

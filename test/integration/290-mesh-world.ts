@@ -34,7 +34,7 @@ export interface ServiceShape {
   readonly masquerade?: boolean;
   readonly directIpv6?: boolean;
   /** A second network of the service's tasks, and the task's address there. */
-  readonly also?: { readonly network: Network; readonly address: string };
+  readonly also?: { readonly network: Network; readonly address: string; readonly virtualIp?: string };
 }
 
 export function port(
@@ -219,13 +219,14 @@ export class MeshWorld implements AsyncDisposable {
     const subnet = this.ingress.pools[0]?.subnet.address.replace(/\d+$/, "") ?? "";
     const address = `${subnet}${number}`;
     const id = `${number}`.repeat(32).slice(0, 64).padEnd(64, "0");
+    const { also } = service;
     const endpointOn = (network: Network, own: string, ports: readonly ServicePort[]) => ({
       ...testRequest(network.id),
       task: {
         addresses: [parseCidr(`${own}/24`)],
         serviceId: `svc${service.name}`,
         serviceName: service.name,
-        virtualIp: undefined,
+        virtualIp: network === also?.network && also.virtualIp !== undefined ? parseIp(also.virtualIp) : undefined,
         aliases: [],
         ingressPorts: ports,
         sourceAffinity: service.sourceAffinity === true,
@@ -233,7 +234,6 @@ export class MeshWorld implements AsyncDisposable {
         ...(service.directIpv6 === true && { directIpv6: true as const }),
       },
     });
-    const { also } = service;
     const request: SandboxRequest = {
       sandboxId: id,
       containerId: id,

@@ -53,8 +53,8 @@ interface Line extends Disposable {
   readonly client: string;
   /** Sends a text, and returns the answer. */
   say(text: string): Promise<string>;
-  /** Sends a text, and returns how many bytes come until the other side closes. */
-  drain(text: string): Promise<number>;
+  /** Sends a text, or bytes and then the end. Returns how many bytes come until the other side closes. */
+  drain(text: string | Uint8Array): Promise<number>;
 }
 
 /** @throws the socket's error, or an error after a while. */
@@ -104,7 +104,8 @@ async function dial(
             clearTimeout(timer);
             resolve(bytes);
           });
-          socket.write(text);
+          if (typeof text === "string") socket.write(text);
+          else socket.end(text);
         }),
       [Symbol.dispose]: () => void socket.destroy(),
     };
@@ -705,6 +706,55 @@ function wishes(): void {
     await assert.rejects(seen(host));
     shell(`${inside} delete table inet user-weft`);
     assert.equal(await seen(host), world.outsideAddress);
+  });
+
+  test("containers with an MTU of 1450 move 10 MB both ways between hosts with another MTU", async () => {
+    const [near, far] = [world.host(1), world.host(2)];
+    const network = overlay("bulk", "10.69.0.0/24", 4103);
+    for (const [i, host] of world.hosts.entries()) {
+      await host.ask({ kind: "install", network: { network, nodeAddress: parseCidr(`10.69.0.${i + 2}/24`) } });
+    }
+    const also = { network, address: "10.69.0.20", virtualIp: "10.69.0.200" };
+    const server = await runBoth(world, far, { name: "bulk", ports: [port(8087, 80)], directIpv6: true, also });
+    const client = await world.task(near, { name: "caller", ports: [], also: { network, address: "10.69.0.10" } });
+    const payload = new Uint8Array(10_000_000);
+    const moves = async (path: string) => {
+      for (const [from, ip, port] of [
+        [client.ns, also.address, 80],
+        [client.ns, also.virtualIp, 80],
+        [world.outside, near.address, 8087],
+        [world.outside, near.ipv6, 8087],
+      ] as const) {
+        // Each connection has to learn the MTU by itself.
+        for (const { path } of [from, server.ns]) {
+          shell(`nsenter --net=${path} sh -c 'ip route flush cache; ip -6 route flush cache'`);
+        }
+        using line = await dial(world, from, { ip, port, timeoutMs: 30_000 });
+        assert.equal(await line.drain(payload).catch(String), payload.length, `to ${ip}, ${path}`);
+      }
+    };
+    for (const mtu of [9001, 1460, 1450, 1500]) {
+      for (const { name } of world.hosts)
+        shell(`ip link set w-${name} mtu ${mtu}; ip -n ${name} link set eth0 mtu ${mtu}`);
+      if (mtu !== 1500) await moves(`links of ${mtu}`);
+    }
+
+    // A router with a smaller MTU comes between the hosts.
+    const router = `nsenter --net=${world.outside.path}`;
+    shell(`${router} sh -c 'cd /proc/sys/net/ipv4; echo 1 >ip_forward; echo 0 | tee conf/*/send_redirects'`);
+    const reroute = (how: string) => {
+      near.sh(`ip route replace ${far.address} via ${world.outsideAddress} ${how}`);
+      far.sh(`ip route replace ${near.address} via ${world.outsideAddress} ${how}`);
+    };
+    shell(`${router} sh -c 'ip rule add iif eth0 table 7; ip route add default dev eth0 mtu lock 1400 table 7'`);
+    reroute("");
+    await moves("a router that makes fragments");
+    for (const host of world.hosts) {
+      host.sh('nft "add table ip own; add chain ip own pre { type filter hook prerouting priority -450; }"');
+      host.sh('nft "add rule ip own pre ip frag-off & 0x3fff != 0 drop"');
+    }
+    reroute("mtu 1400");
+    await moves("no fragments, and routes with the path's MTU");
   });
 }
 
