@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { mkdir, realpath, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -151,7 +152,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed.abort(new Error("weftd stops"));
-    await Promise.allSettled(this.#running);
+    while (this.#running.size > 0) await Promise.allSettled(this.#running);
     await this.#threads[Symbol.asyncDispose]();
     await this.#store[Symbol.asyncDispose]();
   }
@@ -209,26 +210,32 @@ class EngineBuilds implements Builds, AsyncDisposable {
     return this.#store.cache();
   }
 
-  /** Gives a build a directory, and removes it with all that is in it when the build has ended. */
-  async #inWork<T>(act: (place: Place, signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
-    const { clock } = this.#options;
+  /** Gives a build a directory, and removes it with all that is in it. A build that has succeeded does not wait for that. */
+  #inWork<T>(act: (place: Place, signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { clock, log } = this.#options;
     const all = AbortSignal.any([signal, this.#closed.signal]);
     const running = this.#store.use(async () => {
       mkdirSync(this.#work, { recursive: true, mode: 0o700 });
       const work = mkdtempSync(join(this.#work, "build-"));
       try {
         using receiver = this.#receiver.open(work);
-        return await leaveRoom({ path: this.#work, clock }, (until) => act({ work, receiver }, until), all);
-      } finally {
+        const result = await leaveRoom({ path: this.#work, clock }, (until) => act({ work, receiver }, until), all);
+        this.#track(setImmediate().then(() => removeTree(work))).catch((error: unknown) => {
+          log.warn("cannot remove the directory of a build; the next start does", { error: messageOf(error) });
+        });
+        return result;
+      } catch (error) {
         await removeTree(work);
+        throw error;
       }
     });
+    return this.#track(running);
+  }
+
+  /** Makes weftd wait for this when it stops. */
+  #track<T>(running: Promise<T>): Promise<T> {
     this.#running.add(running);
-    try {
-      return await running;
-    } finally {
-      this.#running.delete(running);
-    }
+    return running.finally(() => this.#running.delete(running));
   }
 
   /** Builds the target, and gives it to all outputs. */

@@ -77,7 +77,7 @@ export class Receiver {
       signal.throwIfAborted();
       throw fault ?? error;
     } finally {
-      feed.destroy();
+      feed.release();
       if (stream instanceof Duplex) stream.end();
       await fed;
       // Files that did not come completely are useless.

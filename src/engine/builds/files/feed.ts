@@ -19,6 +19,17 @@ export interface FeedMemory {
   readonly ring: Uint8Array;
 }
 
+/** The rings that nobody uses, until they are collected. A few new ones make V8 look through the whole heap. */
+const spareRings: WeakRef<Uint8Array>[] = [];
+
+function takeRing(): Uint8Array {
+  for (let spare = spareRings.pop(); spare !== undefined; spare = spareRings.pop()) {
+    const ring = spare.deref();
+    if (ring !== undefined) return ring;
+  }
+  return new Uint8Array(new SharedArrayBuffer(ringBytes));
+}
+
 /**
  * Carries a stream to another thread, which reads it without waiting for events. The main thread only copies the bytes.
  * Sending each chunk as a message would take several times as long.
@@ -26,10 +37,16 @@ export interface FeedMemory {
 export class Feed extends Writable {
   readonly memory: FeedMemory = {
     state: new Int32Array(new SharedArrayBuffer(8)),
-    ring: new Uint8Array(new SharedArrayBuffer(ringBytes)),
+    ring: takeRing(),
   };
   #written = 0;
   #uncollected = 0;
+
+  /** Ends the stream and leaves its memory to the next one. It must be called once, when the reader has ended. */
+  release(): void {
+    this.destroy();
+    spareRings.push(new WeakRef(this.memory.ring));
+  }
 
   override _write(chunk: Uint8Array, _: BufferEncoding, done: (error?: Error | null) => void): void {
     const { state, ring } = this.memory;
