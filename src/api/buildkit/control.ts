@@ -2,7 +2,6 @@ import { createServer } from "node:http2";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError, type ConnectRouter, type HandlerContext } from "@connectrpc/connect";
-import { connectNodeAdapter } from "@connectrpc/connect-node";
 import { withSignal } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { BuildEvent, BuildRequest } from "../../engine/mod.ts";
@@ -14,6 +13,7 @@ import {
   UsageRecordSchema,
 } from "../../wire/gen/buildkit_control_pb.ts";
 import { LLBBridge } from "../../wire/gen/buildkit_gateway_pb.ts";
+import { grpcHandler } from "../../wire/http/grpc.ts";
 import type { Hijacked } from "../../wire/http/mod.ts";
 import { cacheDescription, cacheId, cacheType, pruneCache } from "../build-cache.ts";
 import type { Rooms } from "../rooms.ts";
@@ -63,7 +63,7 @@ export async function serveControl(connection: Hijacked, rooms: Rooms, signal: A
   const service = new BuildService(rooms, signal);
   const server = createServer(
     { settings: { initialWindowSize: 4 << 20 } },
-    connectNodeAdapter({ routes: (router) => service.routes(router), grpc: true, grpcWeb: false, connect: false }),
+    grpcHandler({ routes: (router) => service.routes(router) }),
   );
   server.on("sessionError", () => connection.stream.destroy());
   server.emit("connection", connection.stream);

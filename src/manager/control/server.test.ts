@@ -10,6 +10,7 @@ import { systemRandom } from "../../base/random.ts";
 import { createAuthority, crossSign, signNodeCertificate } from "../../swarm/ca/authority.ts";
 import type { Authority, Role } from "../../swarm/ca/model.ts";
 import { createCertificateRequest } from "../../swarm/ca/request.ts";
+import { CA } from "../../wire/gen/swarm_ca_pb.ts";
 import { Dispatcher } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import { LogBroker } from "../../wire/gen/swarm_logbroker_pb.ts";
 import { ClusterSchema } from "../../wire/gen/swarm_objects_pb.ts";
@@ -52,6 +53,21 @@ async function statusOf(session: ClientHttp2Session): Promise<string> {
   stream.resume();
   return String(headers["grpc-status"]);
 }
+
+it("answers a stranger whose authority is no URL's, as a client over IPv6 sends it", async () => {
+  const credentials = await issue(await createAuthority(sources), "manager");
+  const routes: ServerOptions["routes"] = (router) => void router.service(CA, {});
+  await using _server = await ManagerServer.open({ ...basics, credentials, routes }, signal);
+  const session = connect(`https://${address}:${portHostOrder}`, { rejectUnauthorized: false });
+  try {
+    const headers = { ":path": "/docker.swarmkit.v1.CA/GetRootCACertificate", ":authority": "2001:db8::2:2377" };
+    const stream = session.request({ ":method": "POST", "content-type": "application/grpc", ...headers });
+    stream.end();
+    assert.equal((await once(stream, "response"))[0][":status"], 200);
+  } finally {
+    session.destroy();
+  }
+});
 
 it("speaks HTTP/2 with a node that names no protocol in its handshake, and with nobody else who does not", async () => {
   const authority = await createAuthority(sources);

@@ -10,12 +10,12 @@ import {
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { ConnectError, type ConnectRouter, createConnectRouter, createContextValues } from "@connectrpc/connect";
-import { connectNodeAdapter } from "@connectrpc/connect-node";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { formatHostPort } from "../../base/ip.ts";
 import { identityOf, isIssuedBy, parseBundle } from "../../swarm/ca/chain.ts";
 import type { Identity, NodeCredentials } from "../../swarm/ca/model.ts";
+import { type GrpcHandler, grpcHandler } from "../../wire/http/grpc.ts";
 import { authorize, authorizing, type Caller, type CallerRecords, callerKey, hasLostRights } from "./authorization.ts";
 import { Strangers } from "./strangers.ts";
 
@@ -54,8 +54,6 @@ export interface ServerOptions {
  */
 const managerProtocols = ["weft-peer", "weft-store"] as const;
 export type ManagerProtocol = (typeof managerProtocols)[number];
-
-type Handler = ReturnType<typeof connectNodeAdapter>;
 
 /**
  * gRPC over mutual TLS. Client certificates are checked but optional, because joining nodes have none (T3). Rights
@@ -259,12 +257,9 @@ function endUnlessSent({ stream }: Http2ServerRequest, clock: Clock): void {
   stream.once("close", () => limit[Symbol.dispose]());
 }
 
-function handlerFor(options: ServerOptions, callers: Callers, readMaxBytes: number): Handler {
-  return connectNodeAdapter({
+function handlerFor(options: ServerOptions, callers: Callers, readMaxBytes: number): GrpcHandler {
+  return grpcHandler({
     routes: options.routes,
-    grpc: true,
-    grpcWeb: false,
-    connect: false,
     readMaxBytes,
     interceptors: [authorizing(options.records)],
     contextValues: (request) => {
