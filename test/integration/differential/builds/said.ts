@@ -41,7 +41,8 @@ export function buildxLines(text: string): readonly string[] {
     } else if (/^\d+\.\d+ /.test(progress)) others.push(progress.replace(/^\S+ /, "| "));
     else if (progress.startsWith("ERROR")) others.push(progress);
   }
-  return textLines([...steps, ...others].join("\n"));
+  // The client hears of a failure by two calls, and begins its message by the one that it handles first.
+  return textLines([...steps, ...others].join("\n").replace(": failed to run Build function: ", ": failed to solve: "));
 }
 
 function textLines(text: string): readonly string[] {
