@@ -177,6 +177,19 @@ export function formatHostPort(ip: string, port: number): string {
   return ip.includes(":") ? `[${ip}]:${port}` : `${ip}:${port}`;
 }
 
+/** An address with a port, in host order. */
+export interface HostPort {
+  readonly address: IpAddress;
+  readonly port: number;
+}
+
+/** The reverse of `formatHostPort`; undefined for names, and for port 0. */
+export function tryParseHostPort(text: string): HostPort | undefined {
+  const [, six, four, digits] = /^(?:\[(.+)\]|([^:]+)):(\d{1,5})$/.exec(text) ?? [];
+  const [address, port] = [tryParseIp(six ?? four ?? ""), Number(digits)];
+  return address !== undefined && port >= 1 && port <= 65535 ? { address, port } : undefined;
+}
+
 /** @throws {SyntaxError} when `text` is not a MAC address of six bytes. */
 export function parseMac(text: string): MacAddress {
   const mac = tryParseMac(text);

@@ -164,6 +164,7 @@ function routeRequest(route: Route, linkIndex: number): RouteRequest {
     linkIndex,
     source: route.source,
     table: route.table ?? mainTable,
+    mtuBytes: route.mtuBytes,
   };
 }
 

@@ -70,7 +70,9 @@ function ensureFreeLink(namespaces: Namespaces, step: Ensure, context: StepConte
     case "bridge":
       return ensureBridge({ ...work, link });
     case "dummy":
-      return ensureDummy({ ...work, link });
+      return ensurePlain({ ...work, link });
+    case "wireguard":
+      return link.isOfProgram ? markProgramLink({ ...work, link }) : ensurePlain({ ...work, link });
     case "veth":
       return ensureVeth({ ...work, link });
     case "vxlan":
@@ -149,9 +151,10 @@ function steadyMac(of: string): MacAddress {
   return macFromBytes(Uint8Array.of(0x02, 0x42, ...createHash("sha256").update(of).digest().subarray(0, 4)));
 }
 
-function ensureDummy(work: Work<LinkOf<"dummy">>): Applied {
+/** Ensures a link that has nothing but a name and an MTU. */
+function ensurePlain(work: Work<LinkOf<"dummy" | "wireguard">>): Applied {
   const { link, socket, step } = work;
-  const found = adoptable(work, link.name, (record) => record.kind === "dummy");
+  const found = adoptable(work, link.name, (record) => record.kind === link.type);
   if (found === undefined) {
     socket.request(step, newLink(link));
     socket.request(step, changeLink(link.name, { alias: work.alias, up: true }));
@@ -159,6 +162,14 @@ function ensureDummy(work: Work<LinkOf<"dummy">>): Applied {
   }
   change(work, found, { mtuBytes: link.mtuBytes });
   return {};
+}
+
+function markProgramLink(work: Work<LinkOf<"wireguard">>): Applied {
+  const { link, socket, step, alias } = work;
+  const found = findLink(socket, link.name);
+  if (found?.kind !== "tun") throw new KernelError(step, errno.ENODEV, `wireguard-go has no link "${link.name}"`);
+  change(work, found, { mtuBytes: link.mtuBytes });
+  return { fresh: found.alias !== alias };
 }
 
 function ensureVeth(work: Work<LinkOf<"veth">>): Applied {

@@ -20,3 +20,4 @@ export { type HostKernel, openKernel } from "./open.ts";
 export { type KernelOperations, kernelOperations } from "./operations.ts";
 export { linkOfSysctl } from "./plan.ts";
 export { UnixDatagrams } from "./unix-datagrams.ts";
+export * from "./wireguard/mod.ts";

@@ -80,6 +80,8 @@ export type Link =
       readonly local?: IpAddress;
     }
   | { readonly type: "dummy"; readonly name: string; readonly mtuBytes: number }
+  /** With `isOfProgram`, wireguard-go has made the link at our request, and it is only marked and brought up. */
+  | { readonly type: "wireguard"; readonly name: string; readonly mtuBytes: number; readonly isOfProgram: boolean }
   /** An 802.1Q sub-interface of `parent`, in the same namespace. */
   | VlanLink
   | MacvlanLink
@@ -140,14 +142,23 @@ export interface Route {
   readonly source?: IpAddress;
   /** The routing table; the main one (254) if none is given. */
   readonly table?: number;
+  /** The largest packet on this route; the link's MTU if none is given. */
+  readonly mtuBytes?: number;
 }
 
-/** Sends packets with a mark to a routing table of their own. */
+/** Our routing table on the host: the letters `weft`. Rules that lead to it are ours. */
+export const hostRoutingTable = 0x77656674;
+
+/** Sends the packets that match all given fields to a routing table of their own. */
 export interface Rule {
   /** The packets' family; IPv4 if none is given. */
   readonly family?: 4 | 6;
   /** With 0 the rule is for all packets, marked or not. */
-  readonly mark: number;
+  readonly mark?: number;
+  readonly destination?: Cidr;
+  /** The ports of TCP and UDP, in host order. */
+  readonly sourcePort?: number;
+  readonly destinationPort?: number;
   readonly table: number;
   /** Rules with lower numbers come first; the main table has 32766. */
   readonly priority: number;
@@ -247,7 +258,7 @@ export function objectKey(object: KernelObject): string {
     case "route":
       return `route ${nsKey(object.ns)} ${object.route.table ?? 254} ${object.route.destination.address}/${object.route.destination.prefix}`;
     case "rule":
-      return `rule ${nsKey(object.ns)} ${object.rule.family ?? 4} ${object.rule.priority} ${object.rule.mark} ${object.rule.table}`;
+      return `rule ${nsKey(object.ns)} ${object.rule.family ?? 4} ${object.rule.priority} ${describeRule(object.rule)}`;
     case "neighbour":
       return `neighbour ${nsKey(object.ns)} ${object.link} ${object.ip}`;
     case "fdb":
@@ -267,6 +278,13 @@ export function objectKey(object: KernelObject): string {
     case "nft-elements":
       return `nft-elements ${nsKey(object.ns)} ${object.group.family} ${object.group.table} ${object.group.name}`;
   }
+}
+
+/** A rule without its priority, such as `mark 7 table 7`. */
+export function describeRule({ mark, destination, sourcePort, destinationPort, table }: Rule): string {
+  const to = destination && `${destination.address}/${destination.prefix}`;
+  const fields = Object.entries({ mark: mark || undefined, to, sport: sourcePort, dport: destinationPort, table });
+  return fields.flatMap(([name, value]) => (value === undefined ? [] : `${name} ${value}`)).join(" ");
 }
 
 export function nsKey(ns: Netns): string {

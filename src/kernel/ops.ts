@@ -1,4 +1,5 @@
 import type { KernelObject, Netns, NftElement, NftElements, NftTable } from "./model.ts";
+import { describeRule } from "./model.ts";
 
 type Of<K extends KernelObject["kind"]> = Extract<KernelObject, { readonly kind: K }>;
 
@@ -136,7 +137,7 @@ function describeObject(object: KernelObject): string {
       return `${describeNetns(object.ns)} ${destination.address}/${destination.prefix}${gateway === undefined ? "" : ` via ${gateway}`} dev ${link}`;
     }
     case "rule":
-      return `${describeNetns(object.ns)} mark ${object.rule.mark} table ${object.rule.table}`;
+      return `${describeNetns(object.ns)} ${describeRule(object.rule)}`;
     case "neighbour":
       return `${describeNetns(object.ns)} ${object.link} ${object.ip} ${object.mac}`;
     case "fdb":

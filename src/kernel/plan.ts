@@ -370,6 +370,7 @@ function linkRank(link: Link): number {
     case "bridge":
       return 1;
     case "dummy":
+    case "wireguard":
       return 2;
     // Dummies come before links that use them as parent, and sub-interfaces before links on them.
     case "vlan":

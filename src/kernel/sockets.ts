@@ -1,4 +1,4 @@
-import { familyOf, type IpAddress, ipToBytes } from "../base/ip.ts";
+import { familyOf, type HostPort, type IpAddress, ipFromBytes, ipToBytes } from "../base/ip.ts";
 import { raiseDescriptor } from "./ffi/descriptors.ts";
 import { AF, bindSocket, closeFd, listenSocket, openSocketFd, SOCK, setSocketOption } from "./ffi/libc.ts";
 import type { UnboundSocket } from "./kernel.ts";
@@ -56,4 +56,13 @@ export function socketAddress(address: IpAddress, portHostOrder: number): Uint8A
   view.setUint16(2, portHostOrder, false);
   bytes.set(ipToBytes(address), four ? 4 : 8);
   return bytes;
+}
+
+/** The reverse of `socketAddress`; undefined for other families and lengths. Pure. */
+export function decodeSocketAddress(bytes: Uint8Array): HostPort | undefined {
+  const [family, , high = 0, low = 0] = bytes;
+  const port = high * 256 + low;
+  if (family === AF.inet && bytes.length >= 16) return { address: ipFromBytes(bytes.subarray(4, 8)), port };
+  if (family === AF.inet6 && bytes.length >= 28) return { address: ipFromBytes(bytes.subarray(8, 24)), port };
+  return undefined;
 }

@@ -4,6 +4,7 @@ import { isNotFound } from "./kernel.ts";
 import { forgetLearned } from "./learned.ts";
 import { allLinks } from "./links.ts";
 import {
+  hostRoutingTable,
   type KernelObject,
   lateTablePrefix,
   learntSetPrefix,
@@ -17,6 +18,7 @@ import type { MessageBuilder } from "./netlink/codec.ts";
 import { deleteLink, isOurs, type LinkRecord } from "./netlink/link.ts";
 import { decodeNeighbour, deleteNeighbour, dumpNeighbours } from "./netlink/neighbour.ts";
 import { decodeRoute, deleteRoute, dumpRoutes } from "./netlink/route.ts";
+import { decodeRule, deleteRule, dumpRules } from "./netlink/rule.ts";
 import { isNamespaceFile, type Namespaces, namespaceFiles } from "./netns/namespaces.ts";
 import { anchorName } from "./nftables/anchor.ts";
 import type { NftContexts } from "./nftables/contexts.ts";
@@ -56,7 +58,18 @@ export async function sweep(world: World, directory: string, signal: AbortSignal
     removed.push(...sweepLinkState(world, ns));
     removed.push(...(await sweepTables(world, ns)));
   }
-  return removed;
+  return [...removed, ...sweepHostRules(world)];
+}
+
+function sweepHostRules({ namespaces, units }: World): readonly KernelObject[] {
+  const socket = namespaces.get("host").route();
+  const rules = socket.dump("list rules", dumpRules).map(decodeRule);
+  const strays = rules
+    .filter(({ table }) => table === hostRoutingTable)
+    .map((rule) => ({ kind: "rule", ns: "host", rule }) as const)
+    .filter((object) => !units.isClaimed(objectKey(object)));
+  for (const { rule } of strays) socket.request("sweep rules", deleteRule(rule));
+  return strays;
 }
 
 function sweepLinks({ namespaces, units }: World, ns: Netns): readonly KernelObject[] {

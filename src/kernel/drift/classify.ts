@@ -70,6 +70,9 @@ export function doubtedBy(events: readonly DriftEvent[], ours: Ours): ReadonlySe
       // Adding something removes nothing.
       case "route-new":
         break;
+      case "rule-gone":
+        doubt(ours.claims.withKey(objectKey({ kind: "rule", ns: event.ns, rule: event.rule })));
+        break;
       case "peer-gone":
         doubt(ours.claims.tagged(tags.peer(event.ns, event.address)));
         break;

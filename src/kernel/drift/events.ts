@@ -1,9 +1,10 @@
 import { type Cidr, ipFromBytes, macFromBytes } from "../../base/ip.ts";
-import type { Netns, NftTable, XfrmPolicy, XfrmState } from "../model.ts";
+import type { Netns, NftTable, Rule, XfrmPolicy, XfrmState } from "../model.ts";
 import { decodeAddress } from "../netlink/address.ts";
 import { decodeAttributes, decodeMessages, type NetlinkMessage, splitPayload } from "../netlink/codec.ts";
 import { decodeLink, type LinkRecord } from "../netlink/link.ts";
 import { decodeRoute, type RouteRecord } from "../netlink/route.ts";
+import { decodeRule } from "../netlink/rule.ts";
 import type { PolicyRecord } from "../netlink/xfrm-policy.ts";
 
 /** A change that somebody else may have made. It only says where to look. */
@@ -12,6 +13,7 @@ export type DriftEvent =
   | { readonly kind: "address-gone"; readonly ns: Netns; readonly address: Cidr }
   | { readonly kind: "route-new"; readonly ns: Netns; readonly route: RouteRecord }
   | { readonly kind: "route-gone"; readonly ns: Netns; readonly route: RouteRecord }
+  | { readonly kind: "rule-gone"; readonly ns: Netns; readonly rule: Rule }
   /** A neighbour entry (`address` is an IP) or a forwarding entry (a hardware address). */
   | { readonly kind: "peer-gone"; readonly ns: Netns; readonly address: string }
   | { readonly kind: "forwarding"; readonly ns: Netns; readonly family: 4 | 6; readonly isOn: boolean }
@@ -54,6 +56,7 @@ const DEL_ADDRESS = 21;
 const NEW_ROUTE = 24;
 const DEL_ROUTE = 25;
 const DEL_NEIGHBOUR = 29;
+const DEL_RULE = 33;
 const NEW_NETCONF = 80;
 const IFF_UP = 1;
 const AF_BRIDGE = 7;
@@ -83,6 +86,8 @@ export function decodeRouteEvents(bytes: Uint8Array, ns: Netns): readonly DriftE
           ? []
           : [{ kind: message.type === NEW_ROUTE ? "route-new" : "route-gone", ns, route }];
       }
+      case DEL_RULE:
+        return [{ kind: "rule-gone", ns, rule: decodeRule(message) }];
       case DEL_NEIGHBOUR:
         return neighbourEvent(message, ns);
       case NEW_NETCONF:

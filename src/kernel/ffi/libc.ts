@@ -25,6 +25,8 @@ const prototypes = {
   sendto:
     "intptr_t sendto(int fd, const uint8_t *buffer, size_t size, int flags, const uint8_t *address, uint32_t length)",
   recv: "intptr_t recv(int fd, _Out_ uint8_t *buffer, size_t size, int flags)",
+  recvfrom:
+    "intptr_t recvfrom(int fd, _Out_ uint8_t *buffer, size_t size, int flags, _Out_ uint8_t *address, _Inout_ uint8_t *length)",
   setsockopt: "int setsockopt(int fd, int level, int name, const uint8_t *value, uint32_t length)",
   _exit: "void _exit(int status)",
   getsockopt: "int getsockopt(int fd, int level, int name, _Out_ uint8_t *value, _Inout_ uint8_t *length)",
@@ -227,6 +229,20 @@ export function receive(fd: number, buffer: Uint8Array, mode: "block" | "poll"):
     const number = koffi.errno();
     if (number !== errno.EINTR) return -number;
   }
+}
+
+/** Receives a waiting datagram and its sender's address. Returns the number of bytes; undefined if none waits. */
+export function receiveFrom(fd: number, buffer: Uint8Array, address: Uint8Array): number | undefined {
+  const got = call(
+    "recvfrom",
+    fd,
+    buffer,
+    buffer.length,
+    MSG_DONTWAIT,
+    address,
+    Uint8Array.of(address.length, 0, 0, 0),
+  );
+  return got < 0 ? undefined : got;
 }
 
 const O_NONBLOCK = 0o4000;

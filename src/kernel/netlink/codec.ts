@@ -206,12 +206,23 @@ export class Attributes {
     const value = this.#values.get(type);
     return value === undefined ? undefined : decodeAttributes(value.bytes, value.offset);
   }
+
+  /** The items of an array, in which each is a nested attribute of any type. */
+  items(type: number): readonly Attributes[] {
+    const value = this.#values.get(type);
+    const items = value === undefined ? [] : splitAttributes(value.bytes, value.offset);
+    return items.map(([, { bytes, offset }]) => decodeAttributes(bytes, offset));
+  }
 }
 
 /** @param offset where `bytes` starts, for the error. @throws {DecodeError} */
 export function decodeAttributes(bytes: Uint8Array, offset: number): Attributes {
+  return new Attributes(new Map(splitAttributes(bytes, offset)));
+}
+
+function splitAttributes(bytes: Uint8Array, offset: number): [type: number, { bytes: Uint8Array; offset: number }][] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const values = new Map<number, { bytes: Uint8Array; offset: number }>();
+  const values: ReturnType<typeof splitAttributes> = [];
   let at = 0;
   while (at < bytes.length) {
     const left = bytes.length - at;
@@ -223,13 +234,11 @@ export function decodeAttributes(bytes: Uint8Array, offset: number): Attributes 
       throw new DecodeError("netlink attribute length", offset + at, `${length} with ${left} bytes left`);
     }
     const type = view.getUint16(at + 2, true) & 0x3fff;
-    values.set(type, {
-      bytes: bytes.subarray(at + attributeHeaderBytes, at + length),
-      offset: offset + at + attributeHeaderBytes,
-    });
+    const start = at + attributeHeaderBytes;
+    values.push([type, { bytes: bytes.subarray(start, at + length), offset: offset + start }]);
     at += pad4(length);
   }
-  return new Attributes(values);
+  return values;
 }
 
 /**

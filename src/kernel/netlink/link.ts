@@ -151,7 +151,7 @@ export function deleteGroup(group: number): MessageBuilder {
 /** Namespaces are open descriptors. Links are created down; for a veth's peer this is required (ENOTCONN otherwise). */
 export type NewLink =
   | { readonly type: "bridge"; readonly name: string; readonly mtuBytes: number; readonly mac: MacAddress | undefined }
-  | { readonly type: "dummy"; readonly name: string; readonly mtuBytes: number }
+  | { readonly type: "dummy" | "wireguard"; readonly name: string; readonly mtuBytes: number }
   | {
       readonly type: "veth";
       readonly name: string;
@@ -204,7 +204,8 @@ export function newLink(link: NewLink): MessageBuilder {
             .nest(INFO.DATA, (data) => data.u32(BR.FORWARD_DELAY, 0).u32(BR.STP_STATE, 0)),
         );
     case "dummy":
-      return message.u32(IFLA.MTU, link.mtuBytes).nest(IFLA.LINKINFO, (info) => info.string(INFO.KIND, "dummy"));
+    case "wireguard":
+      return message.u32(IFLA.MTU, link.mtuBytes).nest(IFLA.LINKINFO, (info) => info.string(INFO.KIND, link.type));
     case "veth":
       if (link.master !== undefined) message.u32(IFLA.MASTER, link.master);
       return message

@@ -7,7 +7,8 @@ const RTM_DELROUTE = 25;
 const RTM_GETROUTE = 26;
 
 /** linux/rtnetlink.h */
-const RTA = { DST: 1, OIF: 4, GATEWAY: 5, PRIORITY: 6, PREFSRC: 7, TABLE: 15 } as const;
+const RTA = { DST: 1, OIF: 4, GATEWAY: 5, PRIORITY: 6, PREFSRC: 7, METRICS: 8, TABLE: 15 } as const;
+const RTAX_MTU = 2;
 export const RTPROT_KERNEL = 2;
 const RTPROT_BOOT = 3;
 /** IP6_RT_PRIO_ADDRCONF: the metric of the routes that come with IPv6 addresses. */
@@ -38,6 +39,7 @@ export interface RouteRequest {
   readonly linkIndex: number;
   readonly source: IpAddress | undefined;
   readonly table: number;
+  readonly mtuBytes?: number | undefined;
   /** Whether the route should look like one that the kernel adds with an address. */
   readonly isKernels?: boolean;
 }
@@ -87,6 +89,8 @@ function routeMessage(type: number, extraFlags: number, route: RouteRequest): Me
   if (route.gateway !== undefined) message.bytes(RTA.GATEWAY, ipToBytes(route.gateway));
   if (route.source !== undefined) message.bytes(RTA.PREFSRC, ipToBytes(route.source));
   if (route.isKernels === true && family === AF_INET6) message.u32(RTA.PRIORITY, addressMetric);
+  const { mtuBytes } = route;
+  if (mtuBytes !== undefined && !deleting) message.nest(RTA.METRICS, (metrics) => metrics.u32(RTAX_MTU, mtuBytes));
   return message.u32(RTA.OIF, route.linkIndex).u32(RTA.TABLE, route.table);
 }
 

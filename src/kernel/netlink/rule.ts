@@ -1,36 +1,71 @@
-import { MessageBuilder } from "./codec.ts";
+import { ipFromBytes, ipToBytes } from "../../base/ip.ts";
+import type { Rule } from "../model.ts";
+import { MessageBuilder, type NetlinkMessage, splitPayload } from "./codec.ts";
 import { flags } from "./socket.ts";
 
 const RTM_NEWRULE = 32;
 const RTM_DELRULE = 33;
+const RTM_GETRULE = 34;
 /** linux/fib_rules.h */
-const FRA = { PRIORITY: 6, FWMARK: 10, TABLE: 15 } as const;
+const FRA = { DST: 1, PRIORITY: 6, FWMARK: 10, TABLE: 15, SPORT_RANGE: 23, DPORT_RANGE: 24 } as const;
 const FR_ACT_TO_TBL = 1;
 const AF_INET = 2;
 const AF_INET6 = 10;
 
-/** Routes packets with a mark through their own table. */
-export interface RuleRequest {
-  readonly family?: 4 | 6;
-  readonly mark: number;
-  readonly table: number;
-  readonly priority: number;
-}
-
 /** Fails with EEXIST if the rule exists. */
-export function newRule(rule: RuleRequest): MessageBuilder {
+export function newRule(rule: Rule): MessageBuilder {
   return ruleMessage(RTM_NEWRULE, flags.create | flags.exclusive, rule);
 }
 
-export function deleteRule(rule: RuleRequest): MessageBuilder {
+export function deleteRule(rule: Rule): MessageBuilder {
   return ruleMessage(RTM_DELRULE, 0, rule);
 }
 
+/** Asks for all rules of IPv4. */
+export function dumpRules(): MessageBuilder {
+  return new MessageBuilder(RTM_GETRULE, flags.request | flags.dump).raw(Uint8Array.of(AF_INET, ...new Uint8Array(11)));
+}
+
 /** struct fib_rule_hdr: family, dst and src prefix, tos, table, two reserved, action (u8 each), flags (u32). */
-function ruleMessage(type: number, extraFlags: number, { family, mark, table, priority }: RuleRequest): MessageBuilder {
-  return new MessageBuilder(type, flags.request | flags.acknowledge | extraFlags)
-    .raw(Uint8Array.of(family === 6 ? AF_INET6 : AF_INET, 0, 0, 0, 0, 0, 0, FR_ACT_TO_TBL, 0, 0, 0, 0))
-    .u32(FRA.PRIORITY, priority)
-    .u32(FRA.FWMARK, mark)
-    .u32(FRA.TABLE, table);
+function ruleMessage(type: number, extraFlags: number, rule: Rule): MessageBuilder {
+  const { family, mark, destination, sourcePort, destinationPort, table, priority } = rule;
+  const message = new MessageBuilder(type, flags.request | flags.acknowledge | extraFlags)
+    .raw(
+      Uint8Array.of(
+        family === 6 ? AF_INET6 : AF_INET,
+        destination?.prefix ?? 0,
+        0,
+        0,
+        0,
+        0,
+        0,
+        FR_ACT_TO_TBL,
+        0,
+        0,
+        0,
+        0,
+      ),
+    )
+    .u32(FRA.PRIORITY, priority);
+  if (mark !== undefined) message.u32(FRA.FWMARK, mark);
+  if (destination !== undefined) message.bytes(FRA.DST, ipToBytes(destination.address));
+  // A range is its first and its last port, u16 each.
+  if (sourcePort !== undefined) message.u32(FRA.SPORT_RANGE, sourcePort * 0x10001);
+  if (destinationPort !== undefined) message.u32(FRA.DPORT_RANGE, destinationPort * 0x10001);
+  return message.u32(FRA.TABLE, table);
+}
+
+/** Decodes a rule of IPv4, with the fields that ours have. @throws {DecodeError} */
+export function decodeRule(message: NetlinkMessage): Rule {
+  const { fixed, attributes } = splitPayload(message, "fib_rule_hdr", 12);
+  const [mark, from, to] = [FRA.FWMARK, FRA.SPORT_RANGE, FRA.DPORT_RANGE].map((type) => attributes.u32(type));
+  const destination = attributes.sized(FRA.DST, 4, 16);
+  return {
+    ...(mark !== undefined && { mark }),
+    ...(destination !== undefined && { destination: { address: ipFromBytes(destination), prefix: fixed.getUint8(1) } }),
+    ...(from !== undefined && { sourcePort: from & 0xffff }),
+    ...(to !== undefined && { destinationPort: to & 0xffff }),
+    table: attributes.u32(FRA.TABLE) ?? fixed.getUint8(4),
+    priority: attributes.u32(FRA.PRIORITY) ?? 0,
+  };
 }

@@ -19,7 +19,7 @@ import { KernelError } from "../kernel.ts";
 import { operations } from "../operations.ts";
 import { decodeAcknowledgement, decodeMessages, MessageBuilder, type NetlinkMessage } from "./codec.ts";
 
-export const protocols = { route: 0, diag: 4, xfrm: 6, netfilter: 12 } as const;
+export const protocols = { route: 0, diag: 4, xfrm: 6, netfilter: 12, generic: 16 } as const;
 export type Protocol = keyof typeof protocols;
 
 export const flags = {

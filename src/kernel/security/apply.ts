@@ -6,7 +6,7 @@ import { deletePolicy, putPolicy } from "../netlink/xfrm-policy.ts";
 import { decodeState, deleteState, getState, isSameState, newState, type StateRecord } from "../netlink/xfrm-state.ts";
 import type { Namespaces } from "../netns/namespaces.ts";
 import { type Appliers, describeStep, type StepContext, type StepOf } from "../ops.ts";
-import { isWithout } from "./fault.ts";
+import { isWithout } from "../without.ts";
 
 /** How often to try, because a packet without a state can make the kernel create a temporary one at that moment. */
 const maxAttempts = 5;

@@ -8,6 +8,7 @@ import type { MessageBuilder } from "../netlink/codec.ts";
 import type { NetlinkSocket } from "../netlink/socket.ts";
 import { deletePolicy, putPolicy } from "../netlink/xfrm-policy.ts";
 import { cipherName, deleteState, newNullState, newState } from "../netlink/xfrm-state.ts";
+import { isWithout } from "../without.ts";
 
 /** The parts of the kernel to try. */
 export interface FaultTrial {
@@ -51,11 +52,6 @@ export function findSecurityFault({ open, check, family }: FaultTrial): string |
     if (complaint !== undefined) return nftInWords(expression, complaint);
   }
   return undefined;
-}
-
-/** For tests: with `WEFT_WITHOUT=esp` this host refuses to encrypt, as if ESP were missing. */
-export function isWithout(what: "esp"): boolean {
-  return process.env["WEFT_WITHOUT"]?.split(",").includes(what) === true;
 }
 
 const trying = "try to encrypt";

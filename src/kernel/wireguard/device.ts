@@ -1,0 +1,81 @@
+import type { Clock } from "../../base/clock.ts";
+import { EngineError } from "../../base/errors.ts";
+import { findProgram } from "../../base/programs.ts";
+import type { Kernel } from "../kernel.ts";
+import { isWithout } from "../without.ts";
+import { controlInKernel, isInKernel } from "./in-kernel.ts";
+import { controlInProgram, isProgramRunning, type ProgramPlace, startProgram } from "./in-program.ts";
+import { type DeviceControl, type DeviceState, planDevice } from "./model.ts";
+
+type DeviceWanted = Parameters<typeof planDevice>[1];
+
+/** Disposing it leaves the device as it is. It goes with the objects of its unit. */
+export interface WireGuard extends Disposable {
+  readonly runsIn: "kernel" | "wireguard-go";
+  /** @throws if the device is gone. */
+  read(): Promise<DeviceState>;
+  /** Changes what differs from the state that was read. @returns whether there was something. */
+  ensure(found: DeviceState, wanted: DeviceWanted): Promise<boolean>;
+}
+
+interface DeviceOptions extends ProgramPlace {
+  readonly kernel: Pick<Kernel, "reconcile">;
+  /** The unit that gets the link. It must have nothing else. */
+  readonly unit: string;
+  readonly mtuBytes: number;
+  readonly clock: Clock;
+}
+
+/**
+ * Finds or makes the device, with its link up.
+ * @throws like `checkWireGuard`
+ */
+export async function openWireGuard(options: DeviceOptions, signal: AbortSignal): Promise<WireGuard> {
+  const { kernel, unit, name, mtuBytes, clock } = options;
+  const ensureLink = (isOfProgram: boolean) =>
+    kernel.reconcile(
+      unit,
+      [{ kind: "link", ns: "host", link: { type: "wireguard", name, mtuBytes, isOfProgram } }],
+      signal,
+    );
+  if (!(await isProgramRunning(options))) {
+    const program = checkWireGuard();
+    if (program === undefined) {
+      await ensureLink(false);
+      return deviceOf("kernel", controlInKernel(name));
+    }
+    // The link of a program that has ended is forgotten, so that the new one is marked.
+    await kernel.reconcile(unit, [], signal);
+    await startProgram(program, options, clock, signal);
+  }
+  await ensureLink(true);
+  return deviceOf("wireguard-go", controlInProgram(options));
+}
+
+function deviceOf(runsIn: WireGuard["runsIn"], control: DeviceControl): WireGuard {
+  return {
+    runsIn,
+    read: () => control.read(),
+    async ensure(found, wanted) {
+      const change = planDevice(found, wanted);
+      if (change !== undefined) await control.apply(change);
+      return change !== undefined;
+    },
+    [Symbol.dispose]: () => control[Symbol.dispose](),
+  };
+}
+
+/**
+ * @returns the path of wireguard-go if that must be used; undefined if the kernel has WireGuard.
+ * @throws {EngineError} `unsupported` if there is neither; the message says what to install.
+ */
+export function checkWireGuard(): string | undefined {
+  if (!isWithout("wireguard")) {
+    if (isInKernel()) return undefined;
+    const program = findProgram("wireguard-go");
+    if (program !== undefined) return program;
+  }
+  const remedy =
+    "use Linux 5.6 or newer with the module wireguard, as every current distribution has it, or install the slower wireguard-go (apt-get install wireguard-go)";
+  throw new EngineError("unsupported", `this host's kernel has no WireGuard: ${remedy}`);
+}

@@ -1,0 +1,136 @@
+import { spawn } from "node:child_process";
+import { mkdir, rm, symlink } from "node:fs/promises";
+import { connect } from "node:net";
+import { join } from "node:path";
+import type { Clock } from "../../base/clock.ts";
+import { EngineError } from "../../base/errors.ts";
+import { formatCidr, formatHostPort, parseCidr, tryParseHostPort } from "../../base/ip.ts";
+import { Secret } from "../../base/secret.ts";
+import type { DeviceChange, DeviceControl, DeviceState, PeerChange, PeerState } from "./model.ts";
+
+// wireguard-go is configured by lines of `key=value` on a unix socket (wireguard.com/xplatform).
+
+export interface ProgramPlace {
+  readonly name: string;
+  /** The directory for the program's socket. */
+  readonly directory: string;
+}
+
+const answerMs = 10_000;
+const lookMs = 10;
+
+export function controlInProgram(place: ProgramPlace): DeviceControl {
+  return {
+    read: async () => decodeDevice(await ask(place, ["get=1"])),
+    apply: async (change) => void (await ask(place, ["set=1", ...encodeChange(change)])),
+    [Symbol.dispose]: () => {},
+  };
+}
+
+export function isProgramRunning(place: ProgramPlace): Promise<boolean> {
+  return ask(place, ["set=1"]).then(
+    () => true,
+    () => false,
+  );
+}
+
+/**
+ * Starts the program, which outlives this process and ends when its link is removed.
+ * @throws {EngineError} `unavailable` if it ends at once.
+ */
+export async function startProgram(
+  program: string,
+  place: ProgramPlace,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<void> {
+  const { name, directory } = place;
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  // It is started by a path in our directory, so that lists of processes show whose it is.
+  const own = join(directory, "wireguard-go");
+  await rm(own, { force: true });
+  await symlink(program, own);
+  // The program has no option for the place of its socket, and several weftd may share /run.
+  const script = 'mkdir -p /run/wireguard && mount --bind "$0" /run/wireguard && exec "$@"';
+  const words = ["--mount", "--propagation", "slave", "sh", "-c", script, directory, own, "--foreground", name];
+  const child = spawn("unshare", words, { detached: true, stdio: "ignore", cwd: "/" });
+  child.unref();
+  let end: string | undefined;
+  child.once("error", ({ message }) => (end = message));
+  child.once("exit", (code) => (end = `it ended with status ${code}`));
+  while (!(await isProgramRunning(place))) {
+    if (end !== undefined) {
+      const hint = `Does this host have /dev/net/tun, and no other link named ${name}?`;
+      throw new EngineError("unavailable", `cannot start ${program}: ${end}. ${hint}`);
+    }
+    await clock.sleep(lookMs, signal);
+  }
+}
+
+/** Sends a request. Returns the lines of the answer, without the last one, which says that it has worked. */
+function ask({ name, directory }: ProgramPlace, lines: readonly string[]): Promise<readonly string[]> {
+  return new Promise((resolve, reject) => {
+    const socket = connect(join(directory, `${name}.sock`)).setEncoding("utf8");
+    let text = "";
+    socket.setTimeout(answerMs, () => socket.destroy(new Error(`wireguard-go does not answer within ${answerMs} ms`)));
+    socket.on("error", reject);
+    socket.on("close", () => reject(new Error("wireguard-go has closed the connection")));
+    socket.on("data", (chunk: string) => {
+      text += chunk;
+      if (!text.endsWith("\n\n")) return;
+      const answer = text.trimEnd().split("\n");
+      const last = answer.pop();
+      if (last === "errno=0") resolve(answer);
+      else reject(new Error(`wireguard-go refuses the settings of ${name} (${last}). Is its UDP port in use?`));
+      socket.destroy();
+    });
+    socket.write(`${lines.join("\n")}\n\n`);
+  });
+}
+
+function encodeChange({ own, remove, put }: DeviceChange): readonly string[] {
+  const hex = own && Buffer.from(own.privateKey.reveal()).toString("hex");
+  return [
+    ...(own === undefined ? [] : [`private_key=${hex}`, `listen_port=${own.port}`]),
+    ...remove.flatMap((key) => [`public_key=${key}`, "remove=true"]),
+    ...put.flatMap(encodePeer),
+  ];
+}
+
+function encodePeer({ key, endpoint, keepaliveS, allowed }: PeerChange): readonly string[] {
+  return [
+    `public_key=${key}`,
+    ...(endpoint === undefined ? [] : [`endpoint=${formatHostPort(endpoint.address, endpoint.port)}`]),
+    ...(keepaliveS === undefined ? [] : [`persistent_keepalive_interval=${keepaliveS}`]),
+    ...(allowed?.how === "replace" ? ["replace_allowed_ips=true"] : []),
+    ...(allowed?.subnets ?? []).map((subnet) => `allowed_ip=${formatCidr(subnet)}`),
+  ];
+}
+
+/** The device's own lines come first. Each peer's begin with its key. */
+function decodeDevice(lines: readonly string[]): DeviceState {
+  const [own = "", ...peers] = `\n${lines.join("\n")}`.split(/(?=\npublic_key=)/).filter((part) => part.trim() !== "");
+  const [privateKey] = valuesOf(own, "private_key");
+  return {
+    privateKey: privateKey === undefined ? undefined : new Secret(Uint8Array.from(Buffer.from(privateKey, "hex"))),
+    port: numberOf(own, "listen_port"),
+    peers: peers.map(
+      (peer): PeerState => ({
+        key: valuesOf(peer, "public_key")[0] ?? "",
+        endpoint: tryParseHostPort(valuesOf(peer, "endpoint")[0] ?? ""),
+        allowed: valuesOf(peer, "allowed_ip").map(parseCidr),
+        keepaliveS: numberOf(peer, "persistent_keepalive_interval"),
+        handshakeMs: numberOf(peer, "last_handshake_time_sec") * 1000,
+        sentBytes: numberOf(peer, "tx_bytes"),
+      }),
+    ),
+  };
+}
+
+function valuesOf(lines: string, key: string): readonly string[] {
+  return lines.split("\n").flatMap((line) => (line.startsWith(`${key}=`) ? line.slice(key.length + 1) : []));
+}
+
+function numberOf(lines: string, key: string): number {
+  return Number(valuesOf(lines, key)[0] ?? 0);
+}
