@@ -1,4 +1,4 @@
-// Tests encrypted networks of Weft and real dockerds, 28 and 20.10, in one swarm. With either as the manager,
+// Tests encrypted networks of Weft and real dockerds in one swarm. With Weft or dockerd 28 as the manager,
 // containers reach each other both ways, only by ESP, and all follow the keys that our manager rotates.
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
@@ -27,6 +27,8 @@ interface World {
   readonly ours: Host;
   readonly newer: Host;
   readonly older: Host;
+  /** dockerd 26.1, which is only a worker of our manager. */
+  readonly middle: Host;
   readonly wire: Wire;
   readonly vnis: number[];
   readonly tags: Set<number>;
@@ -72,16 +74,16 @@ async function leaveSwarm({ address, socket, docker }: Host): Promise<void> {
 }
 
 async function underOurManager(t: TestContext, world: World): Promise<void> {
-  const { ours, newer, older, wire, vnis, tags } = world;
-  const hosts = [ours, newer, older];
+  const { ours, newer, older, middle, wire, vnis, tags } = world;
+  const hosts = [ours, newer, older, middle];
   await ours.docker("swarm", "init", "--advertise-addr", ours.address);
-  for (const worker of [newer, older]) await joinSwarm(worker.docker, ours.docker, ours.address);
+  for (const worker of [newer, older, middle]) await joinSwarm(worker.docker, ours.docker, ours.address);
   await ours.docker("network", "create", "-d", "overlay", "--attachable", "--opt", "encrypted", "sealed");
   vnis.push(await vniOf(ours, "sealed"));
   let addresses: readonly string[] = [];
 
   await t.test(
-    "under our manager, containers on Weft, dockerd 28 and 20.10 reach each other, in ESP alone",
+    "under our manager, containers on Weft, dockerd 28, 26.1 and 20.10 reach each other, in ESP alone",
     async () => {
       addresses = await allReachAll(hosts, "sealed");
       const { keyTags } = await encryptionOf(ours);
@@ -90,7 +92,7 @@ async function underOurManager(t: TestContext, world: World): Promise<void> {
         const others = hosts.filter((other) => other !== host);
         await assertSecured(host, others, keyTags, keyTags[1] as number);
       }
-      assert.equal(assertNeverInClear(await wire.frames(), vnis, [...tags]).size, 6);
+      assert.equal(assertNeverInClear(await wire.frames(), vnis, [...tags]).size, 12);
     },
   );
 
@@ -123,12 +125,12 @@ async function underOurManager(t: TestContext, world: World): Promise<void> {
     },
   );
 
-  await t.test("a service's tasks on all three are reached by its virtual IP", async () => {
+  await t.test("a service's tasks on all four are reached by its virtual IP", async () => {
     const options = ["--mode", "global", "--network", "sealed", "--no-resolve-image"];
     const serve = "hostname > /tmp/index.html; exec httpd -f -p 80 -h /tmp";
     await ours.docker("service", "create", "-d", "--name", "web", ...options, image, "sh", "-c", serve);
-    await eventually("three tasks run", patience(40_000), async () => {
-      return (await ours.docker("service", "ls", "--format", "{{.Replicas}}")).startsWith("3/3");
+    await eventually("four tasks run", patience(40_000), async () => {
+      return (await ours.docker("service", "ls", "--format", "{{.Replicas}}")).startsWith("4/4");
     });
     for (const [at, host] of hosts.entries()) {
       const seen = new Set<string>();
@@ -136,7 +138,7 @@ async function underOurManager(t: TestContext, world: World): Promise<void> {
         const asked = ["exec", `c${at}`, "curl", "-s", "-m", "5", "http://web/"];
         const { stdout } = await command(["docker", "-H", `unix://${host.socket}`, ...asked]);
         if (stdout.trim() !== "") seen.add(stdout.trim());
-        return seen.size === 3;
+        return seen.size === 4;
       });
     }
     await ours.docker("service", "rm", "web");
@@ -144,7 +146,7 @@ async function underOurManager(t: TestContext, world: World): Promise<void> {
   });
 
   for (const [at, host] of hosts.entries()) await host.docker("rm", "-f", `c${at}`);
-  for (const host of [older, newer, ours]) await leaveSwarm(host);
+  for (const host of [middle, older, newer, ours]) await leaveSwarm(host);
 }
 
 async function underTheirManager(t: TestContext, { ours, newer, older, wire, vnis }: World): Promise<void> {
@@ -184,16 +186,19 @@ test("encrypted networks of Weft and real dockerds", async (t) => {
   await withLab("wencdk", 1, async (lab) => {
     await withDockerd({ name: "wencdk28", version: "28" }, async (newer) => {
       await withDockerd({ name: "wencdk20", version: "20" }, async (older) => {
-        const hosts = {
-          ours: labHostAs(lab, 1),
-          newer: await dockerdAs(lab, newer, 1),
-          older: await dockerdAs(lab, older, 2),
-        };
-        for (const host of Object.values(hosts)) await host.docker("tag", "toolbox:latest", image);
-        await using wire = await openWire(lab.lab.switchNamespace);
-        const world: World = { ...hosts, wire, vnis: [], tags: new Set() };
-        await underOurManager(t, world);
-        await underTheirManager(t, world);
+        await withDockerd({ name: "wencdk26", version: "26.1" }, async (middle) => {
+          const hosts = {
+            ours: labHostAs(lab, 1),
+            newer: await dockerdAs(lab, newer, 1),
+            older: await dockerdAs(lab, older, 2),
+            middle: await dockerdAs(lab, middle, 3),
+          };
+          for (const host of Object.values(hosts)) await host.docker("tag", "toolbox:latest", image);
+          await using wire = await openWire(lab.lab.switchNamespace);
+          const world: World = { ...hosts, wire, vnis: [], tags: new Set() };
+          await underOurManager(t, world);
+          await underTheirManager(t, world);
+        });
       });
     });
   });
