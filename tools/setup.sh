@@ -204,7 +204,7 @@ setup_cluster_store() {
 # Installs the real peers that the tests talk to. None of them is started by its package.
 setup_test_peers() {
   setup_first_tests
-  need_packages tmux dnsperf bind9-dnsutils conntrack netcat-openbsd strace e2fsprogs mmdebstrap
+  need_packages tmux dnsperf bind9-dnsutils conntrack netcat-openbsd strace e2fsprogs mmdebstrap wireguard-go
   unpack_packages here serf serf
   unpack_packages here prometheus prometheus
   unpack_packages here registry docker-registry

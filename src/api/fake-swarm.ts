@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
-import type { ServiceControl, Swarm, SwarmInfo } from "../swarm/mod.ts";
+import type { ServiceControl, Swarm, SwarmInfo, UnderlayControl } from "../swarm/mod.ts";
 import { ClusterSchema, type Node, NodeSchema } from "../wire/gen/swarm_objects_pb.ts";
 import type { NodeSpec } from "../wire/gen/swarm_specs_pb.ts";
 import { FakeServices } from "./fake-services.ts";
@@ -12,6 +12,12 @@ const notManager =
 export class FakeSwarm implements Swarm {
   readonly calls: string[] = [];
   readonly services = new FakeServices();
+  readonly underlay: UnderlayControl = {
+    enable: async (request) => void this.calls.push(`enable underlay ${JSON.stringify(request)}`),
+    disable: async () => void this.calls.push("disable underlay"),
+    here: () => undefined,
+    status: async () => ({ isEnabled: false, nodes: [] }),
+  };
   node: Node | undefined;
   workers: Node[] = [];
 

@@ -17,11 +17,14 @@ export type {
   KeyRotationReport,
   KeyTags,
   NodeTraffic,
+  NodeTunnels,
   RebalanceReport,
   Talk,
   TrafficRow,
+  UnderlayStatus,
   VersionReport,
 } from "../swarm/mod.ts";
+export type { HostTunnels, PeerReport } from "../underlay/mod.ts";
 export { BuildClients } from "./buildkit/mod.ts";
 export { EventLog } from "./event-log.ts";
 export type { Listener, TlsFiles } from "./listener.ts";

@@ -14,6 +14,7 @@ import { registryCommands } from "./registry.ts";
 import { rotateKeysCommand } from "./rotate-keys.ts";
 import { scriptCommands } from "./scripts.ts";
 import { takeOverCommand } from "./take-over.ts";
+import { underlayCommands } from "./underlay.ts";
 
 /** All commands, in the order of `weft help`. */
 export const commands: readonly Command[] = [
@@ -24,6 +25,7 @@ export const commands: readonly Command[] = [
   ...backupCommands,
   dashboardCommand,
   firewallCommand,
+  ...underlayCommands,
   ...httpCommands,
   rebalanceCommand,
   ...dataCommands,

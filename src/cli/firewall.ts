@@ -1,7 +1,9 @@
-import type { FirewallReport, PortReport, Reach } from "../api/mod.ts";
+import type { FirewallReport, HostTunnels, PortReport, Reach } from "../api/mod.ts";
 import type { Command } from "./command.ts";
 import { askDaemon } from "./daemon.ts";
 import { print } from "./output.ts";
+
+type Report = FirewallReport & { readonly tunnels?: HostTunnels };
 
 export const firewallCommand: Command = {
   name: "firewall",
@@ -10,7 +12,7 @@ export const firewallCommand: Command = {
   options: { json: { about: "print JSON" } },
   example: "weft firewall",
   run: async ({ has }, signal) => {
-    const report = (await askDaemon("/weft/firewall", process.env, signal)) as FirewallReport;
+    const report = (await askDaemon("/weft/firewall", process.env, signal)) as Report;
     print(formatFirewall(report), report, has("json"));
     return 0;
   },
@@ -24,9 +26,9 @@ const callers: Readonly<Record<Reach["who"], string>> = {
 };
 
 /** The output of `weft firewall`. Pure. */
-export function formatFirewall(report: FirewallReport): string {
+export function formatFirewall(report: Report): string {
   const lines = report.ports.length === 0 ? ["No port is published on this host."] : report.ports.flatMap(formatPort);
-  return `${[...lines, "", ...formatChains(report)].join("\n")}\n`;
+  return `${[...lines, "", ...formatTunnels(report.tunnels), ...formatChains(report)].join("\n")}\n`;
 }
 
 function formatPort({ publish, container, network, target, reach, warnings }: PortReport): readonly string[] {
@@ -34,6 +36,17 @@ function formatPort({ publish, container, network, target, reach, warnings }: Po
     `${publish} -> ${container} (${network}) ${target}`,
     ...reach.map(({ who, verdict, why }) => `  ${callers[who].padEnd(14)}  ${verdict.padEnd(5)}  ${why}`),
     ...warnings.map((warning) => `  warning: ${warning}`),
+  ];
+}
+
+function formatTunnels(tunnels: HostTunnels | undefined): readonly string[] {
+  if (tunnels === undefined) return [];
+  const { device, address, port, isRelay, isClosed } = tunnels;
+  return [
+    `WireGuard tunnels: device ${device}, address ${address || "none yet"}, UDP port ${port}`,
+    "  Other nodes reach this host through the device, also ports that are published on all addresses",
+    ...(isRelay ? ["  Encrypted packets between other nodes are forwarded from the device to the device"] : []),
+    `  VXLAN packets from outside the tunnels are ${isClosed ? "dropped" : "accepted, for nodes without tunnels"}`,
   ];
 }
 

@@ -7,3 +7,11 @@ export function say(line: string): void {
 export function print(text: string, json: object, isJson: boolean): void {
   process.stdout.write(isJson ? `${JSON.stringify(json, undefined, 2)}\n` : text);
 }
+
+/** Writes rows in columns, as the docker command does. Pure. */
+export function table(rows: readonly (readonly string[])[]): string {
+  const widths: number[] = [];
+  for (const row of rows) for (const [at, cell] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, cell.length);
+  const line = (row: readonly string[]) => row.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join("   ");
+  return rows.map((row) => `${line(row).trimEnd()}\n`).join("");
+}

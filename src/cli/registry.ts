@@ -1,5 +1,6 @@
 import type { Command } from "./command.ts";
 import { askDaemon } from "./daemon.ts";
+import { table } from "./output.ts";
 
 const server = { name: "SERVER[/PATH]", about: "the registry, or a part of it such as registry.example.com/team" };
 
@@ -61,7 +62,5 @@ export interface RegistryLoginRow {
 /** The output of `weft registry ls`. Pure. */
 export function formatRegistries(rows: readonly RegistryLoginRow[]): string {
   if (rows.length === 0) return "No logins are stored.\n";
-  const cells = [["REGISTRY", "USER", "SINCE"], ...rows.map((row) => [row.registry, row.username, row.updatedAt])];
-  const widths = [0, 1].map((column) => Math.max(...cells.map((row) => (row[column] ?? "").length)));
-  return cells.map((row) => `${row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join("   ")}\n`).join("");
+  return table([["REGISTRY", "USER", "SINCE"], ...rows.map((row) => [row.registry, row.username, row.updatedAt])]);
 }

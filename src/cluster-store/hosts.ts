@@ -2,11 +2,11 @@ import { connect } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import type { IpAddress } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
+import { gossipPort } from "../gossip/mod.ts";
 
 const probeEveryMs = 5000;
 const answerTimeoutMs = 2000;
 /** The port at which Docker's hosts on one overlay talk to each other. */
-const gossipPort = 7946;
 /** Errors that only a living host causes, by refusing a connection. */
 const signsOfLife: ReadonlySet<unknown> = new Set(["ECONNREFUSED", "ECONNRESET"]);
 

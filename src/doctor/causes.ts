@@ -1,6 +1,6 @@
 /**
  * Every cause that the doctor can name. Codes never change their meaning. 1xx names, 2xx data path, 3xx host, 4xx
- * swarm, 5xx encryption, 6xx applications. `docs/troubleshooting.md` has a line for each.
+ * swarm, 5xx encryption, 6xx applications, 7xx WireGuard tunnels. `docs/troubleshooting.md` has a line for each.
  */
 export const causes = {
   WEFT101: "a container's name is not known on another node",
@@ -63,6 +63,9 @@ export const causes = {
   WEFT602: "the application takes new connections too slowly",
   WEFT603: "a container does not run or is not healthy",
   WEFT604: "two containers share no network",
+  WEFT701: "a host cannot open its WireGuard tunnels",
+  WEFT702: "two hosts find no path to each other",
+  WEFT703: "a tunnel runs over TCP",
 } as const;
 
 export type CauseCode = keyof typeof causes;

@@ -7,6 +7,7 @@ import { doublesIn } from "./host/networks.ts";
 import { type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Looks } from "./host/readings.ts";
 import { tryHost } from "./host/tries.ts";
+import { isLost } from "./host/underlay.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
 import { Answers, type AnswersOptions } from "./path/answers.ts";
 import { examinePath, type PathRequest } from "./path/examine.ts";
@@ -43,7 +44,7 @@ export interface Doctor extends AsyncDisposable {
 
 type Shared = "containers" | "examiner" | "gossip" | "networks";
 
-export interface DoctorOptions extends Omit<ReadOptions, Shared>, Omit<AnswersOptions, Shared> {
+export interface DoctorOptions extends Omit<ReadOptions, Shared>, Omit<AnswersOptions, Shared | "swarm"> {
   readonly examiner: NetworkExaminer;
   readonly gossip: () => Gossip | undefined;
   readonly containers: AnswersOptions["containers"];
@@ -96,6 +97,7 @@ export function openDoctor(options: DoctorOptions): Doctor {
 function needsAnotherLook(now: Looks[0]): boolean {
   const { counters, encryption } = now;
   const stopped = encryption.networks.some(({ stoppedOut, stoppedIn }) => stoppedOut + stoppedIn > 0n);
+  if (now.underlay?.peers.some(isLost) === true) return true;
   return stopped || counters.reversePath + counters.backlog > 0 || doublesIn(now).length > 0;
 }
 

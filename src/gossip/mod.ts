@@ -3,7 +3,7 @@
  * with dockerd. This room decides membership and table contents; it knows nothing about VXLAN, names or tasks.
  */
 export type * from "./gossip.ts";
-export { type GossipDeps, type OpenGossipOptions, openGossip } from "./open.ts";
+export { type GossipDeps, gossipPort, type OpenGossipOptions, openGossip } from "./open.ts";
 export { openSerf, type Serf, type SerfOptions } from "./serf/open.ts";
 export type { DelegateVersions } from "./swim/model.ts";
 export type { GossipTroubles } from "./troubles.ts";

@@ -30,7 +30,7 @@ export interface OpenGossipOptions extends GossipOptions {
 }
 
 const dockerDelegateVersions: DelegateVersions = [0, 0, 0];
-const defaultPort = 7946;
+export const gossipPort = 7946;
 /** How long to wait after the goodbye. It goes directly to a few members, and by gossip to the others. */
 const goodbyeMs = { few: 250, many: 1_000 } as const;
 const fewMembers = 16;
@@ -391,9 +391,9 @@ class GossipEngine implements Gossip {
 function splitHostPort(address: string): { readonly host: string; readonly port: number } {
   const match = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(address);
   if (match === null) {
-    if (tryParseIp(address) !== undefined) return { host: address, port: defaultPort };
+    if (tryParseIp(address) !== undefined) return { host: address, port: gossipPort };
     throw new EngineError("invalid", `Cannot join gossip at "${address}": expected host:port`);
   }
-  const port = Number(match[3] ?? defaultPort);
+  const port = Number(match[3] ?? gossipPort);
   return { host: (match[1] ?? match[2]) as string, port };
 }

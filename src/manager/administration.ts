@@ -4,7 +4,7 @@ import { Secret } from "../base/secret.ts";
 import type { HostOptions } from "../swarm/host-options.ts";
 import { translatingRpc } from "../swarm/rpc-errors.ts";
 import { formatUnlockKey, unlockKeyOf } from "../swarm/state/unlock-key.ts";
-import type { JoinTokens, KeyRotationReport, Swarm } from "../swarm/swarm.ts";
+import type { JoinTokens, KeyRotationReport, Swarm, UnderlayRequest } from "../swarm/swarm.ts";
 import type { Cluster, Node } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { relockFor } from "./control/manager-lock.ts";
@@ -79,6 +79,14 @@ export class Administration
   async askNode(...question: Parameters<Swarm["askNode"]>): Promise<string> {
     const [nodeId, text] = question;
     return await this.#ask("swarm.askNode", question, ({ manager }) => manager.term.questions.ask(nodeId, text));
+  }
+
+  async enableUnderlay(request: UnderlayRequest): Promise<void> {
+    await this.#ask("swarm.enableUnderlay", [request], ({ control }) => control.enableUnderlay(request));
+  }
+
+  async disableUnderlay(): Promise<void> {
+    await this.#ask("swarm.disableUnderlay", [], ({ manager }) => manager.term.underlay.disable());
   }
 
   async checkRecords(signal: AbortSignal): Promise<void> {

@@ -17,6 +17,8 @@ export function doorsOf(
     "swarm.removeNode": (change) => administration.removeNode(...change),
     "swarm.release": ([nodeId]) => administration.release(nodeId),
     "swarm.askNode": (question) => administration.askNode(...question),
+    "swarm.enableUnderlay": ([request]) => administration.enableUnderlay(request),
+    "swarm.disableUnderlay": () => administration.disableUnderlay(),
     "networks.create": ([spec], signal) => networks.create(spec, signal),
     "networks.remove": ([id], signal) => networks.remove(id, signal),
     "services.createService": ([spec]) => services.createService(spec),

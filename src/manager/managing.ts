@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
 import { etcdOf, type HostOptions, hostSubnetsOf } from "../swarm/host-options.ts";
@@ -40,12 +41,14 @@ export interface ManagingStart {
   readonly doors: () => Doors;
   /** Called when the swarm goes on with another manager and without this one. */
   readonly onSuccessor: (successor: ManagerPeer, credentials: NodeCredentials) => void;
+  /** Called when a node has opened a connection for WireGuard's datagrams. */
+  readonly onTunnel: (nodeId: string, socket: Socket) => void;
 }
 
 /** Opens this node's manager. Its port comes first, because other managers reach it there, then its part among them. */
 export async function openManaging(
   options: HostOptions,
-  { member, credentials, own, doors, onSuccessor }: ManagingStart,
+  { member, credentials, own, doors, onSuccessor, onTunnel }: ManagingStart,
   signal: AbortSignal,
 ): Promise<Managing> {
   const { clock, random, log } = options;
@@ -92,7 +95,10 @@ export async function openManaging(
         listen: member.addresses.listen,
         advertise: address,
         standing: quorum,
-        onManagerSocket: (socket, protocol) => quorum.accept(socket, protocol),
+        onManagerSocket: (socket, protocol, identity) => {
+          if (protocol === "weft-tunnel") onTunnel(identity.nodeId, socket);
+          else quorum.accept(socket, protocol);
+        },
         checkNewManager: (etcd) => quorum.checkNewcomer(etcd, ended.signal),
         routes: (router, lead) => {
           const tellEpoch = (question: EpochQuestion, context: HandlerContext) => {

@@ -88,10 +88,7 @@ export class OwnManager {
     this.store = await loadObjects(keys, records, this.#options);
   }
 
-  async open(
-    start: Pick<ManagingStart, "member" | "credentials" | "onSuccessor">,
-    signal: AbortSignal,
-  ): Promise<Manager> {
+  async open(start: Omit<ManagingStart, "own" | "doors">, signal: AbortSignal): Promise<Manager> {
     const own = this.store;
     if (own === undefined || start.member.addresses.advertise === undefined) {
       throw new EngineError("internal", "a manager without its store");

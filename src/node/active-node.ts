@@ -6,7 +6,8 @@ import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
 import { Scope } from "../base/scope.ts";
 import { Secret } from "../base/secret.ts";
-import type { Gossip, GossipOptions } from "../gossip/mod.ts";
+import { Wakeup } from "../base/wakeup.ts";
+import { type Gossip, type GossipOptions, gossipPort } from "../gossip/mod.ts";
 import type { Manager } from "../manager/mod.ts";
 import type { NodeNetworks } from "../network/mod.ts";
 import type { Seal, Store } from "../store/mod.ts";
@@ -14,16 +15,17 @@ import type { CertificateStore } from "../swarm/ca/certificate-store.ts";
 import { identityOf, parseBundle } from "../swarm/ca/chain.ts";
 import { managerServerName, type NodeCredentials, type Role, roleOf } from "../swarm/ca/model.ts";
 import { dialManager, type ManagerConnection } from "../swarm/connection.ts";
+import { defaultDataPathPort } from "../swarm/defaults.ts";
 import { hostOf } from "../swarm/host-of.ts";
 import { probeHost } from "../swarm/host-probe.ts";
 import { gossipSubsystem, ipsecSubsystem } from "../swarm/key-subsystems.ts";
 import { type ManagerPeer, Remotes } from "../swarm/remotes.ts";
 import { refusal } from "../swarm/texts.ts";
-import { Wakeup } from "../swarm/wakeup.ts";
+import type { HostTunnels } from "../underlay/mod.ts";
 import type { SessionMessage } from "../wire/gen/swarm_dispatcher_pb.ts";
 import type { Node } from "../wire/gen/swarm_objects_pb.ts";
 import { type EncryptionKey, IssuanceStatus_State } from "../wire/gen/swarm_types_pb.ts";
-import { defaultDataPathPort } from "./addresses.ts";
+import type { UnderlayDirectory } from "../wire/gen/underlay_pb.ts";
 import { Agent } from "./agent/agent.ts";
 import { describeNode, type EngineFacts } from "./agent/description.ts";
 import { EncryptionAbility } from "./agent/encryption-ability.ts";
@@ -41,8 +43,8 @@ import {
   TaskLogs,
   taskNodeOf,
 } from "./tasks/mod.ts";
+import { answeringTunnels } from "./underlay/control.ts";
 
-const gossipPort = 7946;
 const keysPerSubsystem = 3;
 const gossipRetryMs = 2000;
 /** How many nodes a manager contacts to get back into the gossip. One living node is enough. */
@@ -89,6 +91,12 @@ export interface ActiveNodeStart {
    * that.
    */
   readonly onRole: (role: Role, credentials: NodeCredentials) => void;
+  readonly underlay: {
+    tell(directory: UnderlayDirectory): void;
+    report(): HostTunnels | undefined;
+    /** The `host:port` of a manager inside the tunnels, if this node should use it. */
+    wayTo(nodeId: string): { readonly address: string; readonly isAlive: boolean } | undefined;
+  };
 }
 
 /** A node in a swarm: its sessions, its gossip, the renewal of its certificate, and its work. */
@@ -124,6 +132,8 @@ export class ActiveNode implements AsyncDisposable {
   #promotion = "";
   #toldManagers: string;
   #isConfirming = false;
+  /** The manager of the session, if that runs outside the tunnels. */
+  #outsideTo: ManagerPeer | undefined;
   #wantedRole: Role;
 
   constructor(options: ActiveNodeOptions, start: ActiveNodeStart, signal: AbortSignal) {
@@ -171,8 +181,12 @@ export class ActiveNode implements AsyncDisposable {
     });
     this.agent = new Agent({
       ...options,
+      ...(options.answer && { answer: answeringTunnels(() => start.underlay.report(), options.answer) }),
       remotes: this.#remotes,
-      connect: (peer) => this.#connect(peer),
+      connect: (peer) => {
+        this.#outsideTo = start.underlay.wayTo(peer.nodeId) === undefined ? peer : undefined;
+        return this.#connect(peer);
+      },
       describe: () =>
         describeNode(options.facts, this.#renewal.credentials, {
           encryption: ability.fault,
@@ -209,6 +223,10 @@ export class ActiveNode implements AsyncDisposable {
     return this.#scope.signal;
   }
 
+  get credentials(): NodeCredentials {
+    return this.#renewal.credentials;
+  }
+
   get managers(): readonly ManagerPeer[] {
     return this.#remotes.list();
   }
@@ -229,6 +247,13 @@ export class ActiveNode implements AsyncDisposable {
   get error(): string {
     if (this.#start.manager === undefined && this.#renewal.isExpired) return refusal("expired").message;
     return this.#error || shutOutReason(this.agent.lastError) || this.#promotion;
+  }
+
+  /** Moves the session into a tunnel that has begun to work. */
+  followTunnels(): void {
+    if (this.#outsideTo === undefined || this.#start.underlay.wayTo(this.#outsideTo.nodeId)?.isAlive !== true) return;
+    this.#outsideTo = undefined;
+    this.agent.reconnect();
   }
 
   /** Leaves the gossip. The manager already knows. */
@@ -253,7 +278,8 @@ export class ActiveNode implements AsyncDisposable {
     const { manager } = this.#start;
     if (manager !== undefined && peer.nodeId === this.nodeId) return { transport: manager.transport, close: () => {} };
     const own = this.#renewal.credentials;
-    return dialManager(peer.address, { kind: "root", rootPem: own.rootPem, serverName: managerServerName, own });
+    const address = this.#start.underlay.wayTo(peer.nodeId)?.address ?? peer.address;
+    return dialManager(address, { kind: "root", rootPem: own.rootPem, serverName: managerServerName, own });
   }
 
   #onSession(message: SessionMessage): void {
@@ -270,6 +296,7 @@ export class ActiveNode implements AsyncDisposable {
     this.#setUnreachable(message.weftUnreachable);
     void this.#renewal.setRoot(message.RootCA); // logs its own failure
     this.#setKeys(message.networkBootstrapKeys);
+    if (message.weftUnderlay !== undefined) this.#start.underlay.tell(message.weftUnderlay);
     const { node } = message;
     if (node === undefined) return;
     const portBefore = this.#node === undefined ? this.#start.dataPathPort : this.dataPathPort;

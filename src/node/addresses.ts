@@ -10,9 +10,7 @@ import {
 } from "../base/ip.ts";
 import type { LinkInfo } from "../kernel/mod.ts";
 import type { SwarmAddresses } from "../swarm/membership.ts";
-
-/** VXLAN's default port. */
-export const defaultDataPathPort = 4789;
+import { underlayDevice } from "../underlay/mod.ts";
 
 export const defaultListenAddress = "0.0.0.0:2377";
 /** The port at which managers serve nodes and each other. */
@@ -63,8 +61,9 @@ export function onHost(advertise: ManagerAddresses["advertise"], links: readonly
   return hasAddress(links, advertise.address) ? { ...advertise, isOnHost: true } : advertise;
 }
 
+/** Whether this host has the address. The tunnels' device does not count, because it borrows those that the host lacks. */
 export function hasAddress(links: readonly LinkInfo[], wanted: IpAddress): boolean {
-  return links.some((link) => link.addresses.some(({ address }) => address === wanted));
+  return links.some((link) => link.name !== underlayDevice && link.addresses.some(({ address }) => address === wanted));
 }
 
 /**
@@ -120,6 +119,12 @@ export function resolveNewAddresses(
   const isMoved = !isListenSaid && !isUnspecified(listen.address) && isUnspecified(next.listen.address);
   if (!isMoved || !hasAddress(links, next.advertise.address)) return next;
   return { ...next, listen: { ...next.listen, address: next.advertise.address } };
+}
+
+/** The addresses of a node that others know by its tunnel address. */
+export function atTunnel({ listen }: SwarmAddresses, address: IpAddress): SwarmAddresses {
+  const at = { address, portHostOrder: listen.portHostOrder };
+  return { listen: isUnspecified(listen.address) ? listen : at, advertise: at, dataPath: undefined };
 }
 
 /** Resolves the addresses of a joining node, for which everything is optional. */

@@ -7,6 +7,7 @@ import { certificatesOf, etcdOf } from "../swarm/host-options.ts";
 import { ObjectStore } from "../swarm/state/objects.ts";
 import { NodeRole, RaftMemberStatus_Reachability } from "../wire/gen/swarm_types_pb.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
+import { UnderlayRecords } from "./underlay/record.ts";
 
 /** How long leaving waits for the other managers. */
 const stepDownMs = 10_000;
@@ -59,6 +60,7 @@ export function refusalToLeave(own: OwnManager): EngineError {
 export async function erase(options: SwarmOptions): Promise<void> {
   await eraseManager(options);
   await certificatesOf(options).remove();
+  await new UnderlayRecords(options).remove();
 }
 
 /** Deletes the data that only a manager has: the swarm's records and their keys. */

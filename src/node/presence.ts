@@ -9,8 +9,8 @@ import { ActiveNode, type ActiveNodeStart } from "./active-node.ts";
 import { toldAddresses } from "./own-address.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
-type Listener = Pick<ActiveNodeStart, "onGossip" | "onManagers" | "onDataPathPort" | "onRole"> &
-  Pick<ManagingStart, "onSuccessor">;
+type Listener = Pick<ActiveNodeStart, "onGossip" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"> &
+  Pick<ManagingStart, "onSuccessor" | "onTunnel">;
 
 /** This node's work in its swarm: its manager, if it is one, and its agent. */
 export class Presence {
@@ -49,9 +49,11 @@ export class Presence {
   /** Starts the manager, if we are one, then agent and gossip. */
   async begin(member: Member, credentials: NodeCredentials, signal: AbortSignal): Promise<void> {
     const { nodeId, addresses, dataPathPort } = member;
-    const { onSuccessor } = this.#listener;
+    const { onSuccessor, onTunnel } = this.#listener;
     const manager =
-      member.role === "manager" ? await this.#own.open({ member, credentials, onSuccessor }, signal) : undefined;
+      member.role === "manager"
+        ? await this.#own.open({ member, credentials, onSuccessor, onTunnel }, signal)
+        : undefined;
     // A manager's own transport is always there, and passes on to the leader what the manager itself cannot answer.
     const managers = manager === undefined ? member.managers : [{ nodeId, address: manager.peer.addr }];
     const told = await toldAddresses({ addresses, managers });

@@ -4,12 +4,12 @@ import { crashPoint } from "../base/crash-point.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
+import { Wakeup } from "../base/wakeup.ts";
 import type { CertificateStore } from "../swarm/ca/certificate-store.ts";
 import { parseBundle, verifyChain, verifyRoots } from "../swarm/ca/chain.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
 import { renewalDelayMs } from "../swarm/ca/renewal.ts";
 import type { ManagerConnection } from "../swarm/connection.ts";
-import { Wakeup } from "../swarm/wakeup.ts";
 import { renewCertificate } from "./agent/enrolment.ts";
 
 const forcedRenewalPauseMs = 500;

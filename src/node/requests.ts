@@ -1,5 +1,6 @@
 import { EngineError } from "../base/errors.ts";
 import { checkFirstClusterSpec, type createSwarm } from "../manager/mod.ts";
+import { defaultDataPathPort } from "../swarm/defaults.ts";
 import { hostSubnetsOf } from "../swarm/host-options.ts";
 import type { Joiner, Member, SwarmAddresses } from "../swarm/membership.ts";
 import { newUnlockKey } from "../swarm/state/unlock-key.ts";
@@ -8,7 +9,6 @@ import { rootDigestOf } from "../swarm/tokens/tokens.ts";
 import { NodeSpec_Availability } from "../wire/gen/swarm_specs_pb.ts";
 import { parseAddressPools } from "./address-pools.ts";
 import {
-  defaultDataPathPort,
   type ManagerAddresses,
   parseRemoteAddress,
   resolveInitAddresses,

@@ -6,12 +6,12 @@ import type { Cidr, IpAddress } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import { type Managing, noLeader } from "../manager/mod.ts";
 import type { Network, NetworkSpec, SwarmNetworks } from "../network/mod.ts";
+import { defaultDataPathPort } from "../swarm/defaults.ts";
 import type { Member } from "../swarm/membership.ts";
 import { rpcText } from "../swarm/rpc-errors.ts";
 import { decodeNetwork, encodeNetworkSpec } from "../swarm/state/network-codec.ts";
 import { refusal } from "../swarm/texts.ts";
 import type { ActiveNode } from "./active-node.ts";
-import { defaultDataPathPort } from "./addresses.ts";
 
 const attachTimeoutMs = 20_000;
 const detachTimeoutMs = 5000;

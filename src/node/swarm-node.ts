@@ -1,6 +1,8 @@
+import type { Socket } from "node:net";
 import { anySignal, KeyedMutex, withSignal } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
+import type { IpAddress } from "../base/ip.ts";
 import type { Secret } from "../base/secret.ts";
 import type { Gossip } from "../gossip/mod.ts";
 import {
@@ -19,9 +21,18 @@ import { certificatesOf, etcdOf } from "../swarm/host-options.ts";
 import { type Joiner, type Member, type Membership, MembershipStore } from "../swarm/membership.ts";
 import type { ManagerPeer } from "../swarm/remotes.ts";
 import { fromRpc, translatingRpc } from "../swarm/rpc-errors.ts";
-import type { InitRequest, JoinRequest, ServiceControl, Swarm, SwarmChange, SwarmInfo } from "../swarm/swarm.ts";
+import type {
+  InitRequest,
+  JoinRequest,
+  ServiceControl,
+  Swarm,
+  SwarmChange,
+  SwarmInfo,
+  UnderlayControl,
+} from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
 import type { ClusterSpec, NodeSpec } from "../wire/gen/swarm_specs_pb.ts";
+import { atTunnel } from "./addresses.ts";
 import { refuseToManage } from "./agent/foreign-managers.ts";
 import { checkReached } from "./check-advertised-address.ts";
 import { enrolAgain, Joining } from "./joining.ts";
@@ -36,6 +47,8 @@ import { swarmInfoOf } from "./swarm-info.ts";
 import { ClusterNetworks } from "./swarm-networks.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 import { forgetTasks } from "./tasks/mod.ts";
+import { underlayControl } from "./underlay/control.ts";
+import { NodeUnderlay } from "./underlay/node-underlay.ts";
 
 const joinTimeoutMs = 20_000;
 /** How often a node whose clock is behind checks whether it was set. */
@@ -46,7 +59,9 @@ const roleRetryMs = 5000;
 export class SwarmNode implements Swarm {
   readonly networks: ClusterNetworks;
   readonly peerTable: PeerTable & Disposable & { reopened(): void };
+  readonly underlay: UnderlayControl;
   readonly #options: SwarmOptions;
+  readonly #underlay: NodeUnderlay;
   readonly #memberships: MembershipStore;
   readonly #changing = new KeyedMutex();
   readonly #closed = new AbortController();
@@ -73,7 +88,16 @@ export class SwarmNode implements Swarm {
       doorsOf(this.#managing().services, this.#administration, this.networks),
     );
     this.#joining = new Joining(options.log, this.#closed.signal);
+    const owner = {
+      member: () => (this.#membership?.kind === "member" ? this.#membership : undefined),
+      node: () => this.#presence.node,
+      onHidden: (address: IpAddress) => void this.#followHost(address), // logs its failure
+    };
+    const underlay = new NodeUnderlay(options, owner, this.#closed.signal);
+    this.#underlay = underlay;
     const listener = {
+      underlay,
+      onTunnel: (nodeId: string, socket: Socket) => underlay.accept(nodeId, socket),
       onGossip: () => this.peerTable.reopened(),
       onManagers: (managers: Member["managers"]) => this.#remember({ managers }),
       onDataPathPort: (dataPathPort: number) => this.#remember({ dataPathPort }),
@@ -86,6 +110,13 @@ export class SwarmNode implements Swarm {
       ...options,
       managing: () => this.#managing(),
       changing: this.#changing,
+    });
+    const { hostname } = options;
+    this.underlay = underlayControl({
+      administration: this.#administration,
+      here: () => underlay.report(),
+      info: () => this.info(),
+      hostname,
     });
     this.peerTable = openPeerTable({ gossip: () => this.gossip(), clock: options.clock, log: options.log });
     this.networks = new ClusterNetworks({
@@ -116,6 +147,7 @@ export class SwarmNode implements Swarm {
       const membership = this.#membership;
       if (membership === undefined) return forgetTasks(this.#options, this.#closed.signal);
       if (membership.kind === "leaving") return this.#forget();
+      await this.#underlay.resume();
       if (membership.kind === "joining") {
         void this.#joinInBackground(membership, "until it works"); // logs its own failure
         return;
@@ -138,7 +170,7 @@ export class SwarmNode implements Swarm {
       own: this.#own,
       presence: this.#presence,
       error: this.#error,
-      warning: this.#warning,
+      warning: this.#warning || this.#underlay.fault,
     });
   }
 
@@ -291,6 +323,7 @@ export class SwarmNode implements Swarm {
     this.#watching?.[Symbol.dispose]();
     await this.#joining.stop("closed");
     await this.#stop();
+    await this.#underlay[Symbol.asyncDispose]();
     this.peerTable[Symbol.dispose]();
   }
 
@@ -331,15 +364,19 @@ export class SwarmNode implements Swarm {
   /**
    * Called when the host may have other addresses: a node that has lost its own goes on at the new one, as after a
    * restart.
+   * @param hidden the tunnel address at which the managers want this worker.
    */
-  async #followHost(): Promise<void> {
+  async #followHost(hidden?: IpAddress): Promise<void> {
+    this.#underlay.lookAgain();
     try {
       await this.#changing.run("", async () => {
         const membership = this.#membership;
         const { node } = this.#presence;
         if (membership?.kind !== "member" || node === undefined || this.#closed.signal.aborted) return;
-        const addresses = await newAddresses(membership, node, this.#own.store?.objects, this.#options);
-        if (addresses === undefined) return;
+        const found = await newAddresses(membership, node, this.#own.store?.objects, this.#options);
+        const tunnel = membership.role === "worker" ? (hidden ?? (found && this.#underlay.refuge)) : undefined;
+        const addresses = tunnel === undefined ? found : atTunnel(membership.addresses, tunnel);
+        if (addresses === undefined || tunnel === node.advertiseAddress) return;
         this.#options.log.info("this node goes on at another address", { from: node.advertiseAddress });
         const next = { ...membership, addresses };
         await this.#endAt(next);
@@ -404,6 +441,7 @@ export class SwarmNode implements Swarm {
 
   async #begin(member: Member, credentials: NodeCredentials, signal: AbortSignal): Promise<void> {
     await this.#presence.begin(member, credentials, signal);
+    this.#underlay.lookAgain();
     this.#error = "";
   }
 
@@ -413,12 +451,16 @@ export class SwarmNode implements Swarm {
   }
 
   async #runJoin(joiner: Joiner, tries: "once" | "until it works", signal: AbortSignal): Promise<void> {
-    const { addresses, remoteAddresses } = joiner;
+    const { remoteAddresses } = joiner;
     const { certificates } = this.#presence;
     const ability = abilityToManage(etcdOf(this.#options).program);
     try {
       const enrolled = await enrolAgain(joiner, { ...this.#options, certificates, tries, ability }, signal);
       const { identity, credentials } = enrolled;
+      // This comes first, because a node that finds its certificate after a kill does not ask for anything again.
+      await this.#underlay.join(joiner, enrolled, signal);
+      const { hiddenAddress } = this.#underlay;
+      const addresses = hiddenAddress === undefined ? joiner.addresses : atTunnel(joiner.addresses, hiddenAddress);
       await certificates.save(credentials);
       crashPoint("swarm.enrolled");
       const managers = remoteAddresses.map((address) => ({ nodeId: "", address }));
@@ -504,6 +546,7 @@ export class SwarmNode implements Swarm {
   /** Stops everything and deletes all data of the swarm, the membership last. */
   async #forget(): Promise<void> {
     await this.#stop();
+    await this.#underlay.remove();
     await erase(this.#options);
     await forgetTasks(this.#options, this.#closed.signal);
     crashPoint("swarm.erased");

@@ -1,5 +1,6 @@
 import type { Gossip, GossipOptions } from "../gossip/mod.ts";
 import type { HostOptions } from "../swarm/host-options.ts";
+import type { Tunnels, TunnelsStart } from "../underlay/mod.ts";
 import type { NodeResource } from "./agent/description.ts";
 import type { Answerer } from "./questions/answer-questions.ts";
 import type { RouteListener, TaskEngine } from "./tasks/mod.ts";
@@ -12,6 +13,8 @@ export interface SwarmOptions extends HostOptions {
   /** Is told what a manager sends for the HTTP proxies on this node. */
   readonly routeListener?: RouteListener;
   readonly openGossip: (options: GossipOptions) => Promise<Gossip>;
+  /** Without it, this node has no part in a swarm's WireGuard tunnels. */
+  readonly openTunnels?: (start: TunnelsStart) => Promise<Tunnels>;
   readonly hostname: string;
   readonly engineVersion: string;
   readonly labels: Readonly<Record<string, string>>;

@@ -22,3 +22,6 @@ export const serviceDefaults = {
   updateMonitorMs: 5000,
   stopGraceMs: 10_000,
 } as const;
+
+/** VXLAN's default port. */
+export const defaultDataPathPort = 4789;

@@ -6,6 +6,7 @@ import type { Random } from "../base/random.ts";
 import type { Kernel } from "../kernel/mod.ts";
 import type { NodeNetworks } from "../network/mod.ts";
 import type { Seal, Store } from "../store/mod.ts";
+import { underlayDevice } from "../underlay/mod.ts";
 import { CertificateStore } from "./ca/certificate-store.ts";
 
 /** The parts of its host that a swarm's node uses, as a worker and as a manager. */
@@ -37,6 +38,7 @@ export function etcdOf({ dataRoot, etcd = "etcd" }: Pick<HostOptions, "dataRoot"
 
 /** The subnets that the host reaches without us. The default route is ignored, because it overlaps with everything. */
 export function hostSubnetsOf({ kernel }: Pick<HostOptions, "kernel">): readonly Cidr[] {
-  const destinations = kernel.routes("host").map(({ destination }) => destination);
+  const routes = kernel.routes("host").filter(({ link }) => link !== underlayDevice);
+  const destinations = routes.map(({ destination }) => destination);
   return destinations.filter(({ prefix }) => prefix > 0);
 }

@@ -1,6 +1,6 @@
 import { connect } from "node:net";
+import { gossipPort } from "../gossip/mod.ts";
 
-const gossipPort = 7946;
 /**
  * The time for one probe. It is longer than an answer takes and shorter than the kernel's retry, so that each probe is
  * separate.

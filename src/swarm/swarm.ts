@@ -1,5 +1,6 @@
 import type { IpAddress } from "../base/ip.ts";
 import type { Secret } from "../base/secret.ts";
+import type { HostTunnels } from "../underlay/mod.ts";
 import type { Cluster, Config, Node, Secret as SecretObject, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, ConfigSpec, NodeSpec, SecretSpec, ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
 
@@ -8,6 +9,7 @@ import type { ClusterSpec, ConfigSpec, NodeSpec, SecretSpec, ServiceSpec } from 
  * to Docker's JSON.
  */
 export interface Swarm extends AsyncDisposable {
+  readonly underlay: UnderlayControl;
   info(): SwarmInfo;
   /** When this node's certificate and the swarm's root certificate end; undefined while it has no part in a swarm. */
   certificatesEnd(): { readonly node: Date; readonly root: Date } | undefined;
@@ -61,6 +63,40 @@ export interface Swarm extends AsyncDisposable {
   control(): ServiceControl;
   /** Reports created, changed and removed objects for `docker events`, on managers only. Tasks change often. */
   changes(listener: (change: SwarmChange) => void): Disposable;
+}
+
+/** The WireGuard tunnels between the swarm's hosts. Only managers can switch them. */
+export interface UnderlayControl {
+  /** Switches them on, or changes their settings. @throws {EngineError} and changes nothing. */
+  enable(request: UnderlayRequest): Promise<void>;
+  /** @throws {EngineError} `conflict` while some nodes cannot do without. */
+  disable(): Promise<void>;
+  /** This host's tunnels; undefined if it has none. */
+  here(): HostTunnels | undefined;
+  /** A manager asks all nodes. A worker only tells of itself. */
+  status(): Promise<UnderlayStatus>;
+}
+
+/** A field that is left out stays as it is, or has its default. */
+export interface UnderlayRequest {
+  readonly subnet?: string | undefined;
+  readonly port?: number | undefined;
+  /** 0 means none. */
+  readonly fallbackPort?: number | undefined;
+  readonly allowsPartial?: boolean | undefined;
+}
+
+export interface UnderlayStatus {
+  readonly isEnabled: boolean;
+  readonly nodes: readonly NodeTunnels[];
+}
+
+export interface NodeTunnels {
+  readonly nodeId: string;
+  readonly name: string;
+  readonly tunnels: HostTunnels | null;
+  /** Why the node has not told of them; empty if it has. */
+  readonly unknown: string;
 }
 
 /** The services, tasks, secrets and configs of the swarm, as every manager has them in its copy of the records. */

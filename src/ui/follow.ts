@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { DoctorReport, NodeTraffic } from "../api/mod.ts";
+import type { DoctorReport, NodeTraffic, UnderlayStatus } from "../api/mod.ts";
 import { anySignal } from "../base/async.ts";
 import { hasCode, messageOf } from "../base/errors.ts";
 import {
@@ -34,6 +34,7 @@ const dockerTasksMs = 2000;
 /** How often the host is read, because there is no event for joining or leaving a swarm. */
 const hostMs = 10_000;
 const doctorMs = 30_000;
+const tunnelsMs = 10_000;
 const retryMs = 1000;
 /** If more objects than this have changed, the whole list is read again, which is cheaper. */
 const maximumIds = 200;
@@ -123,7 +124,7 @@ async function followOnce(daemon: Daemon, tell: (message: Message) => void, sign
     heed(events, looks),
     read(),
     watchHost(daemon, host, tell, signal),
-    ...(host.engine === "weft" ? [tellTraffic(daemon, tell, signal), tellFindings(daemon, tell, signal)] : []),
+    ...(host.engine === "weft" ? [tellTraffic(daemon, tell, signal), tellReports(daemon, tell, signal)] : []),
     ...(needsPolls(host) ? [pollTasks(looks, signal)] : []),
   ]);
 }
@@ -155,17 +156,34 @@ async function tellTraffic(daemon: Daemon, tell: (message: Message) => void, sig
   }
 }
 
-/** Sends the doctor's findings again and again, because most of their causes cause no events. */
-async function tellFindings(daemon: Daemon, tell: (message: Message) => void, signal: AbortSignal): Promise<void> {
+/** Sends the doctor's findings, and the state of the tunnels. */
+async function tellReports(daemon: Daemon, tell: (message: Message) => void, signal: AbortSignal): Promise<void> {
+  const onDoctor = ({ findings }: DoctorReport) => tell({ kind: "findings", findings });
+  const onTunnels = ({ nodes }: UnderlayStatus) => tell({ kind: "tunnels", nodes });
+  await Promise.all([
+    askAgain(daemon, { path: "/weft/doctor", everyMs: doctorMs, onAnswer: onDoctor }, signal),
+    askAgain(daemon, { path: "/weft/underlay", everyMs: tunnelsMs, onAnswer: onTunnels }, signal),
+  ]);
+}
+
+/** Asks again and again for something whose changes cause no events. */
+async function askAgain<T>(
+  daemon: Daemon,
+  {
+    path,
+    everyMs,
+    onAnswer,
+  }: { readonly path: string; readonly everyMs: number; readonly onAnswer: (answer: T) => void },
+  signal: AbortSignal,
+): Promise<void> {
   for (;;) {
     try {
-      const { findings } = (await daemon.get("/weft/doctor", signal)) as DoctorReport;
-      tell({ kind: "findings", findings });
+      onAnswer((await daemon.get(path, signal)) as T);
     } catch (error) {
-      // An older weftd has no doctor. If the doctor fails, the page continues without new findings.
+      // An older weftd does not have it. After other failures the page continues with what it has.
       if (signal.aborted || hasCode(error, "unsupported")) return;
     }
-    await sleep(doctorMs, undefined, { signal });
+    await sleep(everyMs, undefined, { signal });
   }
 }
 

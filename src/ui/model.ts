@@ -1,4 +1,4 @@
-import type { Finding, NodeTraffic } from "../api/mod.ts";
+import type { Finding, NodeTraffic, NodeTunnels } from "../api/mod.ts";
 
 /** The lists of objects that the page knows. The server reads them from Docker's API. */
 export interface Lists {
@@ -135,6 +135,8 @@ export type Message =
   | { readonly kind: "traffic"; readonly traffic: NodeTraffic }
   /** All findings of `weft doctor` on the host that is asked. They are sent again and again. */
   | { readonly kind: "findings"; readonly findings: readonly Finding[] }
+  /** The WireGuard tunnels of all nodes; empty if the swarm has none. They are sent again and again. */
+  | { readonly kind: "tunnels"; readonly nodes: readonly NodeTunnels[] }
   /** Every list was sent once. */
   | { readonly kind: "ready" }
   /** The daemon does not answer, for the reason in `why`, a sentence. The data on the page is old until the next `host`. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import dnsPacket from "dns-packet";
 import { DecodeError } from "../../src/base/errors.ts";
 import { parseCidr, parseIp, parseMac } from "../../src/base/ip.ts";
+import { Secret } from "../../src/base/secret.ts";
 import {
   blockBytes,
   decodeBlock,
@@ -18,11 +19,14 @@ import { decodeAddress, newAddress } from "../../src/kernel/netlink/address.ts";
 import { decodeMessages, type MessageBuilder, type NetlinkMessage } from "../../src/kernel/netlink/codec.ts";
 import { decodeLink, newLink } from "../../src/kernel/netlink/link.ts";
 import { decodeNeighbour, newNeighbour } from "../../src/kernel/netlink/neighbour.ts";
+import { decodeRule, newRule } from "../../src/kernel/netlink/rule.ts";
+import { decodeProbe, encodeProbe } from "../../src/underlay/probe-codec.ts";
 import { decodeQuery, encodeEmpty, isAnswerTo, rcode, unanswerable } from "../../src/wire/dns/codec.ts";
 import { encode, MsgpackReader } from "../../src/wire/msgpack/codec.ts";
 import type { Target } from "./fuzz.ts";
 
 const mac = parseMac("02:42:0a:00:00:02");
+const key = new Secret(new Uint8Array(32));
 const unhex = (text: string) => Buffer.from(text, "hex");
 const ping = unhex(
   "0085a55365714e6f01a44e6f6465a26232aa536f7572636541646472a4c0a8010aaa536f75726365506f7274cd1f0aaa536f757263654e6f6465a26131",
@@ -70,6 +74,14 @@ export const binaryTargets: readonly Target[] = [
     newAddress(3, parseCidr("10.0.0.2/24"), false),
   ),
   netlink("neighbour", decodeNeighbour, newNeighbour({ kind: "fdb", linkIndex: 4, mac, vtep: parseIp("fd00::9") })),
+  netlink(
+    "rule",
+    decodeRule,
+    newRule({ destination: parseCidr("10.0.0.0/8"), sourcePort: 7, table: 300, priority: 9 }),
+  ),
+  decoder("underlay-probe", [encodeProbe({ to: "10.0.0.1:7", endpoints: ["[::1]:9"] }, { sender: 1, key })], (input) =>
+    decodeProbe(input, () => key),
+  ),
   decoder(
     "msgpack",
     [encode({ a: [1, -70_000, 2n ** 60n, null, true], b: { c: "text", d: unhex("00ff") } })],

@@ -17,6 +17,7 @@ import { NodeLogBroker } from "../../src/manager/control/log-broker.ts";
 import type { Manager } from "../../src/manager/control/manager.ts";
 import { NodeQuestions } from "../../src/manager/control/node-questions.ts";
 import { type ManagerParts, registerServices } from "../../src/manager/control/services.ts";
+import { UnderlayRegistry } from "../../src/manager/control/underlay.ts";
 import { Dispatcher } from "../../src/manager/dispatcher/dispatcher.ts";
 import { aesSeal, type Store } from "../../src/store/mod.ts";
 import { ExternalCas } from "../../src/swarm/ca/external-cas.ts";
@@ -103,6 +104,7 @@ export async function openManager(options: {
     attachments: new Attachments({ ...common, pointers, reallocate }),
     logs: new NodeLogBroker(common),
     questions: new NodeQuestions(common),
+    underlay: new UnderlayRegistry({ ...common, managers: () => [] }),
   };
   await dispatcher.start();
   await objects.write(reallocate);

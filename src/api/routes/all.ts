@@ -40,6 +40,7 @@ import { weftHttpRoutes } from "./weft-http.ts";
 import { weftRebalanceRoutes } from "./weft-rebalance.ts";
 import { weftRegistryRoutes } from "./weft-registries.ts";
 import { weftTrafficRoutes } from "./weft-traffic.ts";
+import { weftUnderlayRoutes } from "./weft-underlay.ts";
 
 /** All endpoints. A new one needs a file beside this one and a line here. If paths overlap, the first line wins. */
 export const allRoutes: readonly Route[] = [
@@ -82,6 +83,7 @@ export const allRoutes: readonly Route[] = [
   ...weftRebalanceRoutes,
   ...weftDataRoutes,
   ...weftRegistryRoutes,
+  ...weftUnderlayRoutes,
   ...weftTrafficRoutes,
   ...unsupportedRoutes,
 ];

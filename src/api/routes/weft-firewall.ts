@@ -5,6 +5,8 @@ export const weftFirewallRoutes: readonly Route[] = [
   {
     method: "GET",
     path: "/weft/firewall",
-    handle: async (call, { networks }) => json(await networks.firewall(call.gone)),
+    handle: async (call, { networks, swarm }) => {
+      return json({ ...(await networks.firewall(call.gone)), tunnels: swarm.underlay.here() });
+    },
   },
 ];

@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { join } from "node:path";
 import { dockerVersion } from "../../api/mod.ts";
 import { withSignal } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -12,6 +13,7 @@ import type { NodeNetworks } from "../../network/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine } from "../../node/mod.ts";
 import { meteredStore } from "../../store/mod.ts";
 import { fullDiskLabel } from "../../swarm/mod.ts";
+import { openTunnels } from "../../underlay/mod.ts";
 import type { RoomContext } from "./context.ts";
 
 /** This host's node. It is opened before the rooms that these promises and functions lead to. */
@@ -27,7 +29,7 @@ export function openNode(
   signal: AbortSignal,
 ): Promise<OpenSwarm> {
   const { config, meter } = options;
-  const { dataRoot } = config();
+  const { dataRoot, execRoot } = config();
   const { clock, random } = base;
   const disk = new FullDisk(dataRoot);
   return openSwarm(
@@ -39,6 +41,10 @@ export function openNode(
       openGossip: (gossipOptions: GossipOptions) =>
         // Gossip must not end with the stop signal: the swarm room closes it later, and tells the other nodes first.
         openGossip({ clock, random, log: log("gossip") }, gossipOptions, new AbortController().signal),
+      openTunnels: (start) => {
+        const runDirectory = join(execRoot, "wireguard");
+        return openTunnels({ kernel: later.kernel, runDirectory, clock, random, log: log("underlay") }, start);
+      },
       answer: async (question, until) => (await withSignal(later.doctor, until)).answer(question, until),
       hostname: hostname(),
       engineVersion: dockerVersion,

@@ -6,6 +6,7 @@ import { holeCheck } from "./holes.ts";
 import { networkChecks } from "./networks.ts";
 import type { Fill, HostReadings } from "./readings.ts";
 import { findOldEncryption, findSwarmFaults } from "./swarm.ts";
+import { underlayCheck, withoutLostPaths } from "./underlay.ts";
 import { wayCheck } from "./ways.ts";
 
 /** A table that is filled to this part counts as nearly full. */
@@ -181,8 +182,9 @@ export const hostChecks: readonly HostCheck[] = [
   {
     name: "swarm",
     seen: ({ swarm }) => swarm.state,
-    find: ([, now]) => [...findSwarmFaults(now.swarm), ...findOldEncryption(now)],
+    find: ([, now]) => [...findSwarmFaults(withoutLostPaths(now)), ...findOldEncryption(now)],
   },
+  underlayCheck,
   wayCheck,
   {
     name: "encryption",

@@ -17,7 +17,7 @@ export interface ReadOptions {
   readonly kernel: Kernel;
   readonly containers: Pick<ContainerList, "list">;
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
-  readonly swarm: Pick<Swarm, "info" | "nodes">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay">;
   readonly examiner: Pick<NetworkExaminer, "claims" | "outsideServers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
   /** The servers that `--dns` names. */
@@ -52,6 +52,7 @@ export async function readHost(
   return {
     node: options.node,
     swarm,
+    underlay: options.swarm.underlay.here(),
     encryption,
     ...firewall,
     networks: used,

@@ -1,12 +1,15 @@
 import type { Cidr, IpAddress } from "../../base/ip.ts";
 import type { GossipTroubles } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport } from "../../network/mod.ts";
+import type { HostTunnels } from "../../underlay/mod.ts";
 import type { Runtime } from "./holes.ts";
 
 /** The facts from which the checks of a host decide. */
 export interface HostReadings {
   readonly node: string;
   readonly swarm: SwarmReadings;
+  /** Missing if the swarm has no WireGuard tunnels. */
+  readonly underlay?: HostTunnels | undefined;
   readonly encryption: EncryptionReport;
   readonly firewall: Pick<FirewallReport, "chains">;
   /** Ports that containers or services should have published, but which another program uses. */

@@ -12,11 +12,13 @@ export const wayCheck: HostCheck = {
     if (!networks.some(({ driver }) => driver === "overlay")) return "there is no overlay network here";
     return { untested: "they are tested on the network ingress, which is not on this host" };
   },
-  find: ([, { tries, swarm }]) => {
+  find: ([, { tries, swarm, underlay }]) => {
     if (tries?.tunnels === undefined) return [];
     const { mtuBytes, hosts } = tries.tunnels;
     // Hosts that are known to be down are left out, because another finding reports them.
     const down = new Set(swarm.nodes.filter(({ isDown }) => isDown).map(({ address }) => address));
+    // So are those to which no tunnel leads.
+    for (const { address, path } of underlay?.peers ?? []) if (path === "none") down.add(address);
     const tried = hosts.filter(({ host }) => !down.has(host) && !swarm.silent.includes(host));
     const behind = (isMeant: (largestBytes: number) => boolean) =>
       tried.filter(({ largestBytes }) => isMeant(largestBytes)).map(({ host }) => host);

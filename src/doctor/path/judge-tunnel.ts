@@ -1,10 +1,21 @@
 import { shell } from "../../base/foreign-text.ts";
+import { withoutPath } from "../host/underlay.ts";
 import type { Finding } from "../model.ts";
 import { smallProbeBytes } from "../probes.ts";
 import type { Reach } from "./questions.ts";
 import { bad, type End, ok, type Path, type Step, untested } from "./step.ts";
 
 const maxClocksApartMs = 10_000;
+
+/** Checks that the two hosts have a path for their WireGuard tunnel. */
+export function hasTunnel({ from, to }: Path): Step {
+  const name = "WireGuard tunnel";
+  const peer = from.underlay?.peers.find(({ address }) => address === to.dataPath);
+  if (from.underlay === undefined || peer === undefined) return untested(name);
+  if (peer.path !== "none") return ok(name, `${peer.path} ${peer.via}`.trim());
+  const { code, what, evidence, remedy } = withoutPath(from.node, from.underlay.port, peer);
+  return bad(name, code, { what, evidence, remedy, node: from.node });
+}
 
 export function knowsWay({ from, to, shared, trip }: Path): Step {
   const name = "route through the tunnel";
@@ -65,7 +76,7 @@ export function isSealed({ from, to, shared, trip }: Path): Step {
 
 /** Whether an earlier check already explains why packets get lost. */
 function isExplained(path: Path): boolean {
-  return [knowsWay, isSealed, arrivesWhole, keepsAddress].some((judge) => judge(path).finding !== undefined);
+  return [hasTunnel, knowsWay, isSealed, arrivesWhole, keepsAddress].some((judge) => judge(path).finding !== undefined);
 }
 
 /** A loss of packets that `a` sends and `b` does not get. */
@@ -141,7 +152,7 @@ export function keepsAddress(path: Path): Step {
   return bad(name, "WEFT211", {
     ...common,
     what: `${a.node} is seen as ${source}, but advertises ${a.dataPath}: there is NAT between it and ${b.node}`,
-    remedy: `let ${a.node} join again with --advertise-addr ${source}, if other nodes reach that address. Otherwise, and for encrypted networks, connect the hosts without NAT, for example by VPN`,
+    remedy: `let ${a.node} join again with --advertise-addr ${source}, if other nodes reach that address. Otherwise, and for encrypted networks, connect the hosts by tunnels: weft underlay enable`,
   });
 }
 

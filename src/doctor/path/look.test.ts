@@ -11,7 +11,7 @@ test("a container whose health check is switched off has none", async () => {
     const options = {
       ...{ node: "host1", dataRoot: "/nowhere", clock: systemClock, kernel: { links: () => [] } },
       ...{ containers: { list: () => [record] }, networks: { list: async () => [], sandbox: () => undefined } },
-      ...{ gossip: () => undefined, dataPath: () => undefined },
+      ...{ gossip: () => undefined, dataPath: () => undefined, swarm: { underlay: { here: () => undefined } } },
     };
     return (await look(options as unknown as LookOptions, "web")).container?.health;
   };

@@ -14,6 +14,7 @@ import {
   type Sandbox,
   type SwarmNetworks,
 } from "../../network/mod.ts";
+import type { Swarm } from "../../swarm/mod.ts";
 import { netstatValue } from "../host/read.ts";
 import { parseListeners } from "./listeners.ts";
 import type { Look, LookedAt } from "./questions.ts";
@@ -26,6 +27,7 @@ export interface LookOptions {
   readonly networks: Pick<Networks, "sandbox" | "list">;
   readonly gossip: () => Pick<Gossip, "nodeName" | "entries"> | undefined;
   readonly dataPath: () => SwarmNetworks["dataPath"];
+  readonly swarm: Pick<Swarm, "underlay">;
   readonly clock: Clock;
 }
 
@@ -55,6 +57,7 @@ export async function look(options: LookOptions, term: string): Promise<Look> {
     addresses: kernel.links("host").flatMap((link) => link.addresses.map((own) => own.address)),
     filtersBridged: filters?.trim() === "1",
     vendor: vendor?.trim() ?? "",
+    underlay: options.swarm.underlay.here(),
     container: record === undefined ? null : await lookAt(options, record),
   };
 }

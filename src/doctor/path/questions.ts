@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { hostTunnelsMessage } from "../../underlay/mod.ts";
 import { ipField as ip, portField as port } from "../../wire/json/fields.ts";
 
 /**
@@ -104,6 +105,8 @@ export const lookSchema = z.object({
   filtersBridged: z.boolean().default(false),
   /** The maker of the machine, as its firmware names it. */
   vendor: shortText.default(""),
+  /** Missing if the host has no WireGuard tunnels. */
+  underlay: hostTunnelsMessage.optional(),
 });
 export type Look = z.infer<typeof lookSchema>;
 export type LookedAt = NonNullable<Look["container"]>;

@@ -54,6 +54,7 @@ const allowed = new Map<string, typeof anyone | readonly Role[]>([
   ["weft.Managers/TellEpoch", managers],
   ["weft.Questions/Listen", nodes],
   ["weft.Questions/Answer", nodes],
+  ["weft.Underlay/Enter", nodes],
 ]);
 
 /**

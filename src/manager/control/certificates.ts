@@ -6,6 +6,7 @@ import { hasCode } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import { minimumNodeValidityMs, type Sources } from "../../swarm/ca/authority.ts";
+import { parseBundle } from "../../swarm/ca/chain.ts";
 import type { ExternalCas } from "../../swarm/ca/external-cas.ts";
 import type { Identity } from "../../swarm/ca/model.ts";
 import { roleOf } from "../../swarm/ca/model.ts";
@@ -29,6 +30,7 @@ import {
   NodeRole,
   NodeStatus_State,
 } from "../../wire/gen/swarm_types_pb.ts";
+import { checkPlainJoiner } from "../allocator/underlay.ts";
 import type { Caller } from "./authorization.ts";
 import { signForNode, wantedRootOf } from "./signer.ts";
 
@@ -69,7 +71,12 @@ export class Certificates {
       identity !== undefined && identity.clusterId === cluster.id
         ? await this.#renew(request.csr, identity, signal)
         : await this.#admit(request, { ...caller, cluster }, signal);
-    return create(IssueNodeCertificateResponseSchema, { nodeId, nodeMembership: NodeSpec_Membership.ACCEPTED });
+    const weftUnderlay = request.weftUnderlay && cluster.weftUnderlay !== undefined;
+    return create(IssueNodeCertificateResponseSchema, {
+      nodeId,
+      nodeMembership: NodeSpec_Membership.ACCEPTED,
+      weftUnderlay,
+    });
   }
 
   /** Answers when the certificate is ready or refused. Signing happens with the request, so this is quick. */
@@ -133,6 +140,8 @@ export class Certificates {
       await this.#options.checkNewManager(etcd);
     }
     const { objects, random } = this.#options;
+    if (!request.weftUnderlay && cluster.weftUnderlay !== undefined)
+      checkPlainJoiner(objects.list("node"), cluster.weftUnderlay);
     let nodeId = newSwarmId(random);
     while (objects.get("node", nodeId) !== undefined) nodeId = newSwarmId(random);
     for (;;) {
@@ -228,6 +237,19 @@ export function newNode(options: {
     status: { state: NodeStatus_State.UNKNOWN },
     VXLANUDPPort: cluster.VXLANUDPPort,
   });
+}
+
+/** Deletes a node's record, and refuses its certificate from then on. */
+export function deleteNode(draft: Draft, { id, certificate }: Node): void {
+  const chain = certificate?.certificate ?? new Uint8Array();
+  // swarmkit stores refused requests as nodes without a certificate. These especially must be removable.
+  const [leaf] = chain.length === 0 ? [] : parseBundle(chain);
+  const removed = { nodeId: id, notAfter: leaf?.validToDate ?? new Date(draft.nowMs) };
+  for (const cluster of draft.list("cluster")) {
+    const blacklistedCertificates = blacklistWith(cluster.blacklistedCertificates, removed, draft.nowMs);
+    draft.put("cluster", { ...cluster, blacklistedCertificates });
+  }
+  draft.delete("node", id);
 }
 
 type Blacklist = Cluster["blacklistedCertificates"];

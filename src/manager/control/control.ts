@@ -6,7 +6,6 @@ import { EngineError } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { type Cidr, contains, containsCidr, formatCidr, networkOf, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
-import { parseBundle } from "../../swarm/ca/chain.ts";
 import { networkClaim } from "../../swarm/state/claims.ts";
 import { formerManagers } from "../../swarm/state/former-managers.ts";
 import { fullDiskText, hasFullDisk } from "../../swarm/state/full-disk.ts";
@@ -16,6 +15,7 @@ import { needsIngress } from "../../swarm/state/ports.ts";
 import { giftsFor } from "../../swarm/state/ring-gift.ts";
 import type { Sealing } from "../../swarm/state/swarm-keys.ts";
 import { isIngress, isLive, isPredefined, isProxyAttachment } from "../../swarm/state/tasks.ts";
+import type { UnderlayRequest } from "../../swarm/swarm.ts";
 import { newJoinToken } from "../../swarm/tokens/tokens.ts";
 import { type Cluster, type Network, NetworkSchema, type Node } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, NetworkSpec, NodeSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -30,7 +30,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 import { allocateNetwork, poolsOf } from "../allocator/networks.ts";
 import { planNode } from "../orchestrator/enforcer.ts";
-import { blacklistWith } from "./certificates.ts";
+import { deleteNode } from "./certificates.ts";
 import type { Manager } from "./manager.ts";
 import { type Relock, sealAsShown } from "./manager-lock.ts";
 import { withoutSigningMaterial } from "./root-ca.ts";
@@ -128,8 +128,7 @@ export class Control {
   async removeNode(id: string, force: boolean): Promise<void> {
     await this.#write((draft) => {
       const node = draft.get("node", id);
-      const cluster = draft.list("cluster")[0];
-      if (node === undefined || cluster === undefined) throw new ConnectError(`node ${id} not found`, Code.NotFound);
+      if (node === undefined) throw new ConnectError(`node ${id} not found`, Code.NotFound);
       if (node.role === NodeRole.MANAGER || node.spec?.desiredRole === NodeRole.MANAGER) {
         const why =
           "is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal";
@@ -138,19 +137,11 @@ export class Control {
       if (!force && node.status?.state === NodeStatus_State.READY) {
         throw new ConnectError(`node ${id} is not down and can't be removed`, Code.FailedPrecondition); // compat:
       }
-      const chain = node.certificate?.certificate ?? new Uint8Array();
-      // swarmkit stores refused requests as nodes without a certificate. These especially must be removable.
-      const [leaf] = chain.length === 0 ? [] : parseBundle(chain);
-      const removed = { nodeId: id, notAfter: leaf?.validToDate ?? new Date(draft.nowMs) };
-      draft.put("cluster", {
-        ...cluster,
-        blacklistedCertificates: blacklistWith(cluster.blacklistedCertificates, removed, draft.nowMs),
-      });
       const tasks = draft.tasksOf("node", id);
       // The node's tasks end in the same write, because nobody would report their end.
       for (const task of planNode(undefined, tasks, draft.nowMs)) draft.put("task", task);
       for (const task of tasks) if (task.serviceId === "") draft.delete("task", task.id);
-      draft.delete("node", id);
+      deleteNode(draft, node);
     });
   }
 
@@ -192,6 +183,11 @@ export class Control {
   /** Called before users see the unlock key. From now on only this key opens the manager's keys. */
   async showUnlockKey(sealing: Sealing, isFirst: boolean): Promise<void> {
     await this.#write((draft) => sealAsShown(draft, this.#manager.peer.nodeId, isFirst), sealing);
+  }
+
+  /** @throws {EngineError} and changes nothing. */
+  enableUnderlay(request: UnderlayRequest): Promise<void> {
+    return this.#manager.term.underlay.enable(request, this.#hostSubnets());
   }
 
   networks(): readonly Network[] {

@@ -108,9 +108,10 @@ export class Manager implements AsyncDisposable {
     manager.#listening.use(manager.#standing.changes.listen(() => void manager.#settle())); // logs its failures
     manager.#listening.use(
       manager.objects.changes.listen((changes) => {
-        if (changes.some(({ kind, after }) => kind === "cluster" && after)) manager.#server?.endLostRights();
+        if (changes.some(({ kind, after }) => kind === "cluster" && after)) manager.#followCluster();
       }),
     );
+    manager.#followCluster();
     await manager.#settle();
     return manager;
   }
@@ -174,6 +175,12 @@ export class Manager implements AsyncDisposable {
     await this.#turns.run("", async () => this.#stopLeading());
     this.#lead[Symbol.dispose]();
     await this.#server?.[Symbol.asyncDispose]();
+  }
+
+  #followCluster(): void {
+    this.#server?.endLostRights();
+    // With tunnels, hosts that only have IPv6 can join.
+    this.#server?.setIpv6(this.objects.cluster().weftUnderlay !== undefined);
   }
 
   #records(): CallerRecords {

@@ -7,7 +7,7 @@ import {
   constants as http2,
   type ServerHttp2Session,
 } from "node:http2";
-import type { Socket } from "node:net";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { ConnectError, type ConnectRouter, createConnectRouter, createContextValues } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
@@ -44,16 +44,21 @@ export interface ServerOptions {
   readonly clock: Clock;
   readonly records: () => CallerRecords;
   readonly routes: (router: ConnectRouter) => void;
-  /** Called when another manager has opened a connection that speaks one of `managerProtocols`. */
+  /** Called when another node has opened a connection that speaks one of `managerProtocols`. */
   readonly onManagerSocket?: (socket: TLSSocket, protocol: ManagerProtocol, identity: Identity) => void;
 }
 
 /**
- * Protocols that managers speak on this port besides HTTP/2: one between members of etcd, and one for a member's
- * clients.
+ * Protocols on this port besides HTTP/2: between members of etcd, for a member's clients, and for WireGuard's datagrams.
+ * Each needs the same rights as the method beside it.
  */
-const managerProtocols = ["weft-peer", "weft-store"] as const;
-export type ManagerProtocol = (typeof managerProtocols)[number];
+const protocolRights = {
+  "weft-peer": "/weft.Managers/Ask",
+  "weft-store": "/weft.Managers/Ask",
+  "weft-tunnel": "/weft.Underlay/Enter",
+} as const;
+export type ManagerProtocol = keyof typeof protocolRights;
+const managerProtocols = Object.keys(protocolRights) as readonly ManagerProtocol[];
 
 /**
  * gRPC over mutual TLS. Client certificates are checked but optional, because joining nodes have none (T3). Rights
@@ -70,6 +75,7 @@ export class ManagerServer implements AsyncDisposable {
   readonly #records: ServerOptions["records"];
   readonly #strangers: Strangers;
   #rootPem: Uint8Array;
+  #ipv6: Server | undefined;
 
   private constructor(server: Http2SecureServer, callers: Callers, options: ServerOptions) {
     const { clock, credentials, onManagerSocket } = options;
@@ -104,7 +110,7 @@ export class ManagerServer implements AsyncDisposable {
       const protocol = others.get(socket);
       const caller = callers.on(socket);
       const { identity } = caller;
-      const refusal = refusalOf("/weft.Managers/Ask", caller, options.records());
+      const refusal = protocol && refusalOf(protocolRights[protocol], caller, options.records());
       if (protocol === undefined || identity === undefined || refusal !== undefined || onManagerSocket === undefined) {
         return void socket.destroy();
       }
@@ -199,6 +205,16 @@ export class ManagerServer implements AsyncDisposable {
     for (const socket of this.#passed.keys()) if (isForeign(socket)) socket.destroy();
   }
 
+  /** Lets a server that listens on all IPv4 addresses take IPv6 connections too, or ends that. */
+  setIpv6(isWanted: boolean): void {
+    const { address, port } = this.#server.address() as AddressInfo;
+    if (address !== "0.0.0.0" || isWanted === (this.#ipv6 !== undefined)) return;
+    this.#ipv6?.close();
+    this.#ipv6 = isWanted ? createServer((socket) => this.#server.emit("connection", socket)) : undefined;
+    // A host without IPv6 does without.
+    this.#ipv6?.on("error", () => {}).listen({ host: "::", port, ipv6Only: true });
+  }
+
   /** Ends the open connections of nodes that were removed or demoted. Their requests on new connections are refused. */
   endLostRights(): void {
     const records = this.#records();
@@ -227,6 +243,7 @@ export class ManagerServer implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#ipv6?.close();
     const closed = new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
     });

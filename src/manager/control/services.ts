@@ -23,6 +23,7 @@ import {
 } from "../../wire/gen/swarm_health_pb.ts";
 import { LogBroker } from "../../wire/gen/swarm_logbroker_pb.ts";
 import { ResourceAllocator } from "../../wire/gen/swarm_resource_pb.ts";
+import { Underlay } from "../../wire/gen/underlay_pb.ts";
 import type { Dispatcher } from "../dispatcher/dispatcher.ts";
 import type { Attachments } from "./attachments.ts";
 import { callerKey } from "./authorization.ts";
@@ -30,6 +31,7 @@ import type { Certificates } from "./certificates.ts";
 import type { Lead } from "./leader-calls.ts";
 import type { NodeLogBroker } from "./log-broker.ts";
 import type { NodeQuestions } from "./node-questions.ts";
+import type { UnderlayRegistry } from "./underlay.ts";
 
 /** The parts of the leader that answer nodes. */
 export interface ManagerParts {
@@ -38,6 +40,7 @@ export interface ManagerParts {
   readonly attachments: Attachments;
   readonly logs: NodeLogBroker;
   readonly questions: NodeQuestions;
+  readonly underlay: UnderlayRegistry;
 }
 
 /** Registers the services for nodes on port 2377. authorization.ts checks the caller's rights before. */
@@ -69,6 +72,7 @@ export function registerServices(
   router.service(ResourceAllocator, lead.serving(ResourceAllocator, attachmentServices));
   router.service(LogBroker, lead.serving(LogBroker, logServices));
   router.service(Questions, lead.serving(Questions, questionServices));
+  router.service(Underlay, lead.serving(Underlay, underlayServices));
 }
 
 function certificateServices({ certificates }: ManagerParts): Partial<ServiceImpl<typeof NodeCA>> {
@@ -84,14 +88,15 @@ function certificateServices({ certificates }: ManagerParts): Partial<ServiceImp
   };
 }
 
-function dispatcherServices({ dispatcher }: ManagerParts): Partial<ServiceImpl<typeof DispatcherRpc>> {
+function dispatcherServices({ dispatcher, underlay }: ManagerParts): Partial<ServiceImpl<typeof DispatcherRpc>> {
   return {
     session: (request, context) => {
-      const { address } = context.values.get(callerKey);
+      const { nodeId } = callerOf(context);
+      const address = underlay.hiddenAddress(nodeId) ?? context.values.get(callerKey).address;
       const isOurs = context.requestHeader.has(agentHeader);
       const told = context.requestHeader.get(advertisedHeader) ?? "";
       const advertised = isIP(told) === 0 ? "" : told;
-      const caller = { nodeId: callerOf(context).nodeId, address, isOurs, advertised };
+      const caller = { nodeId, address, isOurs, advertised };
       return dispatcher.session(caller, request, context.signal);
     },
     heartbeat: ({ sessionId }, context) => {
@@ -152,6 +157,17 @@ function questionServices({ questions, dispatcher }: ManagerParts): Partial<Serv
     answer: (request, context) => {
       questions.answer(callerOf(context).nodeId, request);
       return {};
+    },
+  };
+}
+
+function underlayServices({ underlay }: ManagerParts): Partial<ServiceImpl<typeof Underlay>> {
+  return {
+    enter: (offer, context) => {
+      return underlay.enter(
+        { nodeId: callerOf(context).nodeId, address: context.values.get(callerKey).address },
+        offer,
+      );
     },
   };
 }

@@ -24,6 +24,7 @@ import { NodeQuestions } from "./node-questions.ts";
 import { planRootCa } from "./root-ca.ts";
 import { RootRotation } from "./root-rotation.ts";
 import type { ManagerParts } from "./services.ts";
+import { UnderlayRegistry } from "./underlay.ts";
 
 interface TermOptions {
   readonly objects: ObjectStore;
@@ -45,6 +46,7 @@ export class Term implements ManagerParts, Disposable {
   readonly dispatcher: Dispatcher;
   readonly logs: NodeLogBroker;
   readonly questions: NodeQuestions;
+  readonly underlay: UnderlayRegistry;
   readonly orchestrator: Orchestrator;
   readonly networkKeys: KeyRotation;
   readonly #options: TermOptions;
@@ -61,7 +63,9 @@ export class Term implements ManagerParts, Disposable {
     this.attachments = new Attachments({ ...options, pointers: this.pointers, reallocate });
     this.logs = this.#parts.use(new NodeLogBroker(options));
     this.questions = this.#parts.use(new NodeQuestions(options));
-    this.dispatcher = this.#parts.use(new Dispatcher({ ...options, reallocate, managers, probe: probeHost }));
+    this.underlay = this.#parts.use(new UnderlayRegistry(options));
+    const { underlay } = this;
+    this.dispatcher = this.#parts.use(new Dispatcher({ ...options, reallocate, managers, underlay, probe: probeHost }));
     this.orchestrator = this.#parts.use(new Orchestrator(options));
     this.networkKeys = this.#parts.use(new KeyRotation({ ...options, told: this.dispatcher.keys }));
   }
@@ -70,6 +74,7 @@ export class Term implements ManagerParts, Disposable {
     const options = this.#options;
     await this.dispatcher.start();
     this.#closed.signal.throwIfAborted();
+    this.underlay.start();
     this.orchestrator.start();
     const pointers = { addresses: this.pointers, ports: new PortPointers() };
     this.#parts.use(new Allocator({ ...options, pointers })).start();

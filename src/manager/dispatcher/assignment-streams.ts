@@ -1,8 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
+import { Wakeup } from "../../base/wakeup.ts";
 import { type Touched, touchedBy } from "../../http-routing/mod.ts";
 import type { ClaimsView, ObjectChange } from "../../swarm/state/objects.ts";
-import { Wakeup } from "../../swarm/wakeup.ts";
 import {
   type AssignmentChange,
   type AssignmentsMessage,

@@ -1,13 +1,13 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
-import { anySignal } from "../../base/async.ts";
+import { anySignal, type Hub } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
+import { Wakeup } from "../../base/wakeup.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
-import { Wakeup } from "../../swarm/wakeup.ts";
 import {
   type AssignmentsMessage,
   type HeartbeatResponse,
@@ -23,6 +23,7 @@ import {
   NodeStatusSchema,
   type WeightedPeer,
 } from "../../wire/gen/swarm_types_pb.ts";
+import type { UnderlayDirectory } from "../../wire/gen/underlay_pb.ts";
 import { AssignmentStreams } from "./assignment-streams.ts";
 import { acceptedDescription } from "./description.ts";
 import { FailureDetector, type FailureDetectorOptions } from "./failure-detector.ts";
@@ -71,6 +72,8 @@ interface DispatcherOptions {
   readonly nodeId: string;
   /** Updates node attachments for changed tasks; called in each write that changes tasks. */
   readonly reallocate: (draft: Draft) => void;
+  /** The directory of the tunnels between hosts, which each message to a Weft node repeats. */
+  readonly underlay?: { readonly directory: UnderlayDirectory; readonly changed: Pick<Hub<void>, "listen"> };
   /** Whether a silent node's host still runs. Without it only silence counts. */
   readonly probe?: FailureDetectorOptions["probe"];
 }
@@ -87,7 +90,7 @@ export class Dispatcher implements Disposable {
   readonly #statuses: TaskStatuses;
   readonly #lost: LostNodes;
   readonly #detector: FailureDetector;
-  readonly #listening: Disposable;
+  readonly #listening = new DisposableStack();
   /** The address that each node advertises, or the source address of its connection until it has told one. */
   readonly #advertised = new Map<string, string>();
   #unreachable: readonly string[] = [];
@@ -107,7 +110,8 @@ export class Dispatcher implements Disposable {
     });
     this.#managerAddresses = addressesOf(options.managers());
     for (const { networkBootstrapKeys } of options.objects.list("cluster")) this.keys.set(networkBootstrapKeys);
-    this.#listening = options.objects.changes.listen((changes) => this.#note(changes));
+    this.#listening.use(options.objects.changes.listen((changes) => this.#note(changes)));
+    this.#listening.use(options.underlay?.changed.listen(() => this.#ringAll()));
   }
 
   async start(): Promise<void> {
@@ -270,7 +274,7 @@ export class Dispatcher implements Disposable {
    * (T8).
    */
   #message({ id: sessionId, caller: { nodeId, isOurs } }: NodeSession, keys: readonly EncryptionKey[]): SessionMessage {
-    const { objects, managers } = this.#options;
+    const { objects, managers, underlay } = this.#options;
     const node = objects.get("node", nodeId);
     if (node === undefined) throw notRegistered();
     const cluster = objects.cluster();
@@ -282,6 +286,7 @@ export class Dispatcher implements Disposable {
       networkBootstrapKeys: [...keys],
       RootCA: cluster.rootCa?.caCert ?? new Uint8Array(),
       weftManagers: isOurs,
+      ...(isOurs && underlay !== undefined && { weftUnderlay: underlay.directory }),
       weftUnreachable: isOurs ? this.#unreachable.filter((address) => address !== own) : [],
     });
   }

@@ -8,7 +8,7 @@ import {
   SecretSpecSchema,
   ServiceSpecSchema,
 } from "../../wire/gen/swarm_specs_pb.ts";
-import { orUndefined, protobufField, secretBytes, secretText } from "../../wire/json/fields.ts";
+import { orUndefined, portField, protobufField, secretBytes, secretText } from "../../wire/json/fields.ts";
 import { networkMessage, networkSpecMessage } from "./network-messages.ts";
 import {
   keyRotationMessage,
@@ -36,6 +36,12 @@ const rotation = z.object({
   manager: z.boolean().default(false),
   unlockKey: z.boolean().default(false),
 });
+const underlayRequestMessage = z.object({
+  subnet: z.string().optional(),
+  port: portField.optional(),
+  fallbackPort: portField.optional(),
+  allowsPartial: z.boolean().optional(),
+});
 const updating = z.object({
   rollback: z.enum(["", "previous"]).default(""),
   registryAuthFrom: z.enum(["spec", "previous-spec"]).default("spec"),
@@ -53,6 +59,8 @@ const questions = {
   "swarm.removeNode": { asked: [id, z.boolean()], told: nothing },
   "swarm.release": { asked: [id], told: nothing },
   "swarm.askNode": { asked: [id, z.string()], told: z.string() },
+  "swarm.enableUnderlay": { asked: [underlayRequestMessage], told: nothing },
+  "swarm.disableUnderlay": { asked: [], told: nothing },
   "networks.create": { asked: [networkSpecMessage], told: networkMessage },
   "networks.remove": { asked: [id], told: nothing },
   "services.createService": { asked: [serviceSpec], told: service },

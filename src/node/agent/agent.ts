@@ -6,12 +6,12 @@ import type { Clock, Instant } from "../../base/clock.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
+import { Wakeup } from "../../base/wakeup.ts";
 import type { ManagerConnection } from "../../swarm/connection.ts";
 import { withoutFormerRoutes } from "../../swarm/former-routes.ts";
 import { advertisedHeader, leavingHeader, returningHeader, routesHeader } from "../../swarm/headers.ts";
 import { hostOf } from "../../swarm/host-of.ts";
 import type { ManagerPeer, Remotes } from "../../swarm/remotes.ts";
-import { Wakeup } from "../../swarm/wakeup.ts";
 import {
   type AssignmentsMessage,
   AssignmentsMessage_Type,

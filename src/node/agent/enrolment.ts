@@ -31,6 +31,8 @@ const finalCodes: ReadonlySet<Code> = new Set([
 export interface Enrolled {
   readonly identity: Identity;
   readonly credentials: NodeCredentials;
+  /** The manager that has just admitted this node, if its swarm has tunnels. */
+  readonly underlayAt?: string;
 }
 
 interface Surroundings {
@@ -58,11 +60,12 @@ export async function enrol(
     try {
       const rootPem = await fetchRoot(address, digest, surroundings.clock, signal);
       using connection = closing(dialManager(address, { kind: "root", rootPem, serverName: caServerName }));
-      return await obtainCertificate(
+      const { hasUnderlay, ...enrolled } = await obtainCertificate(
         { transport: connection.transport, rootPem, token: request.token.reveal(), availability: request.availability },
         surroundings,
         signal,
       );
+      return { ...enrolled, ...(hasUnderlay && { underlayAt: address }) };
     } catch (error) {
       if (signal.aborted || isFinalRefusal(error)) throw error;
       surroundings.log.warn("cannot join yet", { manager: address, attempt: attempt + 1, error });
@@ -106,22 +109,22 @@ async function obtainCertificate(
   },
   { clock, ability }: Surroundings,
   signal: AbortSignal,
-): Promise<Enrolled> {
+): Promise<Enrolled & { readonly hasUnderlay: boolean }> {
   const { rootPem, token, availability } = options;
   const { keyPem, csrPem } = await createCertificateRequest();
   const client = createClient(NodeCA, options.transport);
   const until = anySignal(signal, clock.timeout(callTimeoutMs));
   const { fault = "", etcd = "" } = (await ability) ?? {};
   const headers = { [managerFaultHeader]: fault, [etcdHeader]: etcd };
-  const { nodeId } = await client.issueNodeCertificate(
-    { csr: csrPem, token, availability },
+  const { nodeId, weftUnderlay: hasUnderlay } = await client.issueNodeCertificate(
+    { csr: csrPem, token, availability, weftUnderlay: true },
     { signal: until, headers },
   );
   for (let pauseMs = firstPollPauseMs; ; pauseMs = Math.min(maxPollPauseMs, pauseMs * 2)) {
     const chainPem = await pollCertificate(client, { nodeId, csrPem }, anySignal(signal, clock.timeout(callTimeoutMs)));
     if (chainPem !== undefined) {
       const identity = verifyChain(chainPem, rootPem, clock.wall());
-      return { identity, credentials: { keyPem, chainPem, rootPem } };
+      return { identity, hasUnderlay, credentials: { keyPem, chainPem, rootPem } };
     }
     await clock.sleep(pauseMs, signal);
   }

@@ -6,11 +6,11 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { type Cidr, familyOf, parseCidr, tryParseCidr } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
+import { Wakeup } from "../../base/wakeup.ts";
 import type { NodeNetworks, SwarmNetwork } from "../../network/mod.ts";
 import { decodeNetwork } from "../../swarm/state/network-codec.ts";
 import { isOverlay } from "../../swarm/state/network-facts.ts";
 import { isIngress, isPredefined } from "../../swarm/state/tasks.ts";
-import { Wakeup } from "../../swarm/wakeup.ts";
 import {
   AssignmentChange_AssignmentAction,
   type AssignmentsMessage,

@@ -1,8 +1,8 @@
 import { existsSync, watch } from "node:fs";
 import { dirname } from "node:path";
 import { withSignal } from "../../base/async.ts";
+import { Wakeup } from "../../base/wakeup.ts";
 import type { ContainerList, ContainerRecord, ContainerSpec, Images } from "../../engine/mod.ts";
-import { Wakeup } from "../../swarm/wakeup.ts";
 
 /**
  * Waits until this host has everything that a task's container did not find: its image, and directories that are

@@ -6,6 +6,7 @@ import { Command, Empty, Facts, State } from "./parts.tsx";
 import { nodeState } from "./rack.tsx";
 import { linkTo } from "./route.ts";
 import { Tasks } from "./services.tsx";
+import { Tunnels } from "./tunnels.tsx";
 import type { Index } from "./world.ts";
 
 export function Nodes({ index }: { readonly index: Index }) {
@@ -85,6 +86,7 @@ export function Node({
 }) {
   const { tone, text } = nodeState(node);
   const placed = index.onNode.get(node.id) ?? [];
+  const tunnels = index.world.tunnels.find(({ nodeId }) => nodeId === node.id);
   return (
     <>
       <nav class="up">
@@ -107,6 +109,12 @@ export function Node({
       />
       <h2>Tasks</h2>
       {placed.length === 0 ? <Empty>None run here.</Empty> : <Tasks all={placed} nowMs={nowMs} />}
+      {tunnels !== undefined && (
+        <>
+          <h2>Tunnels</h2>
+          <Tunnels of={tunnels} />
+        </>
+      )}
       <h2>Commands</h2>
       <div class="commands">
         {node.availability === "active" ? (

@@ -1,4 +1,4 @@
-import type { Finding } from "../../api/mod.ts";
+import type { Finding, NodeTunnels } from "../../api/mod.ts";
 import type {
   ContainerView,
   HostView,
@@ -22,6 +22,7 @@ export interface World extends Tables {
   /** The reason why the daemon does not answer; undefined while it does. */
   readonly lost: string | undefined;
   readonly findings: readonly Finding[];
+  readonly tunnels: readonly NodeTunnels[];
 }
 
 export const emptyWorld: World = {
@@ -29,6 +30,7 @@ export const emptyWorld: World = {
   isReady: false,
   lost: undefined,
   findings: [],
+  tunnels: [],
   nodes: new Map(),
   services: new Map(),
   tasks: new Map(),
@@ -47,6 +49,8 @@ export function heard(world: World, message: Message): World {
       return { ...world, lost: message.why };
     case "findings":
       return { ...world, findings: message.findings };
+    case "tunnels":
+      return { ...world, tunnels: message.nodes };
     case "quiet":
     case "traffic":
       return world;

@@ -1,4 +1,4 @@
-import { withSignal } from "../base/async.ts";
+import { withSignal } from "./async.ts";
 
 /** Tells a loop to look again. Any number of `ring`s before the next `wait` count as one. */
 export class Wakeup {

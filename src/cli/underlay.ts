@@ -1,0 +1,117 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { NodeTunnels, PeerReport, UnderlayStatus } from "../api/mod.ts";
+import type { Command } from "./command.ts";
+import { askDaemon } from "./daemon.ts";
+import { isPort, portNumber } from "./option-values.ts";
+import { print, say, table } from "./output.ts";
+
+const onManager = "Run it on a manager, or name one in DOCKER_HOST.";
+/** `enable` waits so long for direct paths, so that it shows what will stay. */
+const settle = { looks: 12, apartMs: 500 } as const;
+
+/** The commands for the WireGuard tunnels between hosts. */
+export const underlayCommands: readonly Command[] = [
+  {
+    name: "underlay enable",
+    summary: "Connect the swarm's hosts by WireGuard tunnels, so that hosts behind NAT can join",
+    details: `${onManager} Containers keep running. Run it again to change an option.`,
+    options: {
+      port: { value: "PORT", takes: portNumber, about: "the UDP port of the tunnels on all hosts (default 51820)" },
+      "fallback-port": {
+        value: "PORT",
+        takes: { expected: "a port from 1 to 65535, or 0 for none", fits: (text) => text === "0" || isPort(text) },
+        about: "a second port, such as 443, for hosts whose firewall lets only that one out (TCP or UDP)",
+      },
+      subnet: { value: "SUBNET", about: "a free IPv4 /16 for the hosts' tunnel addresses (default 198.19.0.0/16)" },
+      "allow-partial": {
+        about: "admit both dockerd nodes and nodes behind NAT, although they cannot reach each other",
+      },
+    },
+    example: "weft underlay enable",
+    run: async ({ has, value }, signal) => {
+      const number = (option: string) => (has(option) ? Number(value(option)) : undefined);
+      const request = {
+        ...{ subnet: value("subnet"), port: number("port"), fallbackPort: number("fallback-port") },
+        allowsPartial: has("allow-partial") || undefined,
+      };
+      await askDaemon("/weft/underlay/enable", process.env, signal, request);
+      let status = await askStatus(signal);
+      for (let look = 1; look < settle.looks && !isSettled(status); look++) {
+        await sleep(settle.apartMs, undefined, { signal });
+        status = await askStatus(signal);
+      }
+      const port = status.nodes.find(({ tunnels }) => tunnels !== null)?.tunnels?.port ?? "51820";
+      say(`The tunnels are on. Allow UDP ${port} in the firewalls of the managers and of other public hosts.`);
+      say("Hosts join with the command that 'docker swarm join-token worker' shows.\n");
+      process.stdout.write(formatUnderlay(status));
+      return 0;
+    },
+  },
+  {
+    name: "underlay status",
+    summary: "Show the path, latency and MTU between each pair of hosts",
+    details: "A manager shows all pairs, a worker its own.",
+    options: { json: { about: "print JSON" } },
+    example: "weft underlay status",
+    run: async ({ has }, signal) => {
+      const status = await askStatus(signal);
+      print(formatUnderlay(status), status, has("json"));
+      return 0;
+    },
+  },
+  {
+    name: "underlay disable",
+    summary: "Remove the tunnels, so that hosts talk to each other directly",
+    details: `${onManager} It is refused while a node is behind NAT.`,
+    example: "weft underlay disable",
+    run: async (_given, signal) => {
+      await askDaemon("/weft/underlay/disable", process.env, signal, {});
+      say("The tunnels are off. Hosts need TCP and UDP 7946 and UDP 4789 between each other.");
+      return 0;
+    },
+  },
+];
+
+async function askStatus(signal: AbortSignal): Promise<UnderlayStatus> {
+  return (await askDaemon("/weft/underlay", process.env, signal)) as UnderlayStatus;
+}
+
+function isSettled({ nodes }: UnderlayStatus): boolean {
+  const working = nodes.flatMap(({ tunnels }) => (tunnels?.fault === "" ? tunnels : []));
+  const isOpening = nodes.some(({ unknown }) => unknown.endsWith(" yet"));
+  const directOf = (peers: readonly PeerReport[]) => peers.filter(({ path }) => path === "direct").length;
+  return !isOpening && working.every(({ address, peers }) => address !== "" && directOf(peers) >= working.length - 1);
+}
+
+/** The output of `weft underlay status`. Pure. */
+export function formatUnderlay({ isEnabled, nodes }: UnderlayStatus): string {
+  if (!isEnabled) return "This host has no tunnels. 'weft underlay enable' on a manager switches them on.\n";
+  const sorted = nodes.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+  const hosts = table([["HOST", "TUNNEL ADDRESS", "RELAY", "WIREGUARD"], ...sorted.map(hostRow)]);
+  // Each pair is shown once, unless its two hosts disagree.
+  const shown = new Map<string, PeerReport["path"]>();
+  const pairs = sorted.flatMap(({ nodeId, name, tunnels }) =>
+    (tunnels?.peers ?? []).flatMap((peer) => {
+      shown.set(`${nodeId} ${peer.nodeId}`, peer.path);
+      return shown.get(`${peer.nodeId} ${nodeId}`) === peer.path ? [] : [pairRow(name, peer)];
+    }),
+  );
+  const head = ["FROM", "TO", "PATH", "LATENCY", "MTU", "LAST CONTACT"];
+  return pairs.length === 0 ? hosts : `${hosts}\n${table([head, ...pairs])}`;
+}
+
+function hostRow({ name, tunnels, unknown }: NodeTunnels): readonly string[] {
+  if (tunnels === null) return [name, "-", "-", `unknown: ${unknown}`];
+  return [name, tunnels.address || "-", tunnels.isRelay ? "yes" : "no", tunnels.runsIn ?? `none: ${tunnels.fault}`];
+}
+
+function pairRow(from: string, { name, path, via, isDown, latencyMs, mtuBytes, lastContactMs }: PeerReport): string[] {
+  const paths = {
+    direct: `direct ${via}`,
+    relayed: `relayed by ${via}`,
+    tcp: "over TCP",
+    none: isDown ? "none, it is down" : "none",
+  };
+  const contact = lastContactMs === null ? "never" : `${Math.round(lastContactMs / 1000)} s ago`;
+  return [from, name, paths[path], latencyMs === null ? "-" : `${latencyMs} ms`, String(mtuBytes ?? "-"), contact];
+}

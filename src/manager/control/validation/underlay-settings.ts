@@ -1,0 +1,52 @@
+import { create } from "@bufbuild/protobuf";
+import { EngineError } from "../../../base/errors.ts";
+import { familyOf, formatCidr, networkOf, overlaps, tryParseCidr } from "../../../base/ip.ts";
+import { gossipPort } from "../../../gossip/mod.ts";
+import { defaultDataPathPort } from "../../../swarm/defaults.ts";
+import type { UnderlayRequest } from "../../../swarm/swarm.ts";
+import { isSpecial, subnetPrefix } from "../../../underlay/mod.ts";
+import type { Cluster } from "../../../wire/gen/swarm_objects_pb.ts";
+import { type UnderlaySettings, UnderlaySettingsSchema } from "../../../wire/gen/underlay_pb.ts";
+
+/** The subnet is from the range for benchmarks (RFC 2544), which LANs, carriers and Tailscale leave alone. */
+const defaults = { subnet: "198.19.0.0/16", port: 51820, fallbackPort: 0, allowsPartial: false } as const;
+
+/**
+ * The settings after a request. What it does not name stays as it is. Pure.
+ * @param managers their `host:port`. @param used the subnets of networks, and of this host's routes.
+ * @throws {EngineError} `invalid`
+ */
+export function settingsFor(
+  request: UnderlayRequest,
+  {
+    cluster,
+    managers,
+    used,
+  }: { readonly cluster: Cluster; readonly managers: readonly string[]; readonly used: readonly string[] },
+): UnderlaySettings {
+  const refuse = (why: string) => new EngineError("invalid", `cannot switch the tunnels on: ${why}`);
+  const before = cluster.weftUnderlay;
+  const now = before ?? defaults;
+  const { port = now.port, fallbackPort = now.fallbackPort, allowsPartial = now.allowsPartial } = request;
+  const asked = tryParseCidr(request.subnet ?? now.subnet);
+  const isUsable = asked?.prefix === subnetPrefix && familyOf(asked.address) === 4;
+  if (!isUsable || isSpecial(networkOf(asked).address)) {
+    throw refuse(
+      `the subnet is "${request.subnet}", expected an IPv4 /${subnetPrefix} such as 10.250.0.0/${subnetPrefix}`,
+    );
+  }
+  const subnet = formatCidr(networkOf(asked));
+  if (before !== undefined && subnet !== before.subnet) {
+    throw refuse(`they are on, with the subnet ${before.subnet}. For another one, run 'weft underlay disable' first`);
+  }
+  const clash = used.find((text) => before === undefined && overlaps(asked, tryParseCidr(text) ?? asked));
+  if (clash !== undefined)
+    throw refuse(`their subnet ${subnet} overlaps ${clash}, which is in use: choose another with --subnet`);
+  const six = managers.find((address) => address.startsWith("["));
+  if (six !== undefined) throw refuse(`a manager advertises ${six}, but managers need an IPv4 address for this`);
+  const taken = [gossipPort, cluster.VXLANUDPPort || defaultDataPathPort];
+  if (taken.includes(port) || [...taken, port].includes(fallbackPort)) {
+    throw refuse(`the port and the fallback port must differ from each other, and from ${taken.join(" and ")}`);
+  }
+  return create(UnderlaySettingsSchema, { subnet, port, fallbackPort, allowsPartial });
+}

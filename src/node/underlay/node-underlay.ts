@@ -1,0 +1,331 @@
+import type { Socket } from "node:net";
+import { equals, type MessageInitShape } from "@bufbuild/protobuf";
+import { createClient } from "@connectrpc/connect";
+import { anySignal, KeyedMutex, withSignal } from "../../base/async.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import { formatCidr, formatHostPort, type IpAddress, isUnspecified, overlaps } from "../../base/ip.ts";
+import { managerServerName, type NodeCredentials } from "../../swarm/ca/model.ts";
+import { dialManager } from "../../swarm/connection.ts";
+import { hostSubnetsOf } from "../../swarm/host-options.ts";
+import type { Joiner, Member } from "../../swarm/membership.ts";
+import { Rounds } from "../../swarm/state/rounds.ts";
+import {
+  type Directory,
+  decodeDirectory,
+  type HostTunnels,
+  hostEndpoints,
+  newPrivateKey,
+  publicKeyOf,
+  type Tunnels,
+} from "../../underlay/mod.ts";
+import {
+  Underlay,
+  type UnderlayDirectory,
+  UnderlayDirectorySchema,
+  type UnderlayOfferSchema,
+} from "../../wire/gen/underlay_pb.ts";
+import type { ActiveNode } from "../active-node.ts";
+import type { Enrolled } from "../agent/enrolment.ts";
+import { type ToldAddresses, toldAddresses } from "../own-address.ts";
+import type { SwarmOptions } from "../swarm-options.ts";
+import { connectForDatagrams, resolveDoors } from "./doors.ts";
+import { type UnderlayRecord, UnderlayRecords } from "./record.ts";
+
+/** The rest of the node, as its tunnels need it. */
+export interface UnderlayOwner {
+  readonly member: () => Member | undefined;
+  readonly node: () => ActiveNode | undefined;
+  /** Called when the managers want this node to go on at its tunnel address. */
+  readonly onHidden: (address: IpAddress) => void;
+}
+
+type Offer = MessageInitShape<typeof UnderlayOfferSchema>;
+
+const callMs = 15_000;
+/** A join waits this long for a tunnel to a manager, and then goes on without one. */
+const firstTunnelMs = 8000;
+/** How often the doors' names are resolved again while no manager is reached. */
+const resolveEveryMs = 5000;
+
+/** This node's part in the swarm's tunnels. It lasts while the node changes its role or its address. */
+export class NodeUnderlay implements AsyncDisposable {
+  readonly #options: SwarmOptions;
+  readonly #owner: UnderlayOwner;
+  readonly #closed: AbortSignal;
+  readonly #records: UnderlayRecords;
+  readonly #changing = new KeyedMutex();
+  readonly #following: Rounds;
+  readonly #offering: Rounds;
+  #open: { readonly tunnels: Tunnels; record: UnderlayRecord; directory: Directory } | undefined;
+  /** The latest directory from a session, until it is followed. */
+  #told: UnderlayDirectory | undefined;
+  /** The offer that a manager has accepted last. */
+  #accepted = "";
+  #doors: readonly IpAddress[] = [];
+  #resolvedAt = Number.NEGATIVE_INFINITY;
+  /** The credentials of a node that is still joining. */
+  #joiner: NodeCredentials | undefined;
+
+  constructor(options: SwarmOptions, owner: UnderlayOwner, closed: AbortSignal) {
+    this.#options = options;
+    this.#owner = owner;
+    this.#closed = closed;
+    this.#records = new UnderlayRecords(options);
+    this.#following = new Rounds(() => this.#follow(), { ...options, name: "follow the tunnels' directory" });
+    this.#offering = new Rounds(() => this.#offer(), { ...options, name: "enter the tunnels" });
+  }
+
+  /** Undefined if the swarm has no tunnels. */
+  report(): HostTunnels | undefined {
+    return this.#open?.tunnels.report();
+  }
+
+  get fault(): string {
+    return this.#open?.tunnels.fault ?? "";
+  }
+
+  /** Opens the tunnels that this node had before a restart. */
+  async resume(): Promise<void> {
+    await this.#changing.run("", async () => {
+      const record = this.#open === undefined ? await this.#records.load() : undefined;
+      if (record !== undefined) await this.#openWith(record, { isChangingOver: false });
+    });
+  }
+
+  /**
+   * Enters the tunnels of a swarm that has just admitted this node, if it has any, and waits for the first one.
+   * @throws {EngineError | ConnectError} if this host cannot have them; the managers have removed the node then.
+   */
+  async join(
+    { addresses, remoteAddresses: doors }: Joiner,
+    { identity: { nodeId }, credentials: own, underlayAt }: Enrolled,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (underlayAt === undefined) return;
+    await this.remove();
+    this.#joiner = own;
+    const told = await toldAddresses({ addresses, managers: [{ nodeId: "", address: underlayAt }] });
+    const { transport, close } = dialManager(underlayAt, {
+      kind: "root",
+      rootPem: own.rootPem,
+      serverName: managerServerName,
+      own,
+    });
+    using _connection = { [Symbol.dispose]: close };
+    const enter = (offer: Offer) =>
+      createClient(Underlay, transport).enter({ ...offer, isJoining: true }, { signal, timeoutMs: callMs });
+    await this.#changing.run("", async () => {
+      const first = { nodeId, doors, privateKey: newPrivateKey(this.#options.random), directory: await enter({}) };
+      await this.#openWith(first, { isChangingOver: false });
+      const open = this.#open;
+      if (open === undefined) return;
+      const fault = open.tunnels.fault || this.#subnetFault(open.directory);
+      if (fault !== "") {
+        await enter({ fault }).catch(() => {}); // it answers with the same fault
+        throw new EngineError(
+          "unsupported",
+          `cannot join, because this swarm connects its hosts by WireGuard tunnels: ${fault}`,
+        );
+      }
+      await this.#take(await enter(this.#offerOf(told)));
+    });
+    await this.#untilManager(anySignal(signal, this.#options.clock.timeout(firstTunnelMs))).catch(() =>
+      signal.throwIfAborted(),
+    );
+  }
+
+  /** Called with each message of a session. */
+  tell(directory: UnderlayDirectory): void {
+    if (directory.settings === undefined && this.#open === undefined && this.#told === undefined) return;
+    this.#told = directory;
+    this.#following.ring();
+  }
+
+  /** Called when the node or its host may have other addresses, or the node another role. */
+  lookAgain(): void {
+    if (this.#open === undefined) return;
+    this.#open.tunnels.set(this.#settingOf(this.#open.directory));
+    this.#offering.ring();
+  }
+
+  /** This node's tunnel address, if only tunnels reach it. */
+  get hiddenAddress(): IpAddress | undefined {
+    return this.#own()?.kept.length === 0 ? this.#own()?.address : undefined;
+  }
+
+  /** The address for a worker that has lost its own; undefined if nodes without tunnels would not reach it there. */
+  get refuge(): IpAddress | undefined {
+    return this.#open?.directory.hasPlainNodes === false ? this.#own()?.address : undefined;
+  }
+
+  /**
+   * The `host:port` of a manager inside the tunnels, for a node that only they reach. Its session then survives a change
+   * of its host's address. Undefined for other nodes, and while that tunnel does not work.
+   */
+  wayTo(nodeId: string): { readonly address: string; readonly isAlive: boolean } | undefined {
+    const way = this.hiddenAddress === undefined ? undefined : this.#open?.tunnels.wayTo(nodeId);
+    if (way === undefined) return undefined;
+    const { address, managerAddress } = way.manager;
+    return { address: formatHostPort(address, Number(managerAddress.split(":").at(-1))), isAlive: way.isAlive };
+  }
+
+  /** Takes the connection of a node that cannot send UDP. */
+  accept(nodeId: string, socket: Socket): void {
+    if (this.#open === undefined) socket.destroy();
+    else this.#open.tunnels.accept(nodeId, socket);
+  }
+
+  /** Removes the tunnels and their key. */
+  async remove(): Promise<void> {
+    this.#told = undefined;
+    await this.#changing.run("", () => this.#remove());
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#following[Symbol.dispose]();
+    this.#offering[Symbol.dispose]();
+    await this.#changing.run("", async () => await this.#open?.tunnels[Symbol.asyncDispose]());
+  }
+
+  #own(): Directory["members"][number] | undefined {
+    return this.#open?.directory.members.find(({ nodeId }) => nodeId === this.#open?.record.nodeId);
+  }
+
+  async #follow(): Promise<void> {
+    await this.#changing.run("", async () => {
+      const [told, member] = [this.#told, this.#owner.member()];
+      if (told === undefined || member === undefined || this.#closed.aborted) return;
+      if (this.#open === undefined) {
+        const doors = member.role === "manager" ? [] : member.managers.map(({ address }) => address);
+        const record = {
+          nodeId: member.nodeId,
+          doors,
+          privateKey: newPrivateKey(this.#options.random),
+          directory: told,
+        };
+        if (told.settings !== undefined) await this.#records.save(record);
+        await this.#openWith(record, { isChangingOver: true });
+      } else await this.#take(told);
+      if (this.#told === told) this.#told = undefined;
+    });
+    this.#offering.ring();
+  }
+
+  async #take(told: UnderlayDirectory): Promise<void> {
+    const [open, directory] = [this.#open, decodeDirectory(told)];
+    if (directory === undefined) return await this.#remove();
+    if (open === undefined || equals(UnderlayDirectorySchema, told, open.record.directory)) return;
+    open.directory = directory;
+    open.tunnels.set(this.#settingOf(directory));
+    const record = { ...open.record, directory: told };
+    await this.#records.save(record);
+    open.record = record;
+  }
+
+  async #remove(): Promise<void> {
+    await this.#open?.tunnels.remove(this.#closed);
+    await this.#records.remove();
+    this.#open = undefined;
+    this.#accepted = "";
+    this.#joiner = undefined;
+    this.#doors = [];
+    this.#resolvedAt = Number.NEGATIVE_INFINITY;
+  }
+
+  async #openWith(record: UnderlayRecord, { isChangingOver }: { readonly isChangingOver: boolean }): Promise<void> {
+    const directory = decodeDirectory(record.directory);
+    const { openTunnels } = this.#options;
+    if (directory === undefined || openTunnels === undefined) return;
+    const tunnels = await openTunnels({
+      ...{ nodeId: record.nodeId, privateKey: record.privateKey, isChangingOver, setting: this.#settingOf(directory) },
+      connect: async (manager, signal) => {
+        const credentials = this.#owner.node()?.credentials ?? this.#joiner;
+        if (credentials === undefined) throw new Error("this node has no certificate at the moment");
+        return await connectForDatagrams(
+          manager,
+          { directory: this.#open?.directory ?? directory, doors: record.doors, credentials },
+          signal,
+        );
+      },
+    });
+    this.#open = { tunnels, record, directory };
+    let { fault } = tunnels;
+    tunnels.looked.listen(() => {
+      if (fault !== "" && tunnels.fault === "") this.#offering.ring();
+      fault = tunnels.fault;
+      this.#owner.node()?.followTunnels();
+      if (!tunnels.reachesManager) void this.#resolve(record.doors); // never rejects
+    });
+    void this.#resolve(record.doors); // never rejects
+  }
+
+  #settingOf(directory: Directory): Parameters<Tunnels["set"]>[0] {
+    const member = this.#owner.member();
+    const listen = member?.role === "manager" ? member.addresses.listen : undefined;
+    const manager = listen && {
+      address: isUnspecified(listen.address) ? undefined : listen.address,
+      port: listen.portHostOrder,
+    };
+    return { directory, doors: this.#doors, manager };
+  }
+
+  async #resolve(doors: readonly string[]): Promise<void> {
+    const { clock } = this.#options;
+    if (clock.now() - this.#resolvedAt < resolveEveryMs) return;
+    // A name server that does not answer gets one question at a time.
+    this.#resolvedAt = Number.POSITIVE_INFINITY;
+    const found = await resolveDoors(doors);
+    this.#resolvedAt = clock.now();
+    if (found.length === 0 || found.join() === this.#doors.join()) return;
+    this.#doors = found;
+    this.lookAgain();
+  }
+
+  /** Tells a manager this node's key and addresses, if they have changed. */
+  async #offer(): Promise<void> {
+    const node = this.#owner.node();
+    if (node === undefined || this.#open?.tunnels.fault !== "") return;
+    const offer = this.#offerOf(node);
+    const text = JSON.stringify(offer);
+    if (text === this.#accepted && this.#own() !== undefined) return;
+    const { signal } = node;
+    try {
+      const transport = await node.agent.registered(signal);
+      const answer = await createClient(Underlay, transport).enter(offer, { signal, timeoutMs: callMs });
+      const own = decodeDirectory(answer)?.members.find(({ nodeId }) => nodeId === node.nodeId);
+      this.#accepted = own === undefined ? "" : text;
+      if (own?.kept.length === 0 && own.address !== node.advertiseAddress) this.#owner.onHidden(own.address);
+    } catch (error) {
+      if (!signal.aborted)
+        throw new Error(`no manager has taken this node's WireGuard key: ${messageOf(error)}`, { cause: error });
+    }
+  }
+
+  #offerOf({ advertiseAddress, dataPathAddress }: ToldAddresses): Offer {
+    const open = this.#open;
+    return open === undefined
+      ? {}
+      : {
+          publicKey: publicKeyOf(open.record.privateKey),
+          addresses: [...new Set([advertiseAddress, dataPathAddress])],
+          endpoints: [...hostEndpoints(this.#options.kernel.links("host"), open.directory.subnet)],
+        };
+  }
+
+  #subnetFault({ subnet }: Directory): string {
+    const clash = hostSubnetsOf(this.#options).find((route) => route.prefix > 1 && overlaps(route, subnet));
+    return clash === undefined
+      ? ""
+      : `their subnet ${formatCidr(subnet)} overlaps this host's route to ${formatCidr(clash)}`;
+  }
+
+  async #untilManager(signal: AbortSignal): Promise<void> {
+    const tunnels = this.#open?.tunnels;
+    if (tunnels === undefined) return;
+    const reached = Promise.withResolvers<void>();
+    using _listening = tunnels.looked.listen(() => {
+      if (tunnels.reachesManager) reached.resolve();
+    });
+    await withSignal(reached.promise, signal);
+  }
+}

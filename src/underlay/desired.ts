@@ -1,0 +1,155 @@
+import type { Cidr, IpAddress, IpFamily } from "../base/ip.ts";
+import { formatCidr } from "../base/ip.ts";
+import { gossipPort } from "../gossip/mod.ts";
+import { hostRoutingTable, type KernelObject, type Rule } from "../kernel/mod.ts";
+import { forwardMark, gatewayBridgeName } from "../network/mod.ts";
+import { blockOf, tunnelAddress } from "./addresses.ts";
+import type { Directory, Member } from "./directory.ts";
+import { underlayDevice } from "./host.ts";
+import { largestMtu } from "./path-mtu.ts";
+import { probeMagic } from "./probe-codec.ts";
+
+export interface PeerRoute {
+  readonly member: Member;
+  readonly mtuBytes: number;
+  /** Whether the tunnel has been ready for traffic. */
+  readonly hasCarried: boolean;
+}
+
+/** Everything on which this host's kernel objects depend. */
+export interface HostState {
+  readonly directory: Directory;
+  readonly own: Member;
+  readonly peers: readonly PeerRoute[];
+  /** Whether the tunnels are new in a working swarm. Traffic then goes its old way until a tunnel is ready. */
+  readonly isChangingOver: boolean;
+  /** The node's kept addresses that no other link has, such as a cloud's public address. */
+  readonly borrowed: readonly IpAddress[];
+  readonly probePorts: ReadonlyMap<IpFamily, number>;
+  /** The place where this node's manager listens, if it is one. No address means all. */
+  readonly manager: { readonly address: IpAddress | undefined; readonly port: number } | undefined;
+}
+
+/** VXLAN's headers with the inner Ethernet header (RFC 7348 s5). */
+export const vxlanBytes = 50;
+/** The rules come before those of Tailscale (5210) and wg-quick (32764), which take all traffic. */
+const rulePriority = 5100;
+
+const alone = (address: IpAddress): Cidr => ({ address, prefix: 32 });
+
+/** The addresses that belong to a peer's tunnel. */
+export function allowedOf(peer: Member, own: Member, subnet: Cidr): readonly Cidr[] {
+  return [
+    ...[peer.address, ...peer.kept].map(alone),
+    ...(peer.relay === 0 ? [] : [blockOf(subnet, peer.relay)]),
+    ...(own.relay === 0 ? [] : [alone(tunnelAddress(subnet, peer.number, own.relay))]),
+  ];
+}
+
+/** Whether VXLAN may only pass through the tunnels. Nodes without tunnels do not reach a tunnel address anyway. */
+export function isClosed({
+  directory,
+  own,
+  isChangingOver,
+}: Pick<HostState, "directory" | "own" | "isChangingOver">): boolean {
+  return own.kept.length === 0 || !(isChangingOver || directory.hasPlainNodes);
+}
+
+/** The addresses and routes on the device. VXLAN tells containers the MTU of the route to each host by itself. */
+export function deviceObjects({ directory, own, peers, borrowed, isChangingOver }: HostState): readonly KernelObject[] {
+  const { subnet, members } = directory;
+  const [ns, link] = ["host", underlayDevice] as const;
+  const blocks = [0, ...members.flatMap(({ relay }) => (relay === 0 ? [] : relay))];
+  const addresses = blocks.map((relay) => ({
+    ...blockOf(subnet, relay),
+    address: tunnelAddress(subnet, own.number, relay),
+  }));
+  const routes = peers.flatMap(({ member, mtuBytes, hasCarried }) =>
+    [member.address, ...(hasCarried || !isChangingOver ? member.kept : [])].map((address) => {
+      // With this source, answers come back through the tunnel too.
+      return { destination: alone(address), link, source: own.address, table: hostRoutingTable, mtuBytes };
+    }),
+  );
+  return [
+    ...[...addresses, ...borrowed.map(alone)].map((address): KernelObject => ({ kind: "address", ns, link, address })),
+    ...routes.map((route): KernelObject => ({ kind: "route", ns, route })),
+    ...(own.relay === 0 ? [] : [{ kind: "sysctl", ns, key: `net.ipv4.conf.${link}.forwarding`, value: "1" } as const]),
+  ];
+}
+
+/**
+ * The rules and the table, which stay while the device is gone. Of the traffic to a node's kept address, only gossip and
+ * VXLAN take the tunnel. The rule for VXLAN's source port is for the check of the way back (rp_filter).
+ */
+export function hostObjects(state: HostState): readonly KernelObject[] {
+  const { subnet, dataPathPort } = state.directory;
+  const matches: readonly Omit<Rule, "table" | "priority">[] = [
+    { destination: blockOf(subnet, 0) },
+    { destinationPort: dataPathPort },
+    { sourcePort: dataPathPort },
+    { destinationPort: gossipPort },
+  ];
+  return [
+    ...matches.map((match, at): KernelObject => {
+      return { kind: "rule", ns: "host", rule: { ...match, table: hostRoutingTable, priority: rulePriority + at } };
+    }),
+    { kind: "nft-table", ns: "host", table: { family: "inet", name: "weft-underlay", body: tableBody(state) } },
+  ];
+}
+
+function tableBody(state: HostState): string {
+  const { directory, own, peers, probePorts, manager } = state;
+  const { subnet, port, fallbackPort, dataPathPort } = directory;
+  const device = `"${underlayDevice}"`;
+  const when = (condition: boolean, ...rules: readonly string[]) => (condition ? rules : []);
+  const isProbe = `@th,64,32 0x${probeMagic.toString(16)}`;
+  const probes = [...probePorts].map(([family, local]) => ({ local, inFamily: `meta nfproto ipv${family}` }));
+  const toFallback = (protocol: string) => `fib daddr type local ${protocol} dport ${fallbackPort}`;
+  const leastMss = Math.min(largestMtu, ...peers.map(({ mtuBytes }) => mtuBytes)) - vxlanBytes - 40;
+  const chains = {
+    // Probes share WireGuard's port on the wire, so that they open routers for it. They get their own port after the
+    // host's firewall has seen them.
+    "leaving { type filter hook output priority raw": [
+      ...probes.map(({ local, inFamily }) => `${inFamily} udp sport ${local} ${isProbe} udp sport set ${port}`),
+      // A packet that is wrapped again and again ends here, before fragments multiply it.
+      `oifname ${device} udp sport ${port} meta length > ${largestMtu} drop`,
+      `oifname ${device} icmp type redirect drop`,
+      ...when(isClosed(state), `udp dport ${dataPathPort} oifname != { ${device}, "lo" } drop`),
+    ],
+    "probes { type filter hook input priority 300": probes.map(
+      ({ local, inFamily }) => `${inFamily} udp dport ${port} ${isProbe} udp dport set ${local}`,
+    ),
+    "spoofed { type filter hook prerouting priority raw": [
+      `ip saddr ${formatCidr(subnet)} iifname != { ${device}, "lo" } drop`,
+    ],
+    "plain { type filter hook input priority filter - 10": when(
+      isClosed(state),
+      `udp dport ${dataPathPort} iifname != { ${device}, "lo" } drop`,
+    ),
+    "passing { type filter hook forward priority filter - 15": [
+      // Clients of the routing mesh may be behind firewalls that drop ICMP, so they are told the size at the start.
+      `iifname "${gatewayBridgeName}" ct status dnat tcp flags & (syn | ack) == syn | ack tcp option maxseg size set ${leastMss}`,
+      `iifname != ${device} accept`,
+      ...when(
+        own.relay !== 0,
+        `oifname ${device} ip daddr ${formatCidr(blockOf(subnet, own.relay))} udp dport ${port} meta mark set meta mark or ${forwardMark} accept`,
+      ),
+      "ct status dnat accept",
+      "ct state established,related accept",
+      "drop",
+    ],
+    // A published port with the same number comes first.
+    "ports { type nat hook prerouting priority dstnat + 1": [
+      ...when(fallbackPort !== 0 && own.relay !== 0, `${toFallback("udp")} dnat to :${port}`),
+      ...when(fallbackPort !== 0 && manager !== undefined, `${toFallback("tcp")} dnat to :${manager?.port}`),
+      ...when(
+        manager?.address?.includes(".") === true,
+        `ip daddr ${own.address} tcp dport ${manager?.port} dnat ip to ${manager?.address}`,
+      ),
+    ],
+  };
+  return Object.entries(chains)
+    .filter(([, rules]) => rules.length > 0)
+    .map(([head, rules]) => `  chain ${head}; policy accept;\n${rules.map((rule) => `    ${rule}\n`).join("")}  }`)
+    .join("\n");
+}

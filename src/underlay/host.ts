@@ -1,0 +1,21 @@
+import { type Cidr, familyOf, type IpAddress } from "../base/ip.ts";
+import type { LinkInfo } from "../kernel/mod.ts";
+import { isHostAddress } from "./addresses.ts";
+
+export const underlayDevice = "weft-wg";
+
+/** The links of other VPNs, and the bridges of other container and machine managers. */
+const tunnelTypes: ReadonlySet<string> = new Set(["wireguard", "tun", "vxlan"]);
+const guestBridge = /^(docker|br-|virbr|lxc|lxd|podman|cni)/;
+const maxPerFamily = 4;
+
+/** The addresses at which other hosts may reach this one. Pure. */
+export function hostEndpoints(links: readonly LinkInfo[], subnet: Cidr): readonly IpAddress[] {
+  const addresses = links
+    .filter(
+      ({ up, unit, type = "", name }) => up && unit === undefined && !tunnelTypes.has(type) && !guestBridge.test(name),
+    )
+    .flatMap((link) => link.addresses.map(({ address }) => address))
+    .filter((address) => isHostAddress(address, subnet));
+  return [4, 6].flatMap((family) => addresses.filter((address) => familyOf(address) === family).slice(0, maxPerFamily));
+}

@@ -1,0 +1,73 @@
+import type { Instant } from "../base/clock.ts";
+import type { PeerState } from "../kernel/mod.ts";
+
+// WireGuard repeats a lost handshake only after 5 s, and two that cross are both lost. So a peer gets its addresses,
+// and with them traffic and handshakes, only when a path has answered, and one of the two nodes goes first.
+//
+//   absent ──► bare ── a path answers ──► waiting ── leads, sees a handshake, or loses patience ──► open
+//     ▲                                                                                              │
+//     └──────────────── a path answers again, and the keys of the last handshake have expired ───────┘
+
+type Stage =
+  | { readonly kind: "absent" | "bare" }
+  | { readonly kind: "waiting"; readonly since: Instant }
+  | { readonly kind: "open"; readonly since: Instant };
+
+const followerPatienceMs = 1000;
+/** A tunnel that works has a handshake every 120 s, at the latest with the next keepalive. */
+const expiredMs = 150_000;
+/** The time in which the other node, which may go second, has opened its side too. */
+const settleMs = 500;
+
+/** Decides when the device may talk to one peer. Pure. */
+export class Session {
+  readonly #leads: boolean;
+  #stage: Stage = { kind: "bare" };
+  #wasAlive: boolean | undefined;
+  #carriesSince: Instant | undefined;
+
+  constructor(leads: boolean) {
+    this.#leads = leads;
+  }
+
+  get stage(): Stage["kind"] {
+    return this.#stage.kind;
+  }
+
+  /** Whether the two devices have had a handshake, and ours takes the peer's packets. */
+  get isShaken(): boolean {
+    return this.#carriesSince !== undefined && this.#stage.kind === "open";
+  }
+
+  /** Whether both sides have been ready for traffic. It stays true. */
+  hasCarried(now: Instant): boolean {
+    return now - (this.#carriesSince ?? now) >= settleMs;
+  }
+
+  isEager(now: Instant): boolean {
+    const stage = this.#stage;
+    if (stage.kind === "open") return !this.hasCarried(now) && now - stage.since < followerPatienceMs;
+    return stage.kind !== "bare";
+  }
+
+  /** @param found the peer as the device has it. */
+  tick(
+    found: PeerState | undefined,
+    isAlive: boolean,
+    { now, wallMs }: { readonly now: Instant; readonly wallMs: number },
+  ): void {
+    const [isFirst, isBack] = [this.#wasAlive === undefined, isAlive && this.#wasAlive === false];
+    this.#wasAlive = isAlive;
+    const stage = this.#stage;
+    if (found === undefined) this.#stage = { kind: "bare" };
+    // An earlier process has opened it.
+    else if (isFirst && found.allowed.length > 0) this.#stage = { kind: "open", since: now };
+    else if (stage.kind === "open" && isBack && wallMs - found.handshakeMs > expiredMs)
+      this.#stage = { kind: "absent" };
+    else if (stage.kind === "bare" && isAlive) this.#stage = { kind: this.#leads ? "open" : "waiting", since: now };
+    else if (stage.kind === "waiting" && (found.handshakeMs > 0 || now - stage.since >= followerPatienceMs)) {
+      this.#stage = { kind: "open", since: now };
+    }
+    if (this.#stage.kind === "open" && (found?.handshakeMs ?? 0) > 0) this.#carriesSince ??= now;
+  }
+}
