@@ -37,7 +37,7 @@ const rulePriority = 5100;
 
 const alone = (address: IpAddress): Cidr => ({ address, prefix: 32 });
 
-/** The addresses that belong to a peer's tunnel. */
+/** The addresses that belong to a peer's tunnel. Its address behind this host comes last, if this host is a relay. */
 export function allowedOf(peer: Member, own: Member, subnet: Cidr): readonly Cidr[] {
   return [
     ...[peer.address, ...peer.kept].map(alone),

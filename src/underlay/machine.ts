@@ -120,7 +120,10 @@ export class UnderlayMachine {
       datagrams.push(...asks.map((ask) => this.#encodeAsk(peer, ask, now)));
       session.tick(state, paths.isAlive, time);
       const endpoint = paths.current !== before || state?.endpoint === undefined ? paths.current?.to : elsewhere;
-      if (session.stage === "open") peers.push({ key: member.key, endpoint, allowed: peer.allowed, keepaliveS });
+      // A relay forwards nothing to a peer that it reaches through another relay, which might send it back.
+      const isBeyond = this.#around.own.relay !== 0 && paths.current?.kind === "relayed";
+      const allowed = isBeyond ? peer.allowed.slice(0, -1) : peer.allowed;
+      if (session.stage === "open") peers.push({ key: member.key, endpoint, allowed, keepaliveS });
       else if (session.stage !== "absent")
         peers.push({ key: member.key, endpoint: undefined, allowed: [], keepaliveS: 0 });
     }
