@@ -269,8 +269,9 @@ export class LiveContainer {
 
   /** @throws {EngineError} `conflict` in Docker's words. */
   assertRunning(): void {
-    // compat:
-    if (this.nextStart !== undefined) {
+    const { state } = this.record;
+    // compat: this also holds while the start is under way, as `docker ps` shows it.
+    if (this.nextStart !== undefined || (state.kind === "exited" && state.willRestart === true)) {
       throw new EngineError("conflict", `Container ${this.id} is restarting, wait until the container is running`);
     }
     // compat:
