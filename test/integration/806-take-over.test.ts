@@ -30,7 +30,7 @@ test("weft take-over brings a host of Docker with all that it has, and back", as
   t.diagnostic(`a client of a published port saw nothing for ${await client.longestGapMs(host)} ms`);
   await host.ok("docker version -f '{{.Server.Platform.Name}}' | grep -q Weft");
   await eventually("what ran runs again", patience(30_000), async () => {
-    const running = (await host.ok("docker ps --format '{{.Names}}'")).split("\n");
+    const running = (await host.ok("docker ps -f status=running --format '{{.Names}}'")).split("\n");
     return running.length === 7;
   });
   assert.deepEqual(unnamedDifferences(before, await inspectAll(host)), []);

@@ -28,7 +28,8 @@ async function killAt(host: WholeHost, point: string, words = ""): Promise<void>
 /** Waits until what ran runs again, and checks its files. */
 async function checkWhole(host: WholeHost, engine: "Docker" | "Weft"): Promise<void> {
   await eventually("what ran runs again", patience(60_000), async () => {
-    return (await host.run("docker ps --format '{{.Names}}' | sort | xargs")).stdout === "always web\n";
+    const { stdout } = await host.run("docker ps -f status=running --format '{{.Names}}' | sort | xargs");
+    return stdout === "always web\n";
   });
   assert.equal(await host.ok("docker exec web cat /files/one /own"), "first\nfirst");
   assert.equal((await host.run("test -e /run/weft/weftd.pid")).code === 0, engine === "Weft");

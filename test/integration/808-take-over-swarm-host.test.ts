@@ -78,7 +78,7 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     await host.ok("ls /run/docker/netns/1-*; weft take-over");
     assert.equal(await host.ok("ls /run/docker/netns"), "");
     await eventually("the container runs again", patience(60_000), async () => {
-      return (await host.ok("docker ps -q --filter name=member")) !== "";
+      return (await host.ok("docker ps -q -f status=running -f name=member")) !== "";
     });
     await reaches(worker);
   });

@@ -22,7 +22,7 @@ test("a Debian with docker.io is taken over and given back", { timeout: 1_800_00
     host.copyIn(await toolboxArchive(), "opt/toolbox.tar");
     host.copyIn(file, "opt/weft.deb");
     const ok = (script: string) => host.ok("sh", "-c", script);
-    const running = () => ok("docker ps --format '{{.Names}}' | sort");
+    const running = () => ok("docker ps -f status=running --format '{{.Names}}' | sort");
 
     await eventually("dockerd answers", 60_000, async () => (await host.run("docker", "version")).code === 0);
     await ok(`docker import --change 'CMD ["sleep", "100000"]' /opt/toolbox.tar toolbox`);

@@ -100,7 +100,7 @@ async function hostByHost(t: import("node:test").TestContext, lab: TestLab, mana
     await eventually(
       "the task runs here",
       60_000,
-      async () => (await second("ps", "-q", "--filter", "name=web")) !== "",
+      async () => (await second("ps", "-q", "-f", "status=running", "-f", "name=web")) !== "",
     );
     assert.deepEqual(await tasksOf(manager.ok, "web"), tasks);
     await second("run", "-d", "--name", "client", "--network", "cloth", image, "sleep", "9999");
@@ -115,7 +115,7 @@ async function hostByHost(t: import("node:test").TestContext, lab: TestLab, mana
     await eventually(
       "the task runs here",
       60_000,
-      async () => (await first("ps", "-q", "--filter", "name=web")) !== "",
+      async () => (await first("ps", "-q", "-f", "status=running", "-f", "name=web")) !== "",
     );
     assert.deepEqual(await tasksOf(first, "web"), tasks);
     await reachAll(second, 2);
