@@ -156,6 +156,8 @@ export interface Rule {
   /** With 0 the rule is for all packets, marked or not. */
   readonly mark?: number;
   readonly destination?: Cidr;
+  /** The number of the protocol above IP. */
+  readonly protocol?: number;
   /** The ports of TCP and UDP, in host order. */
   readonly sourcePort?: number;
   readonly destinationPort?: number;
@@ -281,9 +283,16 @@ export function objectKey(object: KernelObject): string {
 }
 
 /** A rule without its priority, such as `mark 7 table 7`. */
-export function describeRule({ mark, destination, sourcePort, destinationPort, table }: Rule): string {
+export function describeRule({ mark, destination, protocol, sourcePort, destinationPort, table }: Rule): string {
   const to = destination && `${destination.address}/${destination.prefix}`;
-  const fields = Object.entries({ mark: mark || undefined, to, sport: sourcePort, dport: destinationPort, table });
+  const fields = Object.entries({
+    mark: mark || undefined,
+    to,
+    protocol,
+    sport: sourcePort,
+    dport: destinationPort,
+    table,
+  });
   return fields.flatMap(([name, value]) => (value === undefined ? [] : `${name} ${value}`)).join(" ");
 }
 

@@ -34,6 +34,7 @@ export interface HostState {
 export const vxlanBytes = 50;
 /** The rules come before those of Tailscale (5210) and wg-quick (32764), which take all traffic. */
 const rulePriority = 5100;
+const espProtocol = 50;
 
 const alone = (address: IpAddress): Cidr => ({ address, prefix: 32 });
 
@@ -79,7 +80,8 @@ export function deviceObjects({ directory, own, peers, borrowed, isChangingOver 
 
 /**
  * The rules and the table, which stay while the device is gone. Of the traffic to a node's kept address, only gossip and
- * VXLAN take the tunnel. The rule for VXLAN's source port is for the check of the way back (rp_filter).
+ * VXLAN take the tunnel. The rules for VXLAN's source port and for encrypted networks' ESP are for the check of the way
+ * back (rp_filter).
  */
 export function hostObjects(state: HostState): readonly KernelObject[] {
   const { subnet, dataPathPort } = state.directory;
@@ -88,6 +90,7 @@ export function hostObjects(state: HostState): readonly KernelObject[] {
     { destinationPort: dataPathPort },
     { sourcePort: dataPathPort },
     { destinationPort: gossipPort },
+    { protocol: espProtocol },
   ];
   return [
     ...matches.map((match, at): KernelObject => {

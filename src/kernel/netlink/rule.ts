@@ -7,7 +7,7 @@ const RTM_NEWRULE = 32;
 const RTM_DELRULE = 33;
 const RTM_GETRULE = 34;
 /** linux/fib_rules.h */
-const FRA = { DST: 1, PRIORITY: 6, FWMARK: 10, TABLE: 15, SPORT_RANGE: 23, DPORT_RANGE: 24 } as const;
+const FRA = { DST: 1, PRIORITY: 6, FWMARK: 10, TABLE: 15, IP_PROTO: 22, SPORT_RANGE: 23, DPORT_RANGE: 24 } as const;
 const FR_ACT_TO_TBL = 1;
 const AF_INET = 2;
 const AF_INET6 = 10;
@@ -28,7 +28,7 @@ export function dumpRules(): MessageBuilder {
 
 /** struct fib_rule_hdr: family, dst and src prefix, tos, table, two reserved, action (u8 each), flags (u32). */
 function ruleMessage(type: number, extraFlags: number, rule: Rule): MessageBuilder {
-  const { family, mark, destination, sourcePort, destinationPort, table, priority } = rule;
+  const { family, mark, destination, protocol, sourcePort, destinationPort, table, priority } = rule;
   const message = new MessageBuilder(type, flags.request | flags.acknowledge | extraFlags)
     .raw(
       Uint8Array.of(
@@ -49,6 +49,7 @@ function ruleMessage(type: number, extraFlags: number, rule: Rule): MessageBuild
     .u32(FRA.PRIORITY, priority);
   if (mark !== undefined) message.u32(FRA.FWMARK, mark);
   if (destination !== undefined) message.bytes(FRA.DST, ipToBytes(destination.address));
+  if (protocol !== undefined) message.u8(FRA.IP_PROTO, protocol);
   // A range is its first and its last port, u16 each.
   if (sourcePort !== undefined) message.u32(FRA.SPORT_RANGE, sourcePort * 0x10001);
   if (destinationPort !== undefined) message.u32(FRA.DPORT_RANGE, destinationPort * 0x10001);
@@ -60,7 +61,9 @@ export function decodeRule(message: NetlinkMessage): Rule {
   const { fixed, attributes } = splitPayload(message, "fib_rule_hdr", 12);
   const [mark, from, to] = [FRA.FWMARK, FRA.SPORT_RANGE, FRA.DPORT_RANGE].map((type) => attributes.u32(type));
   const destination = attributes.sized(FRA.DST, 4, 16);
+  const protocol = attributes.u8(FRA.IP_PROTO);
   return {
+    ...(protocol !== undefined && { protocol }),
     ...(mark !== undefined && { mark }),
     ...(destination !== undefined && { destination: { address: ipFromBytes(destination), prefix: fixed.getUint8(1) } }),
     ...(from !== undefined && { sourcePort: from & 0xffff }),
