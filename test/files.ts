@@ -276,6 +276,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "full-kernel/351-encryption-dockerd": ["network/drivers/overlay/encryption"],
   "full-kernel/352-doctor-encryption": ["doctor", "network/drivers/overlay/encryption"],
   "full-kernel/354-doctor-tables": ["doctor/host"],
+  "full-kernel/355-underlay": ["underlay", "kernel/wireguard"],
   "full-kernel/353-http-routing": ["http-routing", "network/drivers/overlay/encryption"],
   "full-kernel/620-cgroup2": ["engine/cgroups"],
   "full-kernel/621-systemd": ["engine/cgroups", "daemon/cgroup-driver.ts"],
