@@ -227,6 +227,7 @@ test("tunnels in a working swarm", { timeout: 1_200_000 }, async (t) => {
       await refuses(1, { subnet: "10.250.0.0/24" }, /expected an IPv4 \/16/);
       await refuses(1, { subnet: "10.30.0.0/16" }, /overlaps 10\.30\.10\.0\/24/);
       await refuses(1, { port: 4789 }, /must differ/);
+      await refuses(1, { fallbackPort: 22 }, /would lose SSH/);
       await refuses(1, { port: 70_000 }, /port/);
       assert.deepEqual(await askUnderlay(lab, 1, ""), { isEnabled: false, nodes: [] });
     });

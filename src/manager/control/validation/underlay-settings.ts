@@ -10,6 +10,7 @@ import { type UnderlaySettings, UnderlaySettingsSchema } from "../../../wire/gen
 
 /** The subnet is from the range for benchmarks (RFC 2544), which LANs, carriers and Tailscale leave alone. */
 const defaults = { subnet: "198.19.0.0/16", port: 51820, fallbackPort: 0, allowsPartial: false } as const;
+const sshPort = 22;
 
 /**
  * The settings after a request. What it does not name stays as it is. Pure.
@@ -47,6 +48,9 @@ export function settingsFor(
   const taken = [gossipPort, cluster.VXLANUDPPort || defaultDataPathPort];
   if (taken.includes(port) || [...taken, port].includes(fallbackPort)) {
     throw refuse(`the port and the fallback port must differ from each other, and from ${taken.join(" and ")}`);
+  }
+  if (fallbackPort === sshPort) {
+    throw refuse(`managers and relays would lose SSH with the fallback port ${sshPort}: choose another, such as 443`);
   }
   return create(UnderlaySettingsSchema, { subnet, port, fallbackPort, allowsPartial });
 }
