@@ -252,3 +252,18 @@ test("tunnels in a working swarm", { timeout: 1_200_000 }, async (t) => {
     });
   });
 });
+
+test("a join that is killed after it got its place goes on, and the host keeps its address", async () => {
+  await withLab("wkilledwg", 2, async (lab) => {
+    await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
+    await askUnderlay(lab, 1, "/enable", {});
+    const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");
+    await restart(lab, 2, { environment: { WEFT_CRASH_AFTER: "swarm.tunnels-entered" } });
+    const { stderr } = await lab.docker(2, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
+    assert.match(stderr, /EOF|connection reset/);
+    await restart(lab, 2);
+    await eventually("host2 has joined", 60_000, async () => (await nodeNames(lab)).includes("host2"));
+    await untilPath(lab, [1, 2], /^direct/);
+    assert.equal(await lab.ok(2, "info", "-f", "{{.Swarm.NodeAddr}}"), lab.host(2).address);
+  });
+});

@@ -33,6 +33,14 @@ export function hiddenNodes(nodes: readonly Node[]): readonly Node[] {
   return nodes.filter(({ weftUnderlay }) => weftUnderlay?.addresses.length === 0);
 }
 
+/** The nodes that interrupted joins from this address have left. They never had a session, but would keep the address. */
+export function earlierTries(nodes: readonly Node[], seenFrom: string): readonly Node[] {
+  return nodes.filter(
+    ({ description, weftUnderlay: place }) =>
+      description === undefined && place?.seenAt === seenFrom && place.addresses.length > 0,
+  );
+}
+
 /** @throws {ConnectError} if a node without tunnels would not reach all others. */
 export function checkPlainJoiner(nodes: readonly Node[], { allowsPartial }: UnderlaySettings): void {
   const hidden = hiddenNodes(nodes);

@@ -17,7 +17,15 @@ import {
   type UnderlayOffer,
   UnderlayPlaceSchema,
 } from "../../wire/gen/underlay_pb.ts";
-import { hiddenNodes, membersOf, namesOf, placeFor, plainNodes, planRelays } from "../allocator/underlay.ts";
+import {
+  earlierTries,
+  hiddenNodes,
+  membersOf,
+  namesOf,
+  placeFor,
+  plainNodes,
+  planRelays,
+} from "../allocator/underlay.ts";
 import { deleteNode } from "./certificates.ts";
 import { settingsFor } from "./validation/underlay-settings.ts";
 
@@ -103,8 +111,10 @@ export class UnderlayRegistry implements Disposable {
       if (settings === undefined) return undefined;
       try {
         if (offer.fault !== "") throw new ConnectError(offer.fault, Code.FailedPrecondition);
-        const others = draft.list("node").filter(({ id }) => id !== node.id);
-        const place = placeFor(offer, { node, others, settings, seenFrom: caller.address });
+        const others = () => draft.list("node").filter(({ id }) => id !== node.id);
+        const stale = offer.isJoining ? earlierTries(others(), caller.address) : [];
+        for (const { weftUnderlay: _, ...earlier } of stale) draft.put("node", earlier);
+        const place = placeFor(offer, { node, others: others(), settings, seenFrom: caller.address });
         const isSame = node.weftUnderlay !== undefined && equals(UnderlayPlaceSchema, node.weftUnderlay, place);
         if (!isSame) draft.put("node", { ...node, weftUnderlay: place });
         for (const changed of planRelays(draft.list("node"))) draft.put("node", changed);
