@@ -46,7 +46,7 @@ function usedSubnets(network: Network): readonly IPAMConfig[] {
 
 /**
  * One address on a network, with its subnet's mask. Taken addresses are those in stored objects, and the store
- * indexes them.
+ * indexes them. An address that was released a moment ago is only chosen if its subnet has no other.
  *
  * @param wanted with or without mask, as given by the user; empty for any.
  * @throws {EngineError} `exhausted`, `forbidden` if taken, `invalid` if outside.
@@ -73,9 +73,10 @@ export function allocateAddress(view: ClaimsView, network: Network, wanted: stri
         view.isHeld(reservedClaim(network.id, address)),
     };
     const last = pointers.last(network.id, config.subnet);
+    const isAvoided = (address: IpAddress) => view.isResting(addressClaim(network.id, address));
     try {
       const address = ipam.chooseAddress(use, {
-        ...(ip === undefined ? {} : { wanted: ip }),
+        ...(ip === undefined ? { isAvoided } : { wanted: ip }),
         ...(last === undefined ? {} : { last }),
       });
       if (ip === undefined) pointers.move(network.id, config.subnet, address);

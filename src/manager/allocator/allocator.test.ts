@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { systemClock } from "../../base/clock.ts";
 import { parseCidr } from "../../base/ip.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { vnisOf } from "../../swarm/state/network-facts.ts";
 import { type Draft, ObjectStore } from "../../swarm/state/objects.ts";
+import { restMs } from "../../swarm/state/resting-addresses.ts";
 import { type Network, NetworkSchema, NodeSchema, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { NetworkAttachmentConfigSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { HandClock } from "../orchestrator/testing.ts";
 import { AddressPointers } from "./addresses.ts";
 import { allocateNodes, attachTask, networksOn } from "./attachments.ts";
 import { allocateNetwork } from "./networks.ts";
@@ -73,12 +74,10 @@ describe("allocateNetwork()", () => {
 });
 
 describe("addresses", () => {
-  async function cluster() {
-    const objects = await ObjectStore.load({
-      store: new MemoryStore(),
-      seal: aesSeal(new Uint8Array(32)),
-      clock: systemClock,
-    });
+  const open = (store: MemoryStore, clock = new HandClock()) =>
+    ObjectStore.load({ store, seal: aesSeal(new Uint8Array(32)), clock });
+  async function cluster(store = new MemoryStore(), clock = new HandClock()) {
+    const objects = await open(store, clock);
     const [ingress, net] = several(plain("ingress", { ingress: true }), plain("net"));
     await objects.write((draft) => {
       draft.put("network", ingress as Network);
@@ -120,12 +119,44 @@ describe("addresses", () => {
     assert.deepEqual(ofNode("n1"), ["ingress 10.0.0.2/24"]);
   });
 
-  it("are not reused until the search wraps, but are by a new leader; static ones are honoured or refused", async () => {
+  const fail = (draft: Draft, id: string) => {
+    const { networks = [] } = draft.get("task", id) ?? {};
+    draft.put("task", create(TaskSchema, { id, nodeId: "n1", status: { state: TaskState.FAILED }, networks }));
+  };
+
+  it("of an ended task are not given away by a follower that begins to lead, nor by a restarted manager", async () => {
+    const store = new MemoryStore();
+    const leader = await cluster(store);
+    const follower = await open(store);
+    const pointers = new AddressPointers();
+    assert.equal(await attach(leader, pointers, "failed"), "10.0.1.2/24");
+    assert.equal(await attach(leader, pointers, "removed"), "10.0.1.4/24");
+    await leader.write((draft) => {
+      fail(draft, "failed");
+      draft.delete("task", "removed");
+    });
+    assert.equal(await attach(follower, new AddressPointers(), "t1"), "10.0.1.5/24");
+    assert.notEqual(await attach(await open(store), new AddressPointers(), "t2"), "10.0.1.2/24");
+  });
+
+  it("are not given away in the commit that releases them, unless they are asked for", async () => {
     const objects = await cluster();
+    assert.equal(await attach(objects, new AddressPointers(), "t1"), "10.0.1.2/24");
+    const released = objects.write((draft) => fail(draft, "t1"));
+    assert.equal(await attach(objects, new AddressPointers(), "t2"), "10.0.1.4/24");
+    await released;
+    assert.equal(await attach(objects, new AddressPointers(), "t3", ["10.0.1.2"]), "10.0.1.2/24");
+  });
+
+  it("are not reused until the search wraps and they have rested; static ones are honoured or refused", async () => {
+    const clock = new HandClock();
+    const objects = await cluster(new MemoryStore(), clock);
     const pointers = new AddressPointers();
     assert.equal(await attach(objects, pointers, "t1"), "10.0.1.2/24");
     await objects.write((draft) => draft.delete("task", "t1"));
-    assert.equal(await attach(objects, pointers, "t2"), "10.0.1.4/24");
+    assert.equal(await attach(objects, new AddressPointers(), "early"), "10.0.1.4/24");
+    clock.moveTo(restMs);
+    assert.equal(await attach(objects, pointers, "t2"), "10.0.1.5/24");
     assert.equal(await attach(objects, new AddressPointers(), "t3"), "10.0.1.2/24");
     assert.equal(await attach(objects, pointers, "t4", ["10.0.1.77"]), "10.0.1.77/24");
     await assert.rejects(attach(objects, pointers, "t5", ["10.0.1.77"]), /Address already in use/);
@@ -137,14 +168,7 @@ describe("addresses", () => {
     const pointers = new AddressPointers();
     for (let i = 0; i < 252; i++) await attach(objects, pointers, `t${i}`);
     await assert.rejects(attach(objects, pointers, "more"), /no available IPv4 addresses/);
-    await objects.write((draft) => {
-      const task = draft.get("task", "t9");
-      if (task !== undefined)
-        draft.put("task", {
-          ...task,
-          status: { ...(task.status as NonNullable<typeof task.status>), state: TaskState.FAILED },
-        });
-    });
+    await objects.write((draft) => fail(draft, "t9"));
     assert.equal(await attach(objects, pointers, "more"), "10.0.1.12/24");
   });
 });

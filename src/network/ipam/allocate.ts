@@ -59,14 +59,23 @@ function firstFreeBlock(pool: Range, blockSize: bigint, taken: readonly Range[])
 
 function chooseAddress(
   use: AddressUse,
-  options: { readonly wanted?: IpAddress; readonly last?: IpAddress },
+  options: {
+    readonly wanted?: IpAddress;
+    readonly last?: IpAddress;
+    /** Tells the free addresses that are only chosen if there is no other. */
+    readonly isAvoided?: (address: IpAddress) => boolean;
+  },
 ): IpAddress {
   if (options.wanted !== undefined) return takeWanted(use, options.wanted);
   const family = familyOf(use.subnet.address);
   const span = assignable(use);
   if (span !== undefined) {
     const start = startAfter(span, family, options.last);
-    const found = firstFree(use, family, start, span.last) ?? firstFree(use, family, span.first, start - 1n);
+    const search = (one: AddressUse) =>
+      firstFree(one, family, start, span.last) ?? firstFree(one, family, span.first, start - 1n);
+    const { isAvoided } = options;
+    const preferred = isAvoided && search({ ...use, isTaken: (address) => use.isTaken(address) || isAvoided(address) });
+    const found = preferred ?? search(use);
     if (found !== undefined) return found;
   }
   // compat: the caller appends `: <network> (<id>)`.

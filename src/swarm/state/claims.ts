@@ -93,8 +93,14 @@ function claimsOfService(service: Service): readonly Claim[] {
   ];
 }
 
-function claimsOfTask({ nodeId, networks }: Task): readonly Claim[] {
-  const addresses = networks.flatMap(addressesOf);
+/** The addresses that a task holds, or held until it ended. */
+export function addressesOfTask({ networks }: Task): readonly Claim[] {
+  return networks.flatMap(addressesOf);
+}
+
+function claimsOfTask(task: Task): readonly Claim[] {
+  const { nodeId, networks } = task;
+  const addresses = addressesOfTask(task);
   if (nodeId === "") return addresses;
   return [
     ...addresses,

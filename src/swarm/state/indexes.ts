@@ -42,13 +42,19 @@ export class ClaimIndex {
     return this.#holders.get(claim) ?? nobody;
   }
 
-  put(kind: Kind, before: Objects[Kind] | undefined, after: Objects[Kind] | undefined): void {
-    for (const claim of before === undefined ? [] : claimsOf(kind, before)) {
+  /** @returns the claims that have lost their last holder. */
+  put(kind: Kind, before: Objects[Kind] | undefined, after: Objects[Kind] | undefined): readonly Claim[] {
+    const held = before === undefined ? [] : claimsOf(kind, before);
+    for (const claim of held) {
       const holders = this.#holders.get(claim);
       holders?.delete(`${kind}/${before?.id}`);
       if (holders?.size === 0) this.#holders.delete(claim);
     }
-    if (after === undefined) return;
+    if (after !== undefined) this.#add(kind, after);
+    return held.filter((claim) => !this.#holders.has(claim));
+  }
+
+  #add(kind: Kind, after: Objects[Kind]): void {
     const holder = { kind, id: after.id };
     for (const claim of claimsOf(kind, after)) {
       const holders = this.#holders.get(claim);

@@ -7,7 +7,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { type Change, keyOf, type Seal, type Store, type StoreEvent } from "../../store/mod.ts";
 import { type Cluster, type Meta, MetaSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { VersionSchema } from "../../wire/gen/swarm_types_pb.ts";
-import { type Claim, claimsOf } from "./claims.ts";
+import { addressesOfTask, type Claim, claimsOf } from "./claims.ts";
 import { ClaimIndex, ownersOf, TaskIndex } from "./indexes.ts";
 import {
   decodeIndex,
@@ -23,7 +23,9 @@ import {
   schemas,
   versionKey,
 } from "./object-records.ts";
+import { RestingAddresses } from "./resting-addresses.ts";
 import type { Sealing } from "./swarm-keys.ts";
+import { isLive } from "./tasks.ts";
 
 export type { Kind, Objects, SwarmObject } from "./object-records.ts";
 
@@ -44,6 +46,8 @@ export interface ClaimsView extends View {
   holdersOf(claim: Claim): readonly Holder[];
   /** Whether anybody holds the claim. Stops at the first holder. */
   isHeld(claim: Claim): boolean;
+  /** Whether a free address was in use so recently that hosts may still send to its last holder. */
+  isResting(address: Claim): boolean;
 }
 
 export interface Holder {
@@ -110,6 +114,7 @@ export class ObjectStore implements ClaimsView, Disposable {
   readonly #tables: Tables;
   readonly #tasks = new TaskIndex();
   readonly #claims = new ClaimIndex();
+  readonly #resting: RestingAddresses;
   readonly #queue: PendingWrite[] = [];
   readonly #watching: Disposable;
   /** The records that are being written, by key. They need not be decoded when the store tells of them. */
@@ -127,6 +132,9 @@ export class ObjectStore implements ClaimsView, Disposable {
     for (const kind of kindNames) {
       for (const object of this.list(kind)) this.#claims.put(kind, undefined, object);
     }
+    this.#resting = new RestingAddresses(options.clock);
+    // A manager that has just started did not see when these tasks ended.
+    for (const task of this.list("task")) if (!isLive(task)) this.#resting.add(addressesOfTask(task));
     this.#watching = options.store.watch(`${prefix}/`, (events) => this.#hear(events));
   }
 
@@ -187,6 +195,10 @@ export class ObjectStore implements ClaimsView, Disposable {
     return this.#claims.holders(claim).size > 0;
   }
 
+  isResting(address: Claim): boolean {
+    return this.#resting.has(address);
+  }
+
   /** The cluster object. There is exactly one, called `default`. */
   cluster(): Cluster {
     const [cluster] = this.list("cluster");
@@ -228,7 +240,7 @@ export class ObjectStore implements ClaimsView, Disposable {
         break;
       }
       const stamp = { index: index + 1n, now: this.#clock.wall() };
-      const committed = { tables: this.#tables, tasks: this.#tasks, claims: this.#claims };
+      const committed = { tables: this.#tables, tasks: this.#tasks, claims: this.#claims, resting: this.#resting };
       const draft = new DraftView(committed, batch, stamp);
       try {
         const value = act(draft);
@@ -297,7 +309,7 @@ export class ObjectStore implements ClaimsView, Disposable {
     if (edit.after === undefined) table.delete(edit.id);
     else table.set(edit.id, edit.after);
     if (edit.kind === "task") this.#tasks.put(before as Task | undefined, edit.after as Task | undefined);
-    this.#claims.put(edit.kind, before, edit.after);
+    this.#resting.add(this.#claims.put(edit.kind, before, edit.after));
     return { ...edit, before } as ObjectChange;
   }
 }
@@ -332,6 +344,7 @@ interface Committed {
   readonly tables: Tables;
   readonly tasks: TaskIndex;
   readonly claims: ClaimIndex;
+  readonly resting: RestingAddresses;
 }
 
 class DraftView implements Draft {
@@ -393,6 +406,12 @@ class DraftView implements Draft {
       for (const holder of claims.holders(claim).values()) if (this.#holds(holder, claim)) return true;
     }
     return false;
+  }
+
+  isResting(address: Claim): boolean {
+    const { claims, resting } = this.#committed;
+    // A free address that has a committed holder was released by this write, or by an earlier one of its batch.
+    return resting.has(address) || claims.holders(address).size > 0;
   }
 
   edited(): readonly ObjectChange[] {
