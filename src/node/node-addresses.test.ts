@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { parseCidr } from "../base/ip.ts";
 import type { Images, TaskContainers, Volumes } from "../engine/mod.ts";
 import { NodeSpec_Availability, ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../wire/gen/swarm_types_pb.ts";
@@ -23,7 +24,8 @@ test("an address that a drained node had on a network is another's only when the
   await manager.swarm.init(initRequest(manager.ip), signal);
   const { tokens } = await manager.swarm.inspect();
   for (const { swarm, ip } of workers) await swarm.join(joinRequest(ip, `${manager.ip}:2377`, tokens.worker), signal);
-  const { id: networkId } = await manager.swarm.networks.create(overlay("cloth"), signal);
+  const ipam = { driver: "default", options: {}, pools: [{ subnet: parseCidr("10.9.0.0/28"), auxiliary: {} }] };
+  const { id: networkId } = await manager.swarm.networks.create(overlay("cloth", { ipam }), signal);
 
   const run = (name: string, replicas: number) =>
     manager.swarm.control().createService(
@@ -54,12 +56,17 @@ test("an address that a drained node had on a network is another's only when the
     "both on the other",
     async () => (await running()).filter(({ nodeId }) => nodeId !== node.id).length === 2,
   );
-  // After its restart, the manager gives addresses from the lowest on again.
   await manager.restart();
   await eventually("at work", () => manager.swarm.info().state === "active");
-  await run("more", 6);
-  await eventually("all run", async () => (await running()).length === 8);
-  const addresses = (await running()).flatMap(({ networks }) => networks.flatMap((network) => network.addresses));
+  // Ten tasks, two virtual IPs and the other node need all 13 addresses of the subnet.
+  await run("more", 8);
+  await eventually("all run", async () => (await running()).length === 10);
+  const addresses = [
+    ...(await running()).flatMap(({ networks }) => networks.flatMap((network) => network.addresses)),
+    ...(await manager.swarm.control().services()).flatMap(
+      ({ endpoint }) => endpoint?.virtualIps.map(({ addr }) => addr) ?? [],
+    ),
+  ];
   assert.ok(
     addresses.some((address) => address.startsWith(`${given}/`)),
     `${given} is given again: ${addresses}`,
