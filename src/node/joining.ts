@@ -1,23 +1,71 @@
 import type { Clock } from "../base/clock.ts";
+import { crashPoint } from "../base/crash-point.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { CertificateStore } from "../swarm/ca/certificate-store.ts";
 import { verifyChain } from "../swarm/ca/chain.ts";
-import type { Joiner } from "../swarm/membership.ts";
+import { etcdOf } from "../swarm/host-options.ts";
+import type { Joiner, Member } from "../swarm/membership.ts";
 import type { ManagerAbility } from "../swarm/state/manager-ability.ts";
+import { atTunnel } from "./addresses.ts";
 import { type Enrolled, enrol, isFinalRefusal } from "./agent/enrolment.ts";
+import { refuseToManage } from "./agent/foreign-managers.ts";
+import type { OwnMembership } from "./own-membership.ts";
+import { abilityToManage, asManager, becomeManager, isForeignSwarm } from "./roles.ts";
 
 const rejoinMs = 5000;
+
+export type Tries = "once" | "until it works";
+
+/** Makes this node a member. Settles when its first session is registered. A refused join leaves nothing behind. */
+export async function runJoin(
+  membership: OwnMembership,
+  joiner: Joiner,
+  tries: Tries,
+  signal: AbortSignal,
+): Promise<void> {
+  const { options, presence, underlay, own } = membership;
+  const { remoteAddresses } = joiner;
+  const { certificates } = presence;
+  const ability = abilityToManage(etcdOf(options).program);
+  try {
+    const enrolled = await enrolAgain(joiner, { ...options, certificates, tries, ability }, signal);
+    const { identity, credentials } = enrolled;
+    // This comes first, because a node that finds its certificate after a kill does not ask for anything again.
+    await underlay.join(joiner, enrolled, signal);
+    const { hiddenAddress } = underlay;
+    const addresses = hiddenAddress === undefined ? joiner.addresses : atTunnel(joiner.addresses, hiddenAddress);
+    await certificates.save(credentials);
+    crashPoint("swarm.enrolled");
+    const managers = remoteAddresses.map((address) => ({ nodeId: "", address }));
+    let member: Member = { kind: "member", addresses, nodeId: identity.nodeId, role: identity.role, managers };
+    if (identity.role === "manager") {
+      member = await asManager(member);
+      await becomeManager(options, { own, member, credentials }, signal).catch(async (error) => {
+        throw isForeignSwarm(error) ? await refuseToManage(enrolled, remoteAddresses, options) : error;
+      });
+    }
+    await membership.save(member, "swarm.member");
+    // The certificate is encrypted with a manager's own keys, which only a member finds again after a kill.
+    if (member.role === "manager") await presence.certificates.save(credentials);
+    await membership.begin(member, credentials, signal);
+  } catch (error) {
+    // An abort is a restart of the daemon, or a leave, which cleans up by itself.
+    if (!signal.aborted) await membership.forget();
+    throw error;
+  }
+  await presence.registered(signal);
+}
 
 /**
  * Gets the certificate of a joining node. After a restart this runs in the background and keeps asking managers that
  * are away.
  */
-export async function enrolAgain(
+async function enrolAgain(
   membership: Joiner,
   options: {
     readonly certificates: CertificateStore;
-    readonly tries: "once" | "until it works";
+    readonly tries: Tries;
     readonly ability: Promise<ManagerAbility>;
     readonly clock: Clock;
     readonly log: Log;

@@ -9,20 +9,23 @@ import { ActiveNode, type ActiveNodeStart } from "./active-node.ts";
 import { toldAddresses } from "./own-address.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
-type Listener = Pick<ActiveNodeStart, "onGossip" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"> &
+export type PresenceListener = Pick<
+  ActiveNodeStart,
+  "onGossip" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"
+> &
   Pick<ManagingStart, "onSuccessor" | "onTunnel">;
 
 /** This node's work in its swarm: its manager, if it is one, and its agent. */
 export class Presence {
   readonly #options: SwarmOptions;
   readonly #own: OwnManager;
-  readonly #listener: Listener;
+  readonly #listener: PresenceListener;
   readonly #closed: AbortSignal;
   #node: ActiveNode | undefined;
   #isRegistered = false;
 
   /** @param closed ends everything that is started here. */
-  constructor(options: SwarmOptions, own: OwnManager, listener: Listener, closed: AbortSignal) {
+  constructor(options: SwarmOptions, own: OwnManager, listener: PresenceListener, closed: AbortSignal) {
     this.#options = options;
     this.#own = own;
     this.#listener = listener;

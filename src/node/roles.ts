@@ -3,17 +3,69 @@ import { messageOf } from "../base/errors.ts";
 import { askToEnlist, type OwnManager } from "../manager/mod.ts";
 import { checkEtcd } from "../store/etcd/mod.ts";
 import type { Change, Seal, Store } from "../store/mod.ts";
-import type { NodeCredentials } from "../swarm/ca/model.ts";
-import { etcdOf } from "../swarm/host-options.ts";
+import type { NodeCredentials, Role } from "../swarm/ca/model.ts";
+import { certificatesOf, etcdOf } from "../swarm/host-options.ts";
 import type { Member } from "../swarm/membership.ts";
 import { addressOf } from "../swarm/other-managers.ts";
+import { fromRpc } from "../swarm/rpc-errors.ts";
 import { findManagerFault, type ManagerAbility } from "../swarm/state/manager-ability.ts";
 import { defaultManagerPort } from "./addresses.ts";
+import { eraseManager } from "./leaving.ts";
 import { localAddressTowards } from "./local-address.ts";
+import type { OwnMembership } from "./own-membership.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
 /** Prefixes of the records that a node stores about its own tasks, encrypted. */
 const taskPrefixes = ["swarm-task/", "swarm-task-config/"];
+const roleRetryMs = 5000;
+
+/**
+ * Called when a user has promoted or demoted this node. Its tasks go on, as over a restart of the daemon.
+ * @param known the managers to ask, if not those that this node has a session with.
+ */
+export async function changeRole(
+  membership: OwnMembership,
+  role: Role,
+  credentials: NodeCredentials,
+  known?: Member["managers"],
+): Promise<void> {
+  const { log } = membership.options;
+  try {
+    await membership.change(async () => {
+      const before = membership.joined;
+      if (before === undefined || before.role === role || membership.closed.aborted) return;
+      log.info("this node has another role now", { role });
+      const managers = known ?? membership.presence.node?.managers ?? before.managers;
+      const member: Member = { ...before, managers: managers.filter(({ nodeId }) => nodeId !== before.nodeId) };
+      if (role === "manager") await promote(membership, await asManager(member), credentials);
+      else await demote(membership, { ...member, role }, credentials);
+    });
+  } catch (error) {
+    membership.warning = `this node cannot change its role to ${role}: ${messageOf(fromRpc(error))}`;
+    log.error("cannot change the role of this node", { role, error });
+    membership.retryAfter(roleRetryMs, () => void changeRole(membership, role, credentials, known));
+  }
+}
+
+async function promote(membership: OwnMembership, member: Member, credentials: NodeCredentials): Promise<void> {
+  const { options, own, presence, closed } = membership;
+  // The node works as a worker until it has everything that a manager needs.
+  await becomeManager(options, { own, member, credentials }, closed);
+  await presence.end();
+  await membership.save(member, "swarm.promoted", await resealTasks(options.store, options.seal, own.seal));
+  await presence.certificates.save(credentials);
+  await membership.begin(member, credentials, closed);
+}
+
+async function demote(membership: OwnMembership, member: Member, credentials: NodeCredentials): Promise<void> {
+  const { options, own, presence, closed } = membership;
+  await presence.end();
+  await certificatesOf(options).save(credentials);
+  await membership.save(member, "swarm.demoted", await resealTasks(options.store, own.seal, options.seal));
+  own.store = undefined;
+  await eraseManager(options);
+  await membership.begin(member, credentials, closed);
+}
 
 export async function abilityToManage(program: string): Promise<ManagerAbility> {
   const fault = findManagerFault(program);
@@ -66,7 +118,7 @@ export function isForeignSwarm(error: unknown): boolean {
 }
 
 /** Encrypts the records of this node's tasks for its new role. */
-export async function resealTasks(store: Store, from: Seal, to: Seal): Promise<readonly Change[]> {
+async function resealTasks(store: Store, from: Seal, to: Seal): Promise<readonly Change[]> {
   const entries = (await Promise.all(taskPrefixes.map((prefix) => store.list(prefix)))).flat();
   return entries.map(({ key, value }) => ({ kind: "put", key, value: to.seal(from.open(value, key), key) }));
 }
