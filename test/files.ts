@@ -108,6 +108,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/280-vip": ["network/services"],
   "integration/282-vip-scale": ["network/services"],
   "integration/290-mesh": ["network/ingress", "network/services"],
+  "integration/291-mesh-hosts": ["network/ingress", "network/services"],
   "integration/292-mesh-cli": ["network/ingress", "manager/allocator"],
   "integration/293-service-ports": ["network/ingress", "network/dns", "manager/orchestrator"],
   "integration/300-dns": ["network/dns"],
