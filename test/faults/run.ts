@@ -35,7 +35,7 @@ const promisedMs = 10_000;
 /** A busy machine gets more. Whatever is still wrong then stays wrong. */
 const patienceMs = 120_000;
 const calmRoundMs = 30_000;
-const logs = fileURLToPath(new URL("../../.weft/faults", import.meta.url));
+const logs = fileURLToPath(new URL(`../../.weft/faults/${firstSeed}`, import.meta.url));
 
 const print = (line: string) => void process.stdout.write(`${line}\n`);
 const ledger = new Ledger();
@@ -131,7 +131,8 @@ async function play(lab: TestLab): Promise<void> {
 const options = `--seed ${firstSeed} --minutes ${minutes} --hosts ${hosts} --managers ${managers}`;
 print(`./weft test ${isSoak ? "soak" : "faults"} ${options}`);
 await withLab(
-  isSoak ? "wsoak" : "wfaults",
+  // Runs with other seeds can go on beside this one.
+  `wf${firstSeed % 100_000}`,
   hosts,
   async (lab) => {
     await play(lab).catch((error: Error) => tell("the round comes to its end", [String(error.stack)]));
