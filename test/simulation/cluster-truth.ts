@@ -15,11 +15,12 @@ export async function disagreements(world: ClusterWorld): Promise<readonly strin
   const out: string[] = [];
   const networks = await swarmNetworks(world);
   const members = new Map([...networks.keys()].map((id) => [id, membersOf(world, id)]));
+  const named = byFullName(networks, members);
   for (const host of world.running()) {
     out.push(...(await wrongInstalled(host, networks)));
     for (const [id, network] of networks) out.push(...wrongEntries(host, network, members.get(id) ?? []));
     out.push(...wrongNamespaces(host, networks));
-    out.push(...wrongNames(world, host, networks));
+    out.push(...wrongNames(world, host, named));
   }
   for (const [id, network] of networks) out.push(...sharedAddresses(network, members.get(id) ?? []));
   out.push(...wrongAttachments(world));
@@ -131,16 +132,14 @@ function wrongNamespaces(host: SimulatedHost, networks: ReadonlyMap<string, Netw
 function wrongNames(
   world: ClusterWorld,
   host: SimulatedHost,
-  networks: ReadonlyMap<string, Network>,
+  named: ReadonlyMap<string, readonly Member[]>,
 ): readonly string[] {
   const out: string[] = [];
   for (const container of host.containers.values()) {
     const resolver = host.resolvers.get(host.sandboxPath(container.containerName));
     for (const { network: name } of container.endpoints) {
-      const network = [...networks.values()].find(({ spec }) => spec.name === name);
-      if (network === undefined) continue;
       for (const asked of world.names) {
-        const wanted = addressesOf(world, network, asked);
+        const wanted = (named.get(`${asked}.${name}`) ?? []).map(({ ipv4 }) => String(ipv4?.address));
         const found = resolver?.lookup(`${asked}.${name}`, 4) ?? [];
         if (isSameSet(found, wanted)) continue;
         out.push(`${host.name}: ${asked}.${name} is [${found}] in ${container.containerName}, expected [${wanted}]`);
@@ -150,12 +149,16 @@ function wrongNames(
   return out;
 }
 
-function addressesOf(world: ClusterWorld, network: Network, name: string): readonly string[] {
-  return world.running().flatMap((host) =>
-    host.room.networks
-      .endpoints(network.id)
-      .filter((member) => member.name === name && host.containers.has(name))
-      .map(({ ipv4 }) => String(ipv4?.address)),
+/** The containers' endpoints, by `<container>.<network>`. */
+function byFullName(
+  networks: ReadonlyMap<string, Network>,
+  members: ReadonlyMap<string, readonly Member[]>,
+): ReadonlyMap<string, readonly Member[]> {
+  return new Map(
+    [...networks].flatMap(([id, { spec }]) => {
+      const containers = (members.get(id) ?? []).filter(({ host, name }) => host.containers.has(name));
+      return [...Map.groupBy(containers, ({ name }) => `${name}.${spec.name}`)];
+    }),
   );
 }
 
@@ -202,12 +205,8 @@ function difference(what: string, found: readonly string[], wanted: readonly str
 
 /** The items of `list` without `others`, counting repetitions. */
 function without(list: readonly string[], others: readonly string[]): readonly string[] {
-  const left = [...others];
-  return list.filter((one) => {
-    const at = left.indexOf(one);
-    if (at >= 0) left.splice(at, 1);
-    return at < 0;
-  });
+  const left = Map.groupBy(others, (one) => one);
+  return list.filter((one) => left.get(one)?.pop() === undefined);
 }
 
 function isSameSet(a: readonly string[], b: readonly string[]): boolean {

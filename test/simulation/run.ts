@@ -9,8 +9,10 @@ const number = { type: "string" } as const;
 const { values: given } = parseArgs({ options: { seed: number, minutes: number, hosts: number } });
 const firstSeed = Number(given.seed ?? randomInt(1_000_000));
 const minutes = Number(given.minutes ?? 5);
+const hosts = Number(given.hosts ?? 10);
+
 /** Every host has an address on the network `ingress`, which is a /24. */
-const hosts = Math.max(2, Math.min(Number(given.hosts ?? 10), 200));
+const mostHosts = 250;
 
 const print = (line: string) => void process.stdout.write(`${line}\n`);
 const total = { passed: 0, failed: 0, faults: 0 };
@@ -34,6 +36,10 @@ async function play(seed: number): Promise<void> {
   total.faults += churn.accidents?.told.length ?? 0;
 }
 
+if (hosts < 2 || hosts > mostHosts) {
+  print(`weft test simulated-faults: --hosts is ${hosts}: expected 2 to ${mostHosts}`);
+  process.exit(1);
+}
 print(`./weft test simulated-faults --seed ${firstSeed} --minutes ${minutes} --hosts ${hosts}`);
 const end = performance.now() + minutes * 60_000;
 for (let seed = firstSeed; seed === firstSeed || performance.now() < end; seed++) await play(seed);
