@@ -30,7 +30,10 @@ export interface TableEvent {
   readonly value: Uint8Array;
   /** Gossip name of the node that owns the entry. */
   readonly owner: string;
-  /** Set if the entry was deleted because its owner does not answer. It returns with the owner. */
+  /**
+   * Set if the entry was deleted because its owner does not answer. It returns with the owner, or is deleted
+   * again without this mark when it is gone for good.
+   */
   readonly isLost?: boolean;
 }
 

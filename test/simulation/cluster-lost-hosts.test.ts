@@ -48,6 +48,27 @@ scenario(
   },
 );
 
+scenario(
+  "a host is back after others called it failed: they keep its containers that live, and soon forget those that died",
+  { hosts: 4, seeds: [241] },
+  async (world) => {
+    await world.createNetwork("cloth");
+    for (const on of [1, 2, 3, 4]) await world.finish(world.run(`c${on}`, { on, networks: ["cloth"] }));
+    await world.agree(5000);
+    const [watcher, killed, rebooted] = [world.host(2), world.host(3), world.host(4)];
+    const reaches = ({ address }: SimulatedHost) =>
+      world.entries(watcher, "cloth").some((entry) => entry.endsWith(` ${address}`));
+    killed.kill();
+    rebooted.powerOff();
+    await neverWithin(world, "forgotten", 25_000, () => !reaches(killed) || !reaches(rebooted));
+    const starting = Promise.all([killed.start(), rebooted.start()]);
+    await neverWithin(world, "the living one is forgotten", 8000, () => !reaches(killed));
+    await world.finish(starting);
+    assert.ok(!reaches(rebooted));
+    await world.settle();
+  },
+);
+
 scenario("a weftd that is killed and started again is not missed", { hosts: 4, seeds: [211] }, async (world) => {
   const host = world.host(2);
   const isMissed = () => isDown(world, host) || world.hosts.some(({ unreachable }) => unreachable.length > 0);

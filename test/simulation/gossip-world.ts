@@ -32,6 +32,8 @@ export interface Host {
   asleep: (() => void)[] | undefined;
   tickAt: number;
   readonly seen: Map<string, TableEvent>;
+  /** The entries of silent nodes, which may come back or end for good. */
+  readonly lost: Set<string>;
   readonly synced: Map<string, number>;
   /** Called with every change and every end of a first exchange, like the watchers of a real daemon. */
   listener: ((output: Extract<machine.NodeOutput, { kind: "change" | "synced" }>) => void) | undefined;
@@ -85,6 +87,7 @@ export class World {
       asleep: undefined,
       tickAt: Number.POSITIVE_INFINITY,
       seen: new Map(),
+      lost: new Set(),
       synced: new Map(),
       listener: undefined,
     };
@@ -255,8 +258,10 @@ export class World {
       case "change": {
         const { event } = output;
         const path = `${event.table}/${event.networkId}/${event.key}`;
+        const endsLost = host.lost.delete(path) && event.isLost !== true;
         if (event.kind === "put") host.seen.set(path, event);
-        else assert.ok(host.seen.delete(path), `told of the end of ${path} without its beginning`);
+        else assert.ok(host.seen.delete(path) || endsLost, `told of the end of ${path} without its beginning`);
+        if (event.isLost === true) host.lost.add(path);
         host.listener?.(output);
         return;
       }

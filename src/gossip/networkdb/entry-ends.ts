@@ -13,16 +13,15 @@ export function dropState(turn: Turn, node: RemoteNode): void {
   node.networks.clear();
 }
 
-/** Tells watchers that an entry is gone, if they had seen it. */
-export function reportGone({ db, out }: Turn, entry: Entry): void {
-  const isOwnersFailed = db.nodes.get(entry.owner)?.state.kind === "failed";
-  if (entry.deletedUntil === undefined && !isOwnersFailed)
-    out.push({ kind: "change", event: eventOf(entry, "delete") });
+/** Tells watchers that an entry is gone for good. This includes one that they know as lost, and may still use. */
+export function reportGone({ out }: Turn, entry: Entry): void {
+  if (entry.deletedUntil === undefined) out.push({ kind: "change", event: eventOf(entry, "delete") });
 }
 
 /** Ends a node's entries, but reports that only if the node does not send them again soon under its new name. */
 export function lingerEntriesOf({ db, now }: Turn, node: RemoteNode): void {
-  for (const entry of visibleEntriesOf(db, node)) {
+  for (const entry of entriesBy(db, node)) {
+    if (entry.deletedUntil !== undefined) continue;
     db.tables.delete(entry);
     const lingers = { event: eventOf(entry, "delete"), until: now + dbTiming.replacementMs };
     db.lingering.set(entryId(entry), lingers);
