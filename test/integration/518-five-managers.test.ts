@@ -216,7 +216,7 @@ test("five managers go on whatever happens to one or two of them", async (t) => 
         const name = names[round < names.length ? round : random.below(names.length)] as string;
         await t.test(`round ${round + 1}: ${name}`, async (part) => {
           const leader = await whole(lab);
-          const before = await containers(lab);
+          const before = await eventually("web runs once on each host", 120_000, isEverywhere);
           const start = performance.now();
           const goesOn = async () => {
             const since = performance.now();
