@@ -63,17 +63,19 @@ function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: T
 
 const literally = (text: string) => new RegExp(RegExp.escape(text));
 
-/**
- * Runs the parts in their order, except that emulated machines run beside the integration tests. A machine keeps one
- * processor busy, and those tests can do with the others.
- */
+/** An emulated machine keeps up to four processors busy. With fewer than two more, other tests miss their time limits. */
+const processorsForBoth = 6;
+
+/** Runs the parts in their order. Emulated machines run beside the integration tests only if there is room for both. */
 async function runParts(parts: readonly Part[], runOne: (part: Part) => Promise<void>): Promise<void> {
   const inTurn = async (...names: readonly PartName[]) => {
     for (const part of parts) if (names.includes(part.name)) await runOne(part);
   };
   await inTurn("check", "unit", "simulation");
-  await Promise.all([inTurn("full-kernel", "machines"), inTurn("integration")]);
+  const isBeside = availableParallelism() >= processorsForBoth;
+  await Promise.all([inTurn("integration"), isBeside && inTurn("full-kernel", "machines")]);
   await inTurn("alone");
+  if (!isBeside) await inTurn("full-kernel", "machines");
 }
 
 /** If weftd does not start, the tests report that better, so they run all the same. */

@@ -6,14 +6,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { command, eventually, type Result } from "./lab.ts";
 
-/**
- * The words that start a machine, which does not outlive this process. It has a session of its own with a higher
- * priority, because the integration tests that run meanwhile would leave it too little. The kernel shares processors
- * between sessions before it looks at single processes.
- */
+/** The words that start a machine, which does not outlive this process. */
 export const machineCommand: readonly string[] = [
   ...["setpriv", "--pdeathsig", "TERM", "--"],
-  ...["setsid", "sh", "-c", 'echo -10 >/proc/self/autogroup; exec nice -n -10 "$@"', "sh"],
   fileURLToPath(new URL("../../tools/full-kernel", import.meta.url)),
 ];
 
