@@ -135,7 +135,9 @@ async function amongOurs(t: TestContext, { lab, internet, boxes: [first, second]
     await must(
       lab.inHost(1, "nft", `table ip posing { chain in { type filter hook input priority 50; ${counters} }; }`),
     );
-    for (const source of sources) await lab.inHost(2, "sh", "-c", `echo x | nc -u -w0 -s ${source} -p 7 ${target} 53`);
+    const send = `import socket as s, sys
+u = s.socket(type=s.SOCK_DGRAM); u.bind((sys.argv[1], 7)); u.sendto(b"x", ("${target}", 53))`;
+    for (const source of sources) await must(lab.inHost(2, "python3", "-c", send, String(source)));
     const counted = async () => (await lab.inHost(1, "nft", "list table ip posing")).stdout.match(/packets \d+/g);
     await eventually("the later packet arrives", 0, async () => (await counted())?.[1] === "packets 1");
     assert.deepEqual(await counted(), ["packets 0", "packets 1"]);
