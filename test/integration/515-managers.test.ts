@@ -100,11 +100,11 @@ describe("a swarm of three managers on the real etcd", () => {
 
   it("goes on when the leader stops, with all that was acknowledged", async () => {
     await first().restart(async () => {
-      const led = await eventually("another one leads", async () => {
-        const now = await standing(second());
-        return now.includes("2:Leader") || now.includes("3:Leader") ? now : undefined;
+      // A manager that has not heard of the new leader would send its change to the old one, and get no answer.
+      await eventually("both see that another one leads, and that the first is unreachable", async () => {
+        const seen = await Promise.all([second(), third()].map(standing));
+        return seen.every((words) => /^1:1 .*Leader/.test(words));
       });
-      assert.match(led, /1:1/);
       await third().swarm.control().createService(spec("meanwhile"));
     });
     await eventually("the first one is back", async () => (await standing(third())).includes("1:2"));
