@@ -120,7 +120,8 @@ export function switchState(lab: Lab): readonly KernelObject[] {
   return [
     { kind: "netns", path: ns.path },
     { kind: "link", ns, link: { type: "loopback" } },
-    { kind: "link", ns, link: { type: "bridge", name: "br0", mtuBytes: 1500 } },
+    // Without an address of its own, the gateway would get another one when a host is unplugged.
+    { kind: "link", ns, link: { type: "bridge", name: "br0", mtuBytes: 1500, mac: hostMac(0, 0) } },
     { kind: "address", ns, link: "br0", address: { address: gatewayOf(lab.subnet), prefix: labPrefixLength } },
     ...(lab.hasDataNetwork === true
       ? ([{ kind: "link", ns, link: { type: "bridge", name: "br1", mtuBytes: 1500 } }] as const)

@@ -86,7 +86,12 @@ export class Internet implements AsyncDisposable {
       await command(["ip", "netns", "delete", namespace]);
       await must(["ip", "netns", "add", namespace]);
       this.#routers.add(router);
-      await ip(namespace, "link add lan up type bridge", "address add 192.168.1.1/24 dev lan");
+      // Without an address of its own, a bridge changes it when ports come and go.
+      await ip(
+        namespace,
+        "link add lan address 02:1a:b0:00:01:01 up type bridge",
+        "address add 192.168.1.1/24 dev lan",
+      );
       await must(inside(namespace, "sysctl", "-qw", "net.ipv4.ip_forward=1"));
     }
     // Masquerading forgets a link's connections when the link goes.
