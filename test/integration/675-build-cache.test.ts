@@ -8,7 +8,7 @@ import { toolboxArchive } from "../../src/lab/mod.ts";
 import { openPlugins } from "../support/buildx.ts";
 import { DaemonHost, skipReason } from "../support/daemon-host.ts";
 import { command, eventually, succeeds } from "../support/lab.ts";
-import { inventoryOf, leavesNothing } from "../support/leftovers.ts";
+import { inventoryAtRest, leavesNothing } from "../support/leftovers.ts";
 
 /** The word that buildx shows for a step that did not run again: BuildKit's word, or the classic builder's. */
 const wasCached = /CACHED|Using cache/;
@@ -97,7 +97,7 @@ RUN --mount=type=cache,target=/c,id=meeting \\
   });
 
   await t.test("ten builds at once share the machine and the caches", async () => {
-    const before = await inventoryOf(host);
+    const before = await inventoryAtRest(host);
     const names = Array.from({ length: 10 }, (_, at) => `side-${at}`);
     const dockerfile = `FROM toolbox
 COPY name /name
