@@ -192,13 +192,10 @@ function toSwim(turn: Turn, input: SwimInput): void {
         break;
       }
       case "member-confirmed":
-        toDb(turn, output);
-        break;
+      case "member-missed":
       case "user":
-        toDb(turn, output);
-        break;
       case "remote-state":
-        toDb(turn, { kind: "remote-state", state: output.state });
+        toDb(turn, output);
         break;
       default:
         assertNever(output);
@@ -217,6 +214,9 @@ function toDb(turn: Turn, input: DbInput): void {
       }
       case "reconnect":
         toSwim(turn, { kind: "join", to: output.endpoint });
+        break;
+      case "exchange":
+        toSwim(turn, { kind: "exchange", to: output.endpoint });
         break;
       case "user-stream":
       case "change":

@@ -224,6 +224,38 @@ test("a partition heals: both sides drop the other's entries and have them back 
   });
 });
 
+for (const [what, count, side] of [
+  ["one of six hosts", 6, 1],
+  ["half of six hosts", 6, 3],
+  ["one of eighteen hosts", 18, 1],
+] as const) {
+  test(`${what} cut off for three seconds: what was said meanwhile is known within seconds`, () => {
+    withSeeds(seeds, (seed) => {
+      const world = new World({ seed });
+      const { hosts, expected } = clusterWithEntries(world, count);
+      const [first, last] = [hosts[0], hosts.at(-1)] as [Host, Host];
+      for (const host of hosts.slice(0, -1)) world.joinNetwork(host, "left");
+      world.put(first, "left", "ep", "gone with its network");
+      world.runFor(12_000);
+      const isAway = (address: string) => Number(address.split(".")[3]) <= side;
+      world.cut((a, b) => isAway(a) !== isAway(b));
+      world.remove(first, "n1", "ep0");
+      world.feed(first, { kind: "leave-network", networkId: "left" });
+      world.put(last, "n1", "during", "cut");
+      for (const host of [first, last]) world.joinNetwork(host, "new");
+      world.put(last, "new", "ep", "joined meanwhile");
+      delete expected["ep0"];
+      world.runFor(3000);
+      world.cut(() => false);
+      const isKnown = () =>
+        world.agrees("n1", { ...expected, during: "cut" }) &&
+        world.agrees("left", {}) &&
+        world.agrees("new", { ep: "joined meanwhile" });
+      world.runUntil("all agree", isKnown, 6000);
+    });
+  });
+}
+
 test("the only manager restarts while the others know each other: bootstrap merges them", () => {
   const world = new World({ seed: 11 });
   const { hosts, expected } = clusterWithEntries(world, 4);

@@ -256,7 +256,7 @@ test("T21: a join push/pull re-stamps our attachments; another's is no restart",
     node: "a",
     attachments: [{ networkId: "n", node: "a", time: 200n, isLeaving: false }],
   } as const;
-  assert.deepEqual(step(db, { kind: "remote-state", state: encodeDbMessage(state) }, 0), []);
+  assert.deepEqual(step(db, { kind: "remote-state", state: encodeDbMessage(state), isJoin: false }, 0), []);
   assert.equal(entriesOf(db, "t", "n").length, 1);
 });
 
@@ -312,3 +312,11 @@ test("joinNetwork is synced when every asked peer has answered, at the latest af
 function byText(a: string, b: string): number {
   return a < b ? -1 : 1;
 }
+
+test("after lost packets it catches up with one member a second, however often it is told", () => {
+  const db = newDb();
+  const exchanges = (now: number) =>
+    step(db, { kind: "tick" }, now).flatMap((output) => (output.kind === "exchange" ? output.endpoint.address : []));
+  for (const name of ["a", "a", "stranger", "b", "a"]) step(db, { kind: "member-missed", name }, 100);
+  assert.deepEqual([100, 1099, 1100, 2100].map(exchanges), [["10.0.0.2"], [], ["10.0.0.3"], []]);
+});

@@ -4,6 +4,7 @@ import { shuffled } from "../../base/random.ts";
 import { limits } from "../limits.ts";
 import { type Endpoint, isSameEndpoint } from "../swim/model.ts";
 import { announceSelf, networkEventKey } from "./announce.ts";
+import { catchUp, noteMissed } from "./catch-up.ts";
 import {
   type BulkSync,
   type DbMessage,
@@ -55,11 +56,12 @@ import { entryId } from "./tables.ts";
 // - Our own news goes out at once, straight to the peers concerned. Our attachment comes first, because a table event
 //   that arrives before its owner's JOIN is lost at the receiver.
 // - A peer that attaches to a network gets our entries at once.
-// - We sync with a returning node at once.
+// - We sync with a returning node at once, also after a break that was too short for a failure.
 
 export function nextDeadline(db: NetworkDb): Instant {
   const deadlines = [db.bulkSyncAt, db.reapAt, db.reconnectAt, ...db.syncSoon.values()];
   for (const at of [db.flushAt, db.returnAt]) if (at !== undefined) deadlines.push(at);
+  if (db.missed.size > 0) deadlines.push(db.catchUpAt);
   for (const network of db.own.values()) {
     if (network.own.length + network.relayed.length > 0) deadlines.push(db.gossipAt);
     if (network.awaiting !== undefined) deadlines.push(network.awaitUntil);
@@ -90,11 +92,14 @@ export function step(db: NetworkDb, input: DbInput, now: Instant): DbOutput[] {
     case "member-confirmed":
       memberConfirmed(turn, input.name);
       break;
+    case "member-missed":
+      noteMissed(turn, input.name);
+      break;
     case "user":
       handle(turn, input.payload, false, 0);
       break;
     case "remote-state":
-      remoteState(turn, input.state);
+      remoteState(turn, input);
       break;
     case "cluster-joined":
       announceSelf(turn, "join");
@@ -164,6 +169,7 @@ function tick(turn: Turn): void {
   if (db.gossipAt <= now) gossipTables(turn);
   sayChangesAgain(turn);
   endLingering(turn);
+  catchUp(turn);
   for (const [name, at] of [...db.syncSoon]) {
     if (at > now) continue;
     db.syncSoon.delete(name);
@@ -337,12 +343,15 @@ function handle(turn: Turn, bytes: Uint8Array, isBulkSync: boolean, layer: numbe
   }
 }
 
-function remoteState(turn: Turn, state: Uint8Array): void {
+function remoteState(turn: Turn, { state, isJoin }: Extract<DbInput, { kind: "remote-state" }>): void {
   const message = decode(turn, state);
   if (message?.kind !== "push-pull") return;
   nodeEvent(turn, { kind: "node", change: "join", time: message.time, node: message.node });
   for (const { networkId, node, time, isLeaving } of message.attachments) {
-    networkEvent(turn, { kind: "network", change: isLeaving ? "leave" : "join", time, node, networkId });
+    const event: NetworkEvent = { kind: "network", change: isLeaving ? "leave" : "join", time, node, networkId };
+    // Others have probably missed it too. For a node that joins, everything is news.
+    const isRelayed = networkEvent(turn, event) && (!isJoin || node === message.node);
+    if (isRelayed) turn.db.clusterQueue.add(networkEventKey(networkId, node), encodeDbMessage(event));
   }
 }
 

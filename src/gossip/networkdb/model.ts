@@ -19,6 +19,8 @@ export const dbTiming = {
   tombstoneMs: 1_800_000,
   attachmentTombstoneMs: 1_825_000,
   reconnectIntervalMs: 1_000,
+  /** The pause between two exchanges after lost packets. */
+  catchUpMs: 1_000,
   /** How long a restarted node has to repeat what it said under its old name. */
   replacementMs: 5_000,
   /** A change is sent again after this time. */
@@ -107,6 +109,9 @@ export interface NetworkDb {
   reconnectAt: Instant;
   /** When to sync all common networks with a peer, by its name. */
   readonly syncSoon: Map<string, Instant>;
+  /** Members to catch up with, and the earliest time for the next one (catch-up.ts). */
+  readonly missed: Set<string>;
+  catchUpAt: Instant;
   /**
    * Deletions that are not reported yet. They are of a node that is back under another name: most of its endpoints
    * survived its daemon, and watchers must not disconnect them in between. By network, table and key.
@@ -131,9 +136,9 @@ export type DbInput =
   | { readonly kind: "tick" }
   | ({ readonly kind: "member-joined"; readonly name: string } & Endpoint)
   | { readonly kind: "member-gone"; readonly name: string }
-  | { readonly kind: "member-confirmed"; readonly name: string }
+  | { readonly kind: "member-confirmed" | "member-missed"; readonly name: string }
   | { readonly kind: "user"; readonly payload: Uint8Array }
-  | { readonly kind: "remote-state"; readonly state: Uint8Array }
+  | { readonly kind: "remote-state"; readonly state: Uint8Array; readonly isJoin: boolean }
   /** Somebody answered our push/pull with join set. */
   | { readonly kind: "cluster-joined" }
   | { readonly kind: "stream-failed"; readonly to: string }
@@ -157,6 +162,8 @@ export type DbOutput =
   | { readonly kind: "user-stream"; readonly to: string; readonly endpoint: Endpoint; readonly payload: Uint8Array }
   /** Asks for a push/pull with join set to a failed node. */
   | { readonly kind: "reconnect"; readonly endpoint: Endpoint }
+  /** Asks for an ordinary push/pull. */
+  | { readonly kind: "exchange"; readonly endpoint: Endpoint }
   | { readonly kind: "change"; readonly event: TableEvent }
   /** The exchange after joining a network is finished. */
   | { readonly kind: "synced"; readonly networkId: string }
@@ -184,6 +191,8 @@ export function createNetworkDb(config: NetworkDbConfig, now: Instant): NetworkD
     reapAt: now + config.random.below(dbTiming.reapIntervalMs),
     reconnectAt: now,
     syncSoon: new Map(),
+    missed: new Set(),
+    catchUpAt: now,
     lingering: new Map(),
     changed: new Map(),
     contests: new Map(),

@@ -186,6 +186,7 @@ class SerfEngine implements Serf {
         this.#hear(() => receiveState(this.#serf, output.state));
         return;
       case "member-confirmed":
+      case "member-missed":
         return;
       case "note":
         this.#deps.log[output.level](output.message, output.facts);

@@ -68,7 +68,8 @@ export function step(swim: Swim, input: SwimInput, now: Instant): SwimOutput[] {
       if (input.isJoin) sendEagerly(turn, encodeMessage(aliveOf(self(swim))));
       break;
     case "join":
-      turn.out.push({ kind: "push-pull", to: input.to, message: localState(swim, true) });
+    case "exchange":
+      turn.out.push({ kind: "push-pull", to: input.to, message: localState(swim, input.kind === "join") });
       break;
     case "send-user":
       sendUser(turn, input);
@@ -217,7 +218,7 @@ function accuse(turn: Turn, message: Suspect): void {
   }
   if (known.state.kind !== "alive") return;
   if (known.name === swim.config.name) {
-    if (!swim.hasLeft) refute(turn, message.incarnation);
+    if (!swim.hasLeft) refuteAccuser(turn, message);
     return;
   }
   const suspicion = suspect(message.from, swim.members.size, timing.probeIntervalMs, now);
@@ -234,7 +235,7 @@ function dead(turn: Turn, message: Dead): void {
   if (message.incarnation > highest(turn)) return;
   const isSelf = known.name === swim.config.name;
   if (isSelf && !swim.hasLeft) {
-    refute(turn, message.incarnation);
+    refuteAccuser(turn, message);
     return;
   }
   const kind = message.node === message.from ? "left" : "dead";
@@ -242,6 +243,11 @@ function dead(turn: Turn, message: Dead): void {
   swim.members.put(record);
   swim.broadcasts.add(known.name, encodeMessage(message));
   if (!isSelf) turn.out.push({ kind: "member-gone", member: memberOf(record) });
+}
+
+function refuteAccuser(turn: Turn, { incarnation, from }: Suspect | Dead): void {
+  refute(turn, incarnation);
+  turn.out.push({ kind: "member-missed", name: from });
 }
 
 function refute(turn: Turn, accusedIncarnation: number): void {

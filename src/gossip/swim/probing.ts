@@ -153,6 +153,7 @@ function probeFailed(turn: Turn, probe: Probe): MemberRecord | undefined {
     const missing = probe.expectedNacks - probe.nacks;
     adjustAwareness(swim, probe.expectedNacks > 0 ? missing : 1);
   }
+  swim.isUnanswered = true;
   note(turn, "debug", "a member does not answer", { member: target.name });
   return target;
 }
@@ -173,6 +174,9 @@ function probeAnswered(turn: Turn, probe: Probe, from: Endpoint): void {
     swim.members.get(probe.target)?.address === from.address ||
     !swim.members.all().some(({ address }) => address === from.address);
   if (isDirect || probe.kind === "direct") {
+    const wasCutOff = swim.isUnanswered || swim.detours.get(probe.target)?.isReachedByStream === false;
+    if (wasCutOff) turn.out.push({ kind: "member-missed", name: probe.target });
+    swim.isUnanswered = false;
     swim.detours.delete(probe.target);
     swim.probe = undefined;
   } else if (probe.isReachedByOthers) {

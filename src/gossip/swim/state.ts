@@ -88,6 +88,8 @@ export interface Swim {
   readonly detours: Map<string, Detour>;
   probeOrder: string[];
   probe: Probe | undefined;
+  /** Whether nobody has answered since a probe failed, so that this node itself may be cut off. */
+  isUnanswered: boolean;
   sequence: number;
   awareness: number;
   hasLeft: boolean;
@@ -109,7 +111,8 @@ export type SwimInput =
   | { readonly kind: "push-pull-request"; readonly message: PushPull }
   /** The answer to our push/pull. */
   | { readonly kind: "push-pull-answer"; readonly message: PushPull; readonly isJoin: boolean }
-  | { readonly kind: "join"; readonly to: Endpoint }
+  /** Both ask for a push/pull, `join` with the flag of that name. */
+  | { readonly kind: "join" | "exchange"; readonly to: Endpoint }
   | { readonly kind: "send-user"; readonly to: string; readonly payload: Uint8Array; readonly withAlive: boolean }
   | { readonly kind: "leave" };
 
@@ -122,6 +125,8 @@ export type SwimOutput =
   | { readonly kind: "member-gone"; readonly member: Member }
   /** A member answered with its name at its address. */
   | { readonly kind: "member-confirmed"; readonly name: string }
+  /** Packets were lost for a while, and this member is on the other side of the break, which is over. */
+  | { readonly kind: "member-missed"; readonly name: string }
   | { readonly kind: "user"; readonly payload: Uint8Array }
   | { readonly kind: "remote-state"; readonly state: Uint8Array; readonly isJoin: boolean }
   | {
@@ -159,6 +164,7 @@ export function createSwim(config: SwimConfig, now: Instant): Swim {
     detours: new Map(),
     probeOrder: [],
     probe: undefined,
+    isUnanswered: false,
     sequence: config.random.below(1 << 16),
     awareness: 0,
     hasLeft: false,
