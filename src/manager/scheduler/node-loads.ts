@@ -1,4 +1,4 @@
-import { stateOf } from "../../swarm/state/tasks.ts";
+import { obstacleGone, stateOf } from "../../swarm/state/tasks.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { NodeLoad, takesRoom } from "./nodes.ts";
@@ -49,8 +49,11 @@ export class NodeLoads {
    */
   noteFailure(before: Task | undefined, after: Task | undefined): void {
     if (before === undefined || after === undefined || after.slot === 0n) return;
+    if (after.status?.message === obstacleGone && before.status?.message !== obstacleGone) {
+      this.#loads.get(after.nodeId)?.forgive(groupOf(after));
+    }
     const state = stateOf(after);
     if (state === stateOf(before) || (state !== TaskState.FAILED && state !== TaskState.REJECTED)) return;
-    this.#loads.get(after.nodeId)?.failed(groupOf(after), this.#nowMs());
+    this.#loads.get(after.nodeId)?.failed(groupOf(after), after.slot, this.#nowMs());
   }
 }

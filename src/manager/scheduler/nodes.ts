@@ -3,6 +3,19 @@ import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { type GenericResource, PortConfig_PublishMode, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 
 const failureWindowMs = 5 * 60_000;
+/** After this many recent failures a node comes after all others (reference: swarm-control-plane 12.3). */
+export const maxFailures = 5;
+/**
+ * A slot that fails again on a node within this time counts as that many. The delay between restarts doubles, so five
+ * attempts would keep a task on a broken node for over two minutes.
+ */
+const relapseMs = 60_000;
+
+interface Failure {
+  readonly slot: bigint;
+  readonly atMs: number;
+  readonly weight: number;
+}
 
 /** A node as the scheduler sees it: the object, and sums over its tasks, updated by changes. */
 export class NodeLoad {
@@ -16,7 +29,7 @@ export class NodeLoad {
   /** Numbers of counted resources, and values of named ones. */
   readonly #discrete = new Map<string, bigint>();
   readonly #named = new Map<string, Map<string, number>>();
-  readonly #failures = new Map<string, number[]>();
+  readonly #failures = new Map<string, readonly Failure[]>();
 
   constructor(node: Node) {
     this.node = node;
@@ -74,20 +87,27 @@ export class NodeLoad {
   }
 
   /** Notes that one of the service's tasks ended badly here. */
-  failed(group: string, nowMs: number): void {
+  failed(group: string, slot: bigint, nowMs: number): void {
     // Old entries would stay forever if their services are gone or have a newer spec.
     for (const other of [...this.#failures.keys()]) this.#recent(other, nowMs);
-    this.#failures.set(group, [...this.#recent(group, nowMs), nowMs]);
+    const recent = this.#recent(group, nowMs);
+    const isRelapse = recent.some((one) => one.slot === slot && nowMs - one.atMs < relapseMs);
+    this.#failures.set(group, [...recent, { slot, atMs: nowMs, weight: isRelapse ? maxFailures : 1 }]);
+  }
+
+  /** Forgets the failures of a service's tasks, because this node has what they lacked. */
+  forgive(group: string): void {
+    this.#failures.delete(group);
   }
 
   recentFailures(group: string, nowMs: number): number {
-    return this.#recent(group, nowMs).length;
+    return this.#recent(group, nowMs).reduce((sum, { weight }) => sum + weight, 0);
   }
 
-  #recent(group: string, nowMs: number): readonly number[] {
+  #recent(group: string, nowMs: number): readonly Failure[] {
     const known = this.#failures.get(group);
     if (known === undefined) return [];
-    const recent = known.filter((atMs) => nowMs - atMs < failureWindowMs);
+    const recent = known.filter(({ atMs }) => nowMs - atMs < failureWindowMs);
     if (recent.length === 0) this.#failures.delete(group);
     return recent;
   }

@@ -2,10 +2,8 @@ import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { GenericResource, PlacementPreference } from "../../wire/gen/swarm_types_pb.ts";
 import { Filters } from "./filters.ts";
 import { genericResourcesFor } from "./generic-resources.ts";
-import type { NodeLoad } from "./nodes.ts";
+import { maxFailures, type NodeLoad } from "./nodes.ts";
 
-/** After this many recent failures a node comes after all others (reference: swarm-control-plane 12.3). */
-const maxFailures = 5;
 const nodeLabels = "node.labels.";
 const engineLabels = "engine.labels.";
 

@@ -1,8 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { create } from "@bufbuild/protobuf";
 import { MemoryStore } from "../../store/mod.ts";
+import { obstacleGone } from "../../swarm/state/tasks.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
-import { NodeStatus_State, PortConfig_PublishMode, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import {
+  NodeStatus_State,
+  PortConfig_PublishMode,
+  TaskState,
+  TaskStatusSchema,
+} from "../../wire/gen/swarm_types_pb.ts";
 import { Swarm } from "./testing.ts";
 
 const gib = 1_073_741_824n;
@@ -173,6 +180,24 @@ describe("Scheduler", () => {
     await swarm.tasks("a", [7]);
     await swarm.settle();
     assert.deepEqual([swarm.task("a.6").nodeId, swarm.task("a.7").nodeId], ["n2", "n2"]);
+  });
+
+  it("gives a slot another node when it has failed twice on one, until that has what was missing", async () => {
+    using swarm = await swarmOf("n1", "n2");
+    await swarm.service("a", { task: {} });
+    const tried: string[] = [];
+    for (const id of ["first", "second", "third"]) {
+      await swarm.tasks("a", [1], { id });
+      await swarm.settle();
+      tried.push(swarm.task(id).nodeId);
+      await swarm.setState(id, TaskState.REJECTED);
+    }
+    assert.deepEqual(tried, ["n1", "n1", "n2"]);
+    const status = create(TaskStatusSchema, { state: TaskState.REJECTED, message: obstacleGone });
+    await swarm.objects.write((draft) => draft.put("task", { ...swarm.task("second"), status }));
+    await swarm.tasks("a", [1], { id: "fourth" });
+    await swarm.settle();
+    assert.equal(swarm.task("fourth").nodeId, "n1");
   });
 
   it("assigns many large tasks in writes that a store takes", async () => {
