@@ -172,7 +172,7 @@ test("after a start others hear that a draining task gets nothing new once no ta
   await rm(directory, { recursive: true });
 });
 
-test("a service's task: addresses as given, on ingress as well, told of when it serves and when it drains", async () => {
+test("a service's task: addresses as given, on ingress as well, told of when it serves and when it drains", async (t) => {
   const fake = fakeSwarm(() => assert.fail("nobody attaches"));
   const told = new Map<string, RemoteName>();
   const peers: PeerTable = {
@@ -180,7 +180,8 @@ test("a service's task: addresses as given, on ingress as well, told of when it 
     publishName: (networkId, name) => void told.set(networkId, name),
     withdrawName: (networkId) => void told.delete(networkId),
   };
-  const options = { swarm: () => fake.swarm, peerTable: peers };
+  const store = new MemoryStore();
+  const options = { store, swarm: () => fake.swarm, peerTable: peers };
   await withNetworks(async ({ room, request }) => {
     const ingress: Network = {
       ...fake.overlay,
@@ -224,6 +225,8 @@ test("a service's task: addresses as given, on ingress as well, told of when it 
     assert.deepEqual([onOverlay?.serviceAliases, told.get(ingress.id)?.address], [["www"], "10.0.2.7"]);
     await room.containers.openSandbox(asked, signal);
     assert.equal(told.get(ingress.id)?.disabled, false, "taken over, it still serves");
+    // A task also drains and stops while the disk is full.
+    t.mock.method(store, "commit", () => Promise.reject(new EngineError("exhausted", "no space left on device")));
     await room.node.drain(sandbox.id, 60_000, signal);
     assert.deepEqual([told.get(ingress.id)?.disabled, told.get(fake.overlay.id)?.disabled], [true, true]);
     await room.containers.closeSandbox(sandbox.id, signal);

@@ -241,7 +241,11 @@ export class Sandboxes {
       const changed = attached
         .filter((a) => a.endpoint.request.task !== undefined && isChanging(a))
         .map((a): Attached => ({ ...a, endpoint: { ...a.endpoint, serving } }));
-      await this.#deps.catalogue.saveEndpoints(changed.map(({ endpoint }) => endpoint));
+      await this.#deps.catalogue.saveEndpoints(changed.map(({ endpoint }) => endpoint)).catch((error: unknown) => {
+        // Tasks also stop while the disk is full, and their clients must hear of it first.
+        if (serving !== "draining") throw error;
+        this.#deps.log.warn("cannot store that a task is stopping", { sandbox: sandboxId, error });
+      });
       crashPoint("endpoint.serve");
       for (const a of changed) {
         live.applied.set(a.endpoint.id, a.endpoint);
