@@ -20,3 +20,6 @@ export interface Fault {
 export function pick<T>(choices: readonly T[], random: Random): T {
   return choices[random.below(choices.length)] as T;
 }
+
+/** The time after the last fault until all must be well again. */
+export const promisedMs = 10_000;

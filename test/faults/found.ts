@@ -19,8 +19,10 @@ interface Place {
 }
 interface Task {
   readonly ServiceID: string;
+  readonly Slot?: number;
+  readonly CreatedAt: string;
   readonly DesiredState: string;
-  readonly Status: { readonly State: string };
+  readonly Status: { readonly State: string; readonly Err?: string };
 }
 interface Node {
   readonly Status: { readonly State: string };
@@ -95,9 +97,12 @@ function miscounted(services: readonly Named[], tasks: readonly Task[], nodes: n
     const wanted = Spec.Mode?.Replicated?.Replicas ?? nodes;
     const own = tasks.filter(({ ServiceID, DesiredState }) => ServiceID === ID && DesiredState === "running");
     const running = own.filter(({ Status }) => Status.State === "running").length;
-    return running === wanted && own.length === wanted
-      ? []
-      : [`service ${Spec.Name} has ${running} running tasks of ${wanted}`];
+    if (running === wanted && own.length === wanted) return [];
+    const others = tasks
+      .filter(({ ServiceID, Status }) => ServiceID === ID && Status.State !== "running")
+      .toSorted((one, other) => one.CreatedAt.localeCompare(other.CreatedAt))
+      .map(({ Slot = "", CreatedAt, Status }) => `${CreatedAt} ${Slot} ${Status.State} ${Status.Err ?? ""}`);
+    return [`service ${Spec.Name} has ${running} running tasks of ${wanted}`, ...others].join("\n        ");
   });
 }
 

@@ -12,6 +12,7 @@ import "../support/etcd.ts";
 import { eventually, type TestLab, withLab } from "../support/lab.ts";
 import { votersOf } from "../support/managers.ts";
 import { makeDisks } from "./disk-faults.ts";
+import { promisedMs } from "./fault.ts";
 import { examine } from "./found.ts";
 import { Ledger } from "./ledger.ts";
 import { growthOf, type Usage, usageOf } from "./memory.ts";
@@ -30,9 +31,7 @@ const minutes = Number(given.minutes ?? (isSoak ? 30 : 5));
 const hosts = Math.max(2, Number(given.hosts ?? (isSoak ? 5 : 3)));
 const managers = Math.max(1, Math.min(Number(given.managers ?? 3), hosts));
 
-/** The time until all must be well again on an idle machine. */
-const promisedMs = 10_000;
-/** A busy machine gets more. Whatever is still wrong then stays wrong. */
+/** A busy machine gets more time than is promised. Whatever is still wrong then stays wrong. */
 const patienceMs = 120_000;
 const calmRoundMs = 30_000;
 const logs = fileURLToPath(new URL(`../../.weft/faults/${firstSeed}`, import.meta.url));

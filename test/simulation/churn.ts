@@ -5,19 +5,23 @@ import { pick } from "../faults/fault.ts";
 import { Accidents } from "./accidents.ts";
 import { addressesHeldTwice } from "./cluster-truth.ts";
 import type { ClusterWorld } from "./cluster-world.ts";
+import { wrongServices } from "./service-truth.ts";
+import { ServiceUsers } from "./service-users.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 
 const networks = ["cloth", "silk"];
 
-/** Users who run, move and remove containers at random, in calm times or amid accidents. */
+/** Users who run, move and remove containers and change services at random, in calm times or amid accidents. */
 export class Churn {
   readonly #world: ClusterWorld;
   readonly accidents: Accidents | undefined;
+  readonly #services: ServiceUsers;
   readonly #underWay = new Set<Promise<void>>();
   #count = 0;
 
   constructor(world: ClusterWorld, mood: "calm" | "rough") {
     this.#world = world;
+    this.#services = new ServiceUsers(world, networks);
     this.accidents = mood === "calm" ? undefined : new Accidents(world, (host) => this.#boot(host));
   }
 
@@ -25,9 +29,10 @@ export class Churn {
     for (const network of networks) await this.#world.createNetwork(network);
     for (let i = 0; i < steps; i++) {
       if (this.accidents !== undefined && this.#world.random.below(6) === 0) this.accidents.happen();
+      else if (this.#world.hasServices && this.#world.random.below(5) === 0) this.#follow(this.#services.changeOne());
       else this.#wish();
       await this.#world.runFor(this.#world.random.below(400));
-      assert.deepEqual(addressesHeldTwice(this.#world), []);
+      assert.deepEqual([...addressesHeldTwice(this.#world), ...wrongServices(this.#world)], []);
     }
   }
 
@@ -37,6 +42,7 @@ export class Churn {
     await this.#world.finish(Promise.all(this.#underWay), 120_000);
     const down = this.#world.hosts.filter((host) => host.isDown);
     await this.#world.finish(Promise.all(down.map((host) => host.start())), 120_000);
+    assert.deepEqual(this.#services.differences(), []);
   }
 
   #boot(host: SimulatedHost): void {
@@ -51,7 +57,8 @@ export class Churn {
     const on = 1 + this.#world.random.below(this.#world.hosts.length);
     const host = this.#world.host(on);
     if (!host.isRunning) return;
-    const container = pick([...host.containers.keys(), ""], this.#world.random);
+    const plain = host.containers.keys().filter((name) => !host.isTask(name));
+    const container = pick([...plain, ""], this.#world.random);
     if (container === "" || this.#world.random.below(3) === 0) {
       const chosen = this.#world.random.below(4) === 0 ? networks : [pick(networks, this.#world.random)];
       this.#count += 1;
@@ -79,6 +86,10 @@ export class Churn {
       if (!process.isRunning) return;
       if (this.accidents === undefined || !(error instanceof EngineError)) throw error;
     });
+    this.#follow(done);
+  }
+
+  #follow(done: Promise<void>): void {
     // `end` throws it.
     done.catch(() => {});
     this.#underWay.add(done);

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { Churn } from "./churn.ts";
 import { scenario } from "./cluster-world.ts";
 
@@ -17,5 +18,17 @@ scenario(
     await churn.play();
     await churn.end();
     await world.settle(180_000);
+  },
+);
+
+scenario(
+  "rough times on five hosts with services: each has its tasks, and its name and ports lead to exactly these",
+  { hosts: 5, lossPercent: 10, hasServices: true, seeds: [1, 16] },
+  async (world) => {
+    const churn = new Churn(world, "rough");
+    await churn.play();
+    await churn.end();
+    await world.settle(20_000);
+    assert.ok(world.hosts.some(({ engine }) => engine.records.size > 0));
   },
 );

@@ -1,6 +1,8 @@
 import { formatCidr } from "../../src/base/ip.ts";
 import type { Network, NetworkMember } from "../../src/network/mod.ts";
 import type { ClusterWorld } from "./cluster-world.ts";
+import { difference, isSameSet } from "./difference.ts";
+import { serviceDisagreements } from "./service-truth.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 
 interface Member extends NetworkMember {
@@ -23,7 +25,7 @@ export async function disagreements(world: ClusterWorld): Promise<readonly strin
     out.push(...wrongNames(world, host, named));
   }
   for (const [id, network] of networks) out.push(...sharedAddresses(network, members.get(id) ?? []));
-  out.push(...wrongAttachments(world));
+  out.push(...wrongAttachments(world), ...serviceDisagreements(world));
   return out;
 }
 
@@ -67,7 +69,7 @@ function membersOf(world: ClusterWorld, networkId: string): readonly Member[] {
 
 function containersOn(host: SimulatedHost, network: Network): readonly string[] {
   return [...host.containers.values()]
-    .filter(({ endpoints }) => endpoints.some((endpoint) => endpoint.network === network.spec.name))
+    .filter(({ endpoints }) => endpoints.some((endpoint) => [network.id, network.spec.name].includes(endpoint.network)))
     .map(({ containerName }) => containerName);
 }
 
@@ -137,7 +139,8 @@ function wrongNames(
   const out: string[] = [];
   for (const container of host.containers.values()) {
     const resolver = host.resolvers.get(host.sandboxPath(container.containerName));
-    for (const { network: name } of container.endpoints) {
+    for (const [name, id] of world.overlays) {
+      if (!container.endpoints.some(({ network }) => network === name || network === id)) continue;
       for (const asked of world.names) {
         const wanted = (named.get(`${asked}.${name}`) ?? []).map(({ ipv4 }) => String(ipv4?.address));
         const found = resolver?.lookup(`${asked}.${name}`, 4) ?? [];
@@ -180,13 +183,13 @@ function wrongAttachments(world: ClusterWorld): readonly string[] {
   if (objects === undefined) return [];
   const found = objects
     .list("task")
-    .filter(({ nodeId }) => world.running().some((host) => host.nodeId === nodeId))
+    .filter(({ serviceId, nodeId }) => serviceId === "" && world.running().some((host) => host.nodeId === nodeId))
     .map(({ nodeId, networks: [attachment] }) => `${nodeId} ${attachment?.network?.id} ${attachment?.addresses[0]}`);
   const wanted = world.running().flatMap((host) =>
     [...world.overlays].flatMap(([, networkId]) =>
       host.room.networks
         .endpoints(networkId)
-        .filter(({ name }) => host.containers.has(name))
+        .filter(({ name }) => host.containers.has(name) && !host.isTask(name))
         .map(({ ipv4 }) => `${host.nodeId} ${networkId} ${ipv4 && formatCidr(ipv4)}`),
     ),
   );
@@ -195,20 +198,4 @@ function wrongAttachments(world: ClusterWorld): readonly string[] {
 
 function overlayPath(host: SimulatedHost, network: Network): string {
   return `${host.execRoot}/netns/1-${network.id.slice(0, 10)}`;
-}
-
-function difference(what: string, found: readonly string[], wanted: readonly string[]): readonly string[] {
-  const [surplus, missing] = [without(found, wanted), without(wanted, found)];
-  if (surplus.length === 0 && missing.length === 0) return [];
-  return [`${what}: too many ${JSON.stringify(surplus)}, missing ${JSON.stringify(missing)}`];
-}
-
-/** The items of `list` without `others`, counting repetitions. */
-function without(list: readonly string[], others: readonly string[]): readonly string[] {
-  const left = Map.groupBy(others, (one) => one);
-  return list.filter((one) => left.get(one)?.pop() === undefined);
-}
-
-function isSameSet(a: readonly string[], b: readonly string[]): boolean {
-  return without(a, b).length === 0 && without(b, a).length === 0;
 }

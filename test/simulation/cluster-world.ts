@@ -23,6 +23,8 @@ export interface ClusterOptions {
   readonly hosts: number;
   /** The share of gossip datagrams that is lost, 0 to 100. Streams always arrive, because TCP sends again. */
   readonly lossPercent?: number;
+  /** Whether the manager and the nodes also run services. This changes every random choice of a seed. */
+  readonly hasServices?: boolean;
   readonly log?: Log;
 }
 
@@ -33,14 +35,18 @@ export interface ClusterOptions {
 export class ClusterWorld implements Disposable {
   readonly hosts: readonly SimulatedHost[];
   readonly random: Random;
+  readonly hasServices: boolean;
   /** Every container name that was ever used. Names of removed containers must not resolve. */
   readonly names = new Set<string>();
   /** Overlay networks by name. */
   readonly overlays = new Map<string, string>();
+  /** The contradiction that stayed longest in the last `agree`. */
+  lastWrong = "";
   readonly #wire: World;
   readonly #directory: string;
 
-  private constructor(wire: World, hosts: readonly SimulatedHost[], directory: string) {
+  private constructor(wire: World, hosts: readonly SimulatedHost[], directory: string, hasServices: boolean) {
+    this.hasServices = hasServices;
     this.#wire = wire;
     this.random = wire.random;
     this.hosts = hosts;
@@ -49,12 +55,12 @@ export class ClusterWorld implements Disposable {
 
   /** Opens a cluster in which all hosts are up and in the swarm. */
   static async open(options: ClusterOptions): Promise<ClusterWorld> {
-    const { seed, hosts: count, lossPercent = 0 } = options;
+    const { seed, hosts: count, lossPercent = 0, hasServices = false } = options;
     const wire = new World({ seed, lossPercent });
     const directory = mkdtempSync(join(tmpdir(), "weft-simulation-"));
     const stores = Array.from({ length: count }, () => new MemoryStore());
     const hosts: SimulatedHost[] = [];
-    const world = new ClusterWorld(wire, hosts, directory);
+    const world = new ClusterWorld(wire, hosts, directory, hasServices);
     const founding = foundSwarm(stores[0] as MemoryStore, new WeftProcess(wire, wire.random), wire.random, count);
     const nodeIds = await world.finish(founding);
     for (const [i, store] of stores.entries()) {
@@ -67,6 +73,7 @@ export class ClusterWorld implements Disposable {
           seed: seed * 1000 + i,
           manager: () => hosts[0] as SimulatedHost,
           isManager: i === 0,
+          hasServices,
           execRoot: directory,
           store,
           ...(options.log === undefined ? {} : { log: options.log.child({ host: `h${i + 1}` }) }),
@@ -186,6 +193,7 @@ export class ClusterWorld implements Disposable {
       await this.runFor(Math.max(50, (this.now - start) / 10));
       const found = await disagreements(this);
       if (found.length === 0) return this.now - start;
+      this.lastWrong = found[0] ?? "";
       if (this.now - start < limitMs) continue;
       const shown = found.slice(0, 12).join("\n  ");
       assert.fail(`${found.length} disagreements after ${limitMs} ms:\n  ${shown}`);

@@ -6,7 +6,9 @@ import { silentLog } from "../../src/base/log.ts";
 import type { Random } from "../../src/base/random.ts";
 import { Secret } from "../../src/base/secret.ts";
 import { AddressPointers } from "../../src/manager/allocator/addresses.ts";
+import { Allocator } from "../../src/manager/allocator/allocator.ts";
 import { allocateNodes, nodesTouched } from "../../src/manager/allocator/attachments.ts";
+import { PortPointers } from "../../src/manager/allocator/ports.ts";
 import { Attachments } from "../../src/manager/control/attachments.ts";
 import { authorizing, callerKey } from "../../src/manager/control/authorization.ts";
 import { Certificates, newNode } from "../../src/manager/control/certificates.ts";
@@ -19,6 +21,8 @@ import { NodeQuestions } from "../../src/manager/control/node-questions.ts";
 import { type ManagerParts, registerServices } from "../../src/manager/control/services.ts";
 import { UnderlayRegistry } from "../../src/manager/control/underlay.ts";
 import { Dispatcher } from "../../src/manager/dispatcher/dispatcher.ts";
+import { Orchestrator } from "../../src/manager/orchestrator/orchestrator.ts";
+import { Scheduler } from "../../src/manager/scheduler/scheduler.ts";
 import { aesSeal, type Store } from "../../src/store/mod.ts";
 import { ExternalCas } from "../../src/swarm/ca/external-cas.ts";
 import { type ManagerConnection, namingOurselves } from "../../src/swarm/connection.ts";
@@ -77,6 +81,7 @@ export async function openManager(options: {
   readonly random: Random;
   readonly nodeId: string;
   readonly address: string;
+  readonly hasServices: boolean;
 }): Promise<SimulatedManager> {
   const { store, process, random, nodeId, address } = options;
   const { clock } = process;
@@ -108,6 +113,11 @@ export async function openManager(options: {
   };
   await dispatcher.start();
   await objects.write(reallocate);
+  if (options.hasServices) {
+    new Orchestrator(common).start();
+    new Allocator({ ...common, pointers: { addresses: pointers, ports: new PortPointers() } }).start();
+    new Scheduler({ ...common, reallocate }).start();
+  }
   return {
     objects,
     lead: new Lead(clock, { kind: "here", parts }),

@@ -2,6 +2,7 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { messageOf } from "../../src/base/errors.ts";
+import { promisedMs } from "../faults/fault.ts";
 import { Churn } from "./churn.ts";
 import { ClusterWorld } from "./cluster-world.ts";
 
@@ -18,7 +19,7 @@ const print = (line: string) => void process.stdout.write(`${line}\n`);
 const total = { passed: 0, failed: 0, faults: 0 };
 
 async function play(seed: number): Promise<void> {
-  using world = await ClusterWorld.open({ seed, hosts, lossPercent: 10 });
+  using world = await ClusterWorld.open({ seed, hosts, lossPercent: 10, hasServices: true });
   const churn = new Churn(world, "rough");
   try {
     await churn.play();
@@ -27,6 +28,7 @@ async function play(seed: number): Promise<void> {
     print(
       `ok      seed ${seed}: ${churn.accidents?.told.length} faults, well again after ${(tookMs / 1000).toFixed(1)} s`,
     );
+    if (tookMs > promisedMs) print(`      # slow, and wrong until the end: ${world.lastWrong}`);
     total.passed += 1;
   } catch (error) {
     print(`not-ok  seed ${seed}: ${messageOf(error)}`);

@@ -3,6 +3,7 @@ import { newHexId } from "../../src/base/ids.ts";
 import { type IpAddress, parseIp } from "../../src/base/ip.ts";
 import { type Log, silentLog } from "../../src/base/log.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
+import { Scope } from "../../src/base/scope.ts";
 import { type FakeKernel, openFakeKernel } from "../../src/kernel/mod.ts";
 import { Asking } from "../../src/manager/quorum/ask-leader.ts";
 import type { NameView } from "../../src/network/dns/dns.ts";
@@ -20,14 +21,15 @@ import { Agent } from "../../src/node/agent/agent.ts";
 import { Worker } from "../../src/node/agent/worker.ts";
 import { openPeerTable } from "../../src/node/peers/peer-table.ts";
 import { ClusterNetworks } from "../../src/node/swarm-networks.ts";
-import { TaskLogs } from "../../src/node/tasks/mod.ts";
+import { openServiceTasks, type TaskEngine, TaskLogs, taskNodeOf } from "../../src/node/tasks/mod.ts";
 import { aesSeal, type MemoryStore } from "../../src/store/mod.ts";
 import { gossipSubsystem } from "../../src/swarm/key-subsystems.ts";
 import { Remotes } from "../../src/swarm/remotes.ts";
-import type { SessionMessage } from "../../src/wire/gen/swarm_dispatcher_pb.ts";
-import { NodeDescriptionSchema } from "../../src/wire/gen/swarm_types_pb.ts";
+import type { AssignmentsMessage, SessionMessage } from "../../src/wire/gen/swarm_dispatcher_pb.ts";
+import { NodeDescriptionSchema, type TaskStatus } from "../../src/wire/gen/swarm_types_pb.ts";
 import { dial, managerPort, openManager, type SimulatedManager } from "./control-plane.ts";
 import type { World } from "./gossip-world.ts";
+import { plainSandbox, SimulatedEngine } from "./simulated-engine.ts";
 import { SimulatedGossip } from "./simulated-gossip.ts";
 import { WeftProcess } from "./weft-process.ts";
 
@@ -44,6 +46,7 @@ export interface HostOptions {
   /** The manager's host. The other hosts are only told its address. */
   readonly manager: () => SimulatedHost;
   readonly isManager: boolean;
+  readonly hasServices: boolean;
   readonly execRoot: string;
   /** The store with the manager's objects from the start. */
   readonly store: MemoryStore;
@@ -56,6 +59,8 @@ interface Life {
   readonly room: NetworkRoom;
   readonly swarm: ClusterNetworks;
   readonly manager: SimulatedManager | undefined;
+  /** Gives the engine to the tasks of services. They wait for it until the containers are recovered. */
+  readonly openEngine: () => void;
   gossip: SimulatedGossip | undefined;
 }
 
@@ -73,6 +78,7 @@ export class SimulatedHost {
   readonly containers = new Map<string, SandboxRequest>();
   /** The resolvers, by container. They give the answers that a process inside gets. */
   readonly resolvers = new Map<string, NameView>();
+  readonly engine: SimulatedEngine;
   readonly execRoot: string;
   /** The addresses of nodes that do not answer, as the manager told them last. */
   unreachable: readonly string[] = [];
@@ -91,6 +97,7 @@ export class SimulatedHost {
     this.store = options.store;
     this.execRoot = `${options.execRoot}/${options.name}`;
     this.#random = seededRandom(options.seed);
+    this.engine = new SimulatedEngine(this.containers, this.#random);
   }
 
   get isRunning(): boolean {
@@ -129,6 +136,7 @@ export class SimulatedHost {
     this.#life = life;
     this.#starting = undefined;
     await this.#recover(life);
+    life.openEngine();
   }
 
   /** Kills weftd with kill -9. Containers and the kernel's state stay. */
@@ -139,12 +147,14 @@ export class SimulatedHost {
     this.#starting = undefined;
     this.kernel = this.kernel.restart();
     this.resolvers.clear();
+    this.engine.close();
   }
 
   /** Cuts the machine's power. Only the disk stays. */
   powerOff(): void {
     this.kill("power");
     this.kernel = openFakeKernel();
+    this.engine.powerOff();
     this.#lost.push(...this.containers.values());
     this.containers.clear();
   }
@@ -172,7 +182,8 @@ export class SimulatedHost {
 
   /** Does what `docker run --network …` does. */
   async run(name: string, networks: readonly (string | Partial<EndpointRequest>)[]): Promise<Sandbox> {
-    const request = this.#request(name, networks);
+    const endpoints = networks.map((network) => endpointRequest(typeof network === "string" ? { network } : network));
+    const request = plainSandbox(name, endpoints, this.#random);
     const sandbox = await this.room.containers.openSandbox(request, never);
     this.containers.set(name, request);
     return sandbox;
@@ -213,6 +224,11 @@ export class SimulatedHost {
     return endpoint.ipv4.address;
   }
 
+  /** Whether a running container belongs to a service. */
+  isTask(name: string): boolean {
+    return this.#container(name).endpoints.some(({ task }) => task !== undefined);
+  }
+
   sandboxPath(name: string): string {
     return `${this.execRoot}/netns/${this.#container(name).sandboxId.slice(0, 12)}`;
   }
@@ -229,12 +245,12 @@ export class SimulatedHost {
   }
 
   async #open(process: WeftProcess): Promise<Life> {
-    const { world, nodeId, isManager, log = silentLog } = this.#options;
+    const { world, nodeId, isManager, hasServices, log = silentLog } = this.#options;
     const { clock } = process;
     const random = this.#random;
     const store = process.store(this.store);
     const manager = isManager
-      ? await openManager({ store, process, random, nodeId, address: this.address })
+      ? await openManager({ store, process, random, nodeId, address: this.address, hasServices })
       : undefined;
     const life: { gossip: SimulatedGossip | undefined } = { gossip: undefined };
     const gossipReady = Promise.withResolvers<void>();
@@ -264,16 +280,30 @@ export class SimulatedHost {
       },
       never,
     );
-    const worker = new Worker({
-      networks: () => room.node,
-      report: (taskId, status) => agent.report(taskId, status),
+    const report = (taskId: string, status: TaskStatus) => agent.report(taskId, status);
+    const common = { networks: () => room.node, report, checkAble: () => {}, clock, log };
+    const worker: Worker = new Worker({
+      ...common,
       detach: (attachmentId, until) => agent.detachNetwork(attachmentId, until),
-      serviceNetworks: () => [],
-      checkAble: () => {},
+      serviceNetworks: () => tasks?.usedNetworks() ?? [],
       gossipReady: gossipReady.promise,
-      clock,
-      log,
     });
+    const engine = Promise.withResolvers<TaskEngine>();
+    const openEngine = () =>
+      engine.resolve(this.engine.open({ networks: room.containers, store, filesDirectory: `${this.execRoot}/files` }));
+    const tasks = hasServices
+      ? openServiceTasks({
+          ...{ ...common, store, seal, scope: new Scope(common) },
+          engine: () => engine.promise,
+          node: () => taskNodeOf(nodeId, undefined),
+          ensureNetworks: (task, until) => worker.ensureNetworks(task, until),
+          onEnd: () => worker.lookAgain(),
+        })
+      : undefined;
+    const onAssignments = (message: AssignmentsMessage) => {
+      worker.assign(message);
+      tasks?.assign(message);
+    };
     const onSession = (message: SessionMessage) => {
       if (message.node !== undefined) worker.setNode(message.node);
       this.unreachable = message.weftUnreachable;
@@ -290,7 +320,7 @@ export class SimulatedHost {
       // This only feeds the machine, so it cannot fail.
       if (!isManager) void gossip.join([this.#options.manager().address]);
     };
-    const agent = new Agent({
+    const agent: Agent = new Agent({
       remotes: new Remotes([peer]),
       connect: () =>
         dial({
@@ -300,8 +330,8 @@ export class SimulatedHost {
         }),
       describe: () => create(NodeDescriptionSchema, { hostname: this.name }),
       advertiseAddress: this.address,
-      listener: { onSession, onSessionEnd: () => {}, onAssignments: (message) => worker.assign(message) },
-      // There are no containers here, and so no logs.
+      listener: { onSession, onSessionEnd: () => {}, onAssignments },
+      // Containers have no output here.
       logs: new TaskLogs({ engine: () => new Promise(() => {}), nodeId: "", clock, log }),
       clock,
       random,
@@ -320,7 +350,7 @@ export class SimulatedHost {
         if (process.isRunning) throw error;
       });
     }
-    return Object.assign(life, { process, room, swarm, manager });
+    return Object.assign(life, { process, room, swarm, manager, openEngine });
   }
 
   /** Recovers like the engine: takes over living containers, then removes what belongs to nobody. */
@@ -344,25 +374,6 @@ export class SimulatedHost {
         if (this.resolvers.get(path) === names) this.resolvers.delete(path);
       },
     });
-  }
-
-  #request(name: string, networks: readonly (string | Partial<EndpointRequest>)[]): SandboxRequest {
-    const endpoints = networks.map((network) => endpointRequest(typeof network === "string" ? { network } : network));
-    return {
-      sandboxId: newHexId(this.#random),
-      containerId: newHexId(this.#random),
-      containerName: name,
-      hostname: name,
-      domainname: "",
-      mode: "private",
-      endpoints,
-      dns: { servers: [], search: [], options: [] },
-      extraHosts: [],
-      linkedHosts: [],
-      publish: [],
-      sysctls: {},
-      filesDirectory: "",
-    };
   }
 }
 

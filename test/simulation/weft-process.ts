@@ -1,4 +1,5 @@
 import { Code, ConnectError } from "@connectrpc/connect";
+import { KeyedMutex } from "../../src/base/async.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { EngineError } from "../../src/base/errors.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -24,6 +25,7 @@ export class WeftProcess {
   readonly #random: Random;
   readonly #killed = new AbortController();
   readonly #closed = new AbortController();
+  readonly #units = new KeyedMutex();
   #callsLeft = Number.POSITIVE_INFINITY;
   #onCrash = () => {};
   #written: Promise<unknown> = Promise.resolve();
@@ -64,8 +66,9 @@ export class WeftProcess {
   kernel(real: Kernel): Kernel {
     const withReal = <T>(call: () => T, otherwise: T) => (this.isRunning ? call() : otherwise);
     return {
+      // Calls for one unit keep their order, as the kernel promises.
       reconcile: (unit: string, desired: readonly KernelObject[], signal: AbortSignal) =>
-        this.#call(() => real.reconcile(unit, desired, signal)),
+        this.#units.run(unit, () => this.#call(() => real.reconcile(unit, desired, signal))),
       sweep: (directory, signal) => this.#call(() => real.sweep(directory, signal)),
       sweepPeers: (ns, signal) => this.#call(() => real.sweepPeers(ns, signal)),
       sweepSecurity: (ns, own, signal) => this.#call(() => real.sweepSecurity(ns, own, signal)),

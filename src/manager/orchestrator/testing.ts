@@ -303,7 +303,7 @@ export class ServiceWorld {
       .sort((a, b) => Number(a.slot - b.slot) || (a.nodeId < b.nodeId ? -1 : 1) || age(a) - age(b))
       .map((task) => {
         const place = task.slot === 0n ? task.nodeId : task.slot;
-        return `${place}:${nameOf(stateOf(task))}>${nameOf(task.desiredState)}`;
+        return `${place}:${stateName(stateOf(task))}>${stateName(task.desiredState)}`;
       })
       .join(" ");
   }
@@ -497,7 +497,7 @@ function jobStatus(iteration: bigint): NonNullable<Service["jobStatus"]> {
   };
 }
 
-function nameOf(state: TaskState): string {
+export function stateName(state: TaskState): string {
   return (
     Object.entries(TaskState)
       .find(([, value]) => value === state)?.[0]
