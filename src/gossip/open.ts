@@ -88,6 +88,7 @@ class GossipEngine implements Gossip {
   #cutOff: readonly IpAddress[] = [];
   #transport: Transport | undefined;
   #timer: Disposable | undefined;
+  #dueAt = 0;
   #isTickQueued = false;
   readonly #closing = new AbortController();
   #joinRound: JoinRound | undefined;
@@ -351,8 +352,7 @@ class GossipEngine implements Gossip {
    */
   #schedule(wasTick = false): void {
     if (this.#isClosed || this.#isTickQueued) return;
-    this.#timer?.[Symbol.dispose]();
-    this.#timer = undefined;
+    this.#endTimer();
     const delayMs = machine.nextDeadline(this.#node) - this.#clock.now();
     if (delayMs <= 0 && !wasTick) {
       this.#isTickQueued = true;
@@ -362,11 +362,19 @@ class GossipEngine implements Gossip {
       });
       return;
     }
-    const dueAt = this.#clock.now() + Math.max(1, delayMs);
+    this.#dueAt = this.#clock.now() + Math.max(1, delayMs);
     this.#timer = this.#clock.after(Math.max(1, delayMs), () => {
-      this.#troubles.rang(this.#clock.now() - dueAt);
+      this.#endTimer();
       this.#run({ kind: "tick" });
     });
+  }
+
+  /** Notes how late the timer is. After a stall, a waiting packet may come first, and then the timer never rings. */
+  #endTimer(): void {
+    if (this.#timer === undefined) return;
+    this.#timer[Symbol.dispose]();
+    this.#timer = undefined;
+    this.#troubles.rang(this.#clock.now() - this.#dueAt);
   }
 
   async #resolve(address: string): Promise<Endpoint[]> {
