@@ -107,7 +107,7 @@ describe("a swarm of three managers on the real etcd", () => {
       });
       await third().swarm.control().createService(spec("meanwhile"));
     });
-    await eventually("the first one is back", async () => (await standing(third())).includes("1:2"));
+    await eventually("the first one is back", async () => /^1:(2|Leader) /.test(await standing(third())));
     await eventually("it has what it missed", async () => (await first().swarm.control().services()).length === 3);
   });
 

@@ -26,6 +26,12 @@ async function leader(lab: TestLab, seenFrom: number): Promise<number | undefine
   return line === undefined ? undefined : Number(/\d+/.exec(line)?.[0]);
 }
 
+/** Waits until host 1 lists a manager again. If an election was still open, that one may have won it. */
+async function untilBack(lab: TestLab, number: number): Promise<void> {
+  const isBack = (line: string) => [`host${number} Reachable`, `host${number} Leader`].includes(line);
+  await eventually(`host ${number} is back`, 60_000, async () => (await managers(lab, 1)).some(isBack));
+}
+
 test("a swarm of three managers loses hosts", async (t) => {
   await withLab("wmlost", 3, async (lab) => {
     await withDockerd({ name: "dkmlost", version: "20" }, async (dockerd) => {
@@ -81,7 +87,7 @@ test("a swarm of three managers loses hosts", async (t) => {
         );
         assert.deepEqual(await containers(), before);
         await lab.powerOn(1);
-        await eventually("it is back", 60_000, async () => (await managers(lab, 1)).includes("host1 Reachable"));
+        await untilBack(lab, 1);
       });
 
       await t.test(
@@ -101,7 +107,7 @@ test("a swarm of three managers loses hosts", async (t) => {
           const seen = () =>
             lab.ok(1, "node", "inspect", "host3", "--format", "{{.ManagerStatus.Addr}} {{.Status.Addr}}");
           await eventually("the others know it", 60_000, async () => (await seen()) === `${now}:2377 ${now}`);
-          await eventually("it is back", 60_000, async () => (await managers(lab, 1)).includes("host3 Reachable"));
+          await untilBack(lab, 3);
           await lab.ok(3, "config", "create", "by-the-moved-one", "/etc/hostname");
           await address("add", before);
           await address("del", now);
@@ -110,7 +116,7 @@ test("a swarm of three managers loses hosts", async (t) => {
             60_000,
             async () => (await seen()) === `${before}:2377 ${before}`,
           );
-          await eventually("it is back", 60_000, async () => (await managers(lab, 1)).includes("host3 Reachable"));
+          await untilBack(lab, 3);
           await lab.ok(3, "config", "create", "by-the-same-one", "/etc/hostname");
         },
       );
