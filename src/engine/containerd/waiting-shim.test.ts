@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -25,6 +25,26 @@ test("of a waiting shim that has died, the process that got its number lives on"
     rmSync(state, { recursive: true });
     assert.equal(signal, "SIGKILL");
   }
+});
+
+test("a shim that is just starting ends too, while its script still writes", async (t) => {
+  const state = mkdtempSync(join(tmpdir(), "waiting-"));
+  const fresh = join(state, "waiting/new");
+  mkdirSync(fresh, { recursive: true });
+  const shim = spawn("sleep", ["100"], { cwd: fresh });
+  const writes = 'echo begun; while echo >"$0/$((count += 1))"; do :; done';
+  const script = spawn("sh", ["-c", writes, fresh], { stdio: ["ignore", "pipe", "ignore"] });
+  const ends = Promise.all([once(shim, "exit"), once(script, "exit")]);
+  t.after(async () => {
+    for (const child of [shim, script]) child.kill();
+    await ends;
+    rmSync(state, { recursive: true });
+  });
+  await once(script.stdout, "data");
+  endWaitingShim({ state });
+  assert.deepEqual(readdirSync(state), []);
+  await ends;
+  assert.equal(shim.signalCode, "SIGKILL");
 });
 
 test("a disk that takes no file keeps no daemon from starting", () => {

@@ -1,4 +1,14 @@
-import { mkdirSync, readFileSync, readlinkSync, realpathSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import type { Log } from "../../base/log.ts";
 import { findProgram, mayExecute } from "../../base/programs.ts";
@@ -37,20 +47,27 @@ export function offerWaitingShim({ root, state, log }: Place): void {
   }
 }
 
-/** Ends the waiting shim. Called when containerd is stopped for good. */
+/** Ends the waiting shim, and one that the script is just starting. Called when containerd is stopped for good. */
 export function endWaitingShim({ state }: Pick<Place, "state">): void {
   const directory = join(state, directoryName);
-  const next = join(directory, "next");
-  try {
-    const pid = Number(readFileSync(join(next, "pid"), "utf8"));
-    // If the directory differs, the shim has died and its number belongs to another process.
-    if (readlinkSync(`/proc/${pid}/cwd`) === realpathSync(next)) process.kill(pid, "SIGKILL");
-    rmSync(readFileSync(join(next, "address"), "utf8").replace("unix://", ""), { force: true });
-  } catch {
-    // No shim is waiting.
+  if (!existsSync(directory)) return;
+  // The script may still be running. It cannot add anything to the directory under another name.
+  const ended = join(realpathSync(state), `${directoryName}.ended`);
+  rmSync(ended, { recursive: true, force: true });
+  renameSync(directory, ended);
+  const places = [join(ended, "next"), join(ended, "new")];
+  for (const pid of readdirSync("/proc").filter((entry) => /^\d+$/.test(entry))) {
+    try {
+      if (places.includes(readlinkSync(`/proc/${pid}/cwd`))) process.kill(Number(pid), "SIGKILL");
+    } catch {
+      // The process has ended meanwhile.
+    }
   }
-  // If the script is just starting another shim, it finds the directory missing and ends that shim.
-  rmSync(directory, { recursive: true, force: true });
+  for (const address of places.map((place) => join(place, "address")).filter((path) => existsSync(path))) {
+    rmSync(readFileSync(address, "utf8").replace("unix://", ""), { force: true });
+  }
+  // A shim may write one last file before it gets the signal.
+  rmSync(ended, { recursive: true, force: true, maxRetries: 3 });
 }
 
 /**
