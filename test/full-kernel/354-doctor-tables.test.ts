@@ -18,7 +18,13 @@ async function tablesFound(): Promise<readonly string[]> {
   return findings.map(({ code }) => code).filter((code) => code === "WEFT306" || code === "WEFT308");
 }
 
-test("nearly full tables of the kernel", async () => {
+const settings = [
+  "net.netfilter.nf_conntrack_icmp_timeout",
+  "net.netfilter.nf_conntrack_max",
+  "net.ipv4.neigh.default.gc_thresh3",
+];
+
+test("nearly full tables of the kernel", async (t) => {
   const roots = ["--data-root", `${place}/data`, "--exec-root", `${place}/exec`, "--pidfile", `${place}/pid`];
   const weftd = spawn(launcher, [...roots, "-H", socket], { stdio: "ignore" });
   try {
@@ -26,6 +32,9 @@ test("nearly full tables of the kernel", async () => {
       return (await command(["docker", "-H", socket, "version"])).code === 0;
     });
     assert.deepEqual(await tablesFound(), []);
+    // The limits hold for the whole machine, so the files after this one would lose their packets.
+    const before = (await command(["sysctl", ...settings])).stdout.replaceAll(" ", "").trim().split("\n");
+    t.after(() => must(command(["sysctl", "-w", ...before])));
     const fill = `sysctl -w net.netfilter.nf_conntrack_icmp_timeout=3600 &&
       for i in 1 2 3 4 5 6 7 8 9; do
         ping -c 1 127.0.0.$i && ip neigh add 172.17.0.10$i lladdr 02:42:ac:11:00:0$i dev docker0 nud permanent || exit 1
