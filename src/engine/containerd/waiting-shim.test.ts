@@ -47,6 +47,19 @@ test("a shim that is just starting ends too, while its script still writes", asy
   assert.equal(shim.signalCode, "SIGKILL");
 });
 
+test("a shim that a killed weftd was about to end is ended by the next one", async (t) => {
+  const state = mkdtempSync(join(tmpdir(), "waiting-"));
+  const left = join(state, "waiting.ended/next");
+  mkdirSync(left, { recursive: true });
+  const shim = spawn("sleep", ["100"], { cwd: left });
+  const end = once(shim, "exit");
+  t.after(() => rmSync(state, { recursive: true }));
+  endWaitingShim({ state });
+  shim.kill("SIGTERM");
+  assert.deepEqual(await end, [null, "SIGKILL"]);
+  assert.deepEqual(readdirSync(state), []);
+});
+
 test("a disk that takes no file keeps no daemon from starting", () => {
   const bin = mkdtempSync(join(tmpdir(), "waiting-"));
   const path = process.env["PATH"];

@@ -50,11 +50,16 @@ export function offerWaitingShim({ root, state, log }: Place): void {
 /** Ends the waiting shim, and one that the script is just starting. Called when containerd is stopped for good. */
 export function endWaitingShim({ state }: Pick<Place, "state">): void {
   const directory = join(state, directoryName);
+  const ended = `${directory}.ended`;
+  // A weftd that was killed after the rename has left this.
+  if (existsSync(ended)) removeWithShims(realpathSync(ended));
   if (!existsSync(directory)) return;
   // The script may still be running. It cannot add anything to the directory under another name.
-  const ended = join(realpathSync(state), `${directoryName}.ended`);
-  rmSync(ended, { recursive: true, force: true });
   renameSync(directory, ended);
+  removeWithShims(realpathSync(ended));
+}
+
+function removeWithShims(ended: string): void {
   const places = [join(ended, "next"), join(ended, "new")];
   for (const pid of readdirSync("/proc").filter((entry) => /^\d+$/.test(entry))) {
     try {
