@@ -6,14 +6,13 @@ import { AddressPointers } from "../../src/manager/allocator/addresses.ts";
 import { Allocator } from "../../src/manager/allocator/allocator.ts";
 import { allocateNodes, nodesTouched } from "../../src/manager/allocator/attachments.ts";
 import { PortPointers } from "../../src/manager/allocator/ports.ts";
+import { imageOf, ServiceWorld } from "../../src/manager/orchestrator/testing.ts";
 import {
-  imageOf,
   type ServiceOptions,
-  ServiceWorld,
   updateConfig,
   withImage,
   withReplicas,
-} from "../../src/manager/orchestrator/testing.ts";
+} from "../../src/manager/orchestrator/testing-specs.ts";
 import { Scheduler } from "../../src/manager/scheduler/scheduler.ts";
 import type { Draft, ObjectStore } from "../../src/swarm/state/objects.ts";
 import type { Task } from "../../src/wire/gen/swarm_objects_pb.ts";

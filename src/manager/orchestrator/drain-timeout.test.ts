@@ -6,7 +6,8 @@ import { ServiceSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import { drainTimeoutMs } from "./drain-timeout.ts";
-import { imageOf, ServiceWorld, serviceSpec, updateConfig, withImage } from "./testing.ts";
+import { imageOf, ServiceWorld } from "./testing.ts";
+import { serviceSpec, updateConfig, withImage } from "./testing-specs.ts";
 
 const { START_FIRST, STOP_FIRST } = UpdateConfig_UpdateOrder;
 const annotated = (text: string | undefined) => ({

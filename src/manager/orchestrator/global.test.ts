@@ -4,7 +4,8 @@ import { create } from "@bufbuild/protobuf";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability, NodeSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, PlacementSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { imageOf, newNode, ServiceWorld, withImage } from "./testing.ts";
+import { imageOf, newNode, ServiceWorld } from "./testing.ts";
+import { withImage } from "./testing-specs.ts";
 
 const places = (tasks: readonly Task[]) => tasks.map(({ nodeId }) => nodeId).sort();
 

@@ -10,7 +10,8 @@ import {
   TaskState,
   UpdateConfig_UpdateOrder,
 } from "../../wire/gen/swarm_types_pb.ts";
-import { ServiceWorld, updateConfig, withReplicas } from "./testing.ts";
+import { ServiceWorld } from "./testing.ts";
+import { updateConfig, withReplicas } from "./testing-specs.ts";
 
 async function failOften(world: ServiceWorld, id: string, times: number): Promise<void> {
   for (let i = 0; i < times; i++) {

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { RestartPolicy_RestartCondition, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { newNode, restartPolicy, ServiceWorld } from "./testing.ts";
+import { newNode, ServiceWorld } from "./testing.ts";
+import { restartPolicy } from "./testing-specs.ts";
 
 const complete = (world: ServiceWorld, id: string) =>
   world.tasks(id).filter((task) => task.status?.state === TaskState.COMPLETE);

@@ -22,7 +22,8 @@ import { Allocator } from "../allocator/allocator.ts";
 import { allocateNetwork } from "../allocator/networks.ts";
 import { PortPointers } from "../allocator/ports.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
-import { imageOf, type ServiceOptions, ServiceWorld, updateConfig, withImage } from "./testing.ts";
+import { imageOf, ServiceWorld } from "./testing.ts";
+import { type ServiceOptions, updateConfig, withImage } from "./testing-specs.ts";
 
 const startFirst = updateConfig({ order: UpdateConfig_UpdateOrder.START_FIRST, monitorMs: 1 });
 const reserving = (memoryBytes: bigint) => ({

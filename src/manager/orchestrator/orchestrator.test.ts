@@ -12,7 +12,8 @@ import {
   UpdateConfig_UpdateOrder,
 } from "../../wire/gen/swarm_types_pb.ts";
 import { slotKey } from "./slots.ts";
-import { imageOf, newNode, ServiceWorld, updateConfig, withImage, withReplicas } from "./testing.ts";
+import { imageOf, newNode, ServiceWorld } from "./testing.ts";
+import { updateConfig, withImage, withReplicas } from "./testing-specs.ts";
 
 const nodeIds = ["n1", "n2", "n3"];
 const modes = ["replicated", "global", "replicatedJob", "globalJob"] as const;

@@ -5,7 +5,8 @@ import { EndpointSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { EndpointSpecSchema, NodeSpec_Availability, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, PortConfig_PublishMode, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { coolDownMs, patienceMs } from "./rebalances.ts";
-import { type ServiceOptions, ServiceWorld, withImage } from "./testing.ts";
+import { ServiceWorld } from "./testing.ts";
+import { type ServiceOptions, withImage } from "./testing-specs.ts";
 
 /** Six tasks on two of three nodes: the third was drained when they were placed. */
 async function lopsided(options: ServiceOptions = {}) {

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { newNode, ServiceWorld, withReplicas } from "./testing.ts";
+import { newNode, ServiceWorld } from "./testing.ts";
+import { withReplicas } from "./testing-specs.ts";
 
 test("a new service gets a task in each slot, as swarmkit makes them", async () => {
   const world = await ServiceWorld.open({ nodes: 1 });

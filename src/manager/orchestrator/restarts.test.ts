@@ -4,7 +4,8 @@ import { create } from "@bufbuild/protobuf";
 import { registryLabel } from "../../swarm/state/registries.ts";
 import { type Node, SecretSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, RestartPolicy_RestartCondition, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { restartPolicy, type ServiceOptions, ServiceWorld, withImage, withLogin, withReplicas } from "./testing.ts";
+import { ServiceWorld } from "./testing.ts";
+import { restartPolicy, type ServiceOptions, withImage, withLogin, withReplicas } from "./testing-specs.ts";
 
 type Description = NonNullable<Node["description"]>;
 

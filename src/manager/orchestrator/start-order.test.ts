@@ -6,7 +6,8 @@ import { ServiceSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { type ServiceSpec, ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, TaskState, UpdateConfig_FailureAction } from "../../wire/gen/swarm_types_pb.ts";
 import { awaitedBy, cycleOf } from "./start-order.ts";
-import { imageOf, ServiceWorld, serviceSpec, updateConfig, withImage, withReplicas } from "./testing.ts";
+import { imageOf, ServiceWorld } from "./testing.ts";
+import { serviceSpec, updateConfig, withImage, withReplicas } from "./testing-specs.ts";
 
 const named = (name: string, after: string, stack = "") =>
   create(AnnotationsSchema, {

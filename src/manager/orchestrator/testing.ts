@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
-import { durationFromMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { silentLog } from "../../base/log.ts";
@@ -19,28 +19,14 @@ import {
 } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   type ContainerSpec,
-  ContainerSpec_PullOptionsSchema,
   NodeSpec_Availability,
   NodeSpecSchema,
   type ServiceSpec,
-  ServiceSpecSchema,
-  type TaskSpec,
-  TaskSpecSchema,
 } from "../../wire/gen/swarm_specs_pb.ts";
-import {
-  NodeStatus_State,
-  NodeStatusSchema,
-  type RestartPolicy,
-  RestartPolicy_RestartCondition,
-  RestartPolicySchema,
-  TaskState,
-  type UpdateConfig,
-  UpdateConfig_FailureAction,
-  UpdateConfig_UpdateOrder,
-  UpdateConfigSchema,
-} from "../../wire/gen/swarm_types_pb.ts";
+import { NodeStatus_State, NodeStatusSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
 import { Orchestrator } from "./orchestrator.ts";
+import { type ServiceOptions, serviceSpec } from "./testing-specs.ts";
 
 const seal = aesSeal(new Uint8Array(32).fill(3));
 const epochMs = Date.UTC(2026, 0, 1);
@@ -374,97 +360,6 @@ export class ServiceWorld {
   #nowMs(): number {
     return this.clock.wall().getTime();
   }
-}
-
-export interface ServiceOptions {
-  readonly mode?: "replicated" | "global" | "replicatedJob" | "globalJob";
-  readonly replicas?: number;
-  readonly maxConcurrent?: number;
-  readonly image?: string;
-  readonly task?: Partial<TaskSpec>;
-  readonly update?: UpdateConfig;
-  readonly rollback?: UpdateConfig;
-}
-
-export function serviceSpec(name: string, options: ServiceOptions): ServiceSpec {
-  const { mode = "replicated", replicas = 1 } = options;
-  const count = BigInt(replicas);
-  const modes = {
-    replicated: { case: "replicated", value: { replicas: count } },
-    global: { case: "global", value: {} },
-    replicatedJob: {
-      case: "replicatedJob",
-      value: { totalCompletions: count, maxConcurrent: BigInt(options.maxConcurrent ?? replicas) },
-    },
-    globalJob: { case: "globalJob", value: {} },
-  } as const;
-  const spec = create(ServiceSpecSchema, { annotations: { name }, mode: modes[mode] });
-  const task = create(TaskSpecSchema, {
-    runtime: { case: "container", value: { image: options.image ?? "v1" } },
-  });
-  spec.task = { ...task, ...options.task };
-  if (options.update !== undefined) spec.update = options.update;
-  if (options.rollback !== undefined) spec.rollback = options.rollback;
-  return spec;
-}
-
-export function withImage(image: string): (spec: ServiceSpec) => ServiceSpec {
-  return (spec) => {
-    const container = spec.task?.runtime.value as ContainerSpec;
-    const runtime = { case: "container", value: { ...container, image } } as const;
-    return { ...spec, task: { ...(spec.task as TaskSpec), runtime } };
-  };
-}
-
-/** Adds credentials, like `docker service update --with-registry-auth`. */
-export function withLogin(registryAuth: string): (spec: ServiceSpec) => ServiceSpec {
-  return (spec) => {
-    const container = spec.task?.runtime.value as ContainerSpec;
-    const pullOptions = create(ContainerSpec_PullOptionsSchema, { registryAuth });
-    const runtime = { case: "container", value: { ...container, pullOptions } } as const;
-    return { ...spec, task: { ...(spec.task as TaskSpec), runtime } };
-  };
-}
-
-/** An update's settings as docker sends them, with defaults. */
-export function updateConfig(options: {
-  readonly parallelism?: number;
-  readonly delayMs?: number;
-  readonly monitorMs?: number;
-  readonly maxFailureRatio?: number;
-  readonly failureAction?: UpdateConfig_FailureAction;
-  readonly order?: UpdateConfig_UpdateOrder;
-}): UpdateConfig {
-  return create(UpdateConfigSchema, {
-    parallelism: BigInt(options.parallelism ?? 1),
-    delay: durationFromMs(options.delayMs ?? 0),
-    monitor: durationFromMs(options.monitorMs ?? 5000),
-    maxFailureRatio: options.maxFailureRatio ?? 0,
-    failureAction: options.failureAction ?? UpdateConfig_FailureAction.PAUSE,
-    order: options.order ?? UpdateConfig_UpdateOrder.STOP_FIRST,
-  });
-}
-
-export function restartPolicy(options: {
-  readonly condition?: RestartPolicy_RestartCondition;
-  readonly delayMs?: number;
-  readonly maxAttempts?: number;
-  readonly windowMs?: number;
-}): RestartPolicy {
-  const policy = create(RestartPolicySchema, {
-    condition: options.condition ?? RestartPolicy_RestartCondition.ANY,
-    maxAttempts: BigInt(options.maxAttempts ?? 0),
-  });
-  if (options.delayMs !== undefined) policy.delay = durationFromMs(options.delayMs);
-  if (options.windowMs !== undefined) policy.window = durationFromMs(options.windowMs);
-  return policy;
-}
-
-export function withReplicas(count: number): (spec: ServiceSpec) => ServiceSpec {
-  return (spec) => ({
-    ...spec,
-    mode: { case: "replicated", value: { $typeName: "docker.swarmkit.v1.ReplicatedService", replicas: BigInt(count) } },
-  });
 }
 
 export function imageOf(task: Task): string {

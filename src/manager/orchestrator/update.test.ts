@@ -12,15 +12,8 @@ import {
   UpdateConfig_UpdateOrder,
   UpdateStatus_UpdateState,
 } from "../../wire/gen/swarm_types_pb.ts";
-import {
-  imageOf,
-  restartPolicy,
-  type ServiceOptions,
-  ServiceWorld,
-  updateConfig,
-  withImage,
-  withReplicas,
-} from "./testing.ts";
+import { imageOf, ServiceWorld } from "./testing.ts";
+import { restartPolicy, type ServiceOptions, updateConfig, withImage, withReplicas } from "./testing-specs.ts";
 
 const { UPDATING, PAUSED, COMPLETED, ROLLBACK_STARTED, ROLLBACK_COMPLETED, ROLLBACK_PAUSED } = UpdateStatus_UpdateState;
 
