@@ -9,7 +9,6 @@ scenario("calm times: containers come, move and go on sixteen hosts", { hosts: 1
   await world.settle(10_000, 5_000);
 });
 
-// Seed 18 has a manager's disk full while an address is given back, and seed 22 a worker's while containers start.
 scenario(
   "rough times on ten hosts: kills, power cuts, full disks, partitions, lost packets",
   { hosts: 10, lossPercent: 10, seeds: [1, 18, 22] },

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { withSignal } from "../../src/base/async.ts";
+import { EngineError } from "../../src/base/errors.ts";
 import { addressesHeldTwice } from "./cluster-truth.ts";
 import { type ClusterWorld, scenario } from "./cluster-world.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
@@ -48,6 +49,34 @@ for (const { name, act } of deeds) {
       await world.settle(10_000);
     },
   );
+}
+
+for (const { name, act } of deeds) {
+  for (const [whose, number] of Object.entries({ manager: 1, worker: 2 })) {
+    scenario(`the ${whose}'s disk is full for a while after any call of "${name}"`, { hosts: 2 }, async (world) => {
+      const host = world.host(2);
+      const { process } = world.host(number);
+      await world.createNetwork("cloth");
+      await world.createNetwork("silk");
+      let calls = 0;
+      for (let wasFull = true; wasFull; calls++) {
+        await world.finish(world.run("b", { on: 2, networks: ["cloth"] }));
+        await world.agree();
+        process.troubles.isDiskFull = calls === 0;
+        process.crashAfter(calls, () => Object.assign(process.troubles, { isDiskFull: true }));
+        const done = act(world, host).catch((error: unknown) => assert.ok(error instanceof EngineError, String(error)));
+        await world.runFor(1000);
+        process.crashAfter(Number.POSITIVE_INFINITY, () => {});
+        wasFull = process.troubles.isDiskFull;
+        process.troubles.isDiskFull = false;
+        await world.finish(done);
+        await world.agree(10_000);
+        for (const container of [...host.containers.keys()]) await world.finish(host.remove(container));
+      }
+      assert.ok(calls >= 2, `only ${calls} calls`);
+      await world.settle(10_000);
+    });
+  }
 }
 
 for (const manager of ["there", "away"] as const) {
