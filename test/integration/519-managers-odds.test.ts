@@ -18,10 +18,14 @@ async function statusOf(lab: TestLab, number: number): Promise<string> {
   ).stdout.trim();
 }
 
-const isDone = (work: Promise<void>) =>
-  work.then(
+/** A manager that is lost may have led the swarm or etcd. A change fails then, and may have been made or not. */
+const isDone = (change: Promise<void>) =>
+  change.then(
     () => true,
-    () => false,
+    (error: Error) => {
+      assert.match(error.message, /does not have a leader|stopped before it answered|no space left|disk is full/);
+      return false;
+    },
   );
 
 test("a manager whose etcd is older than that of the others is refused", async () => {
@@ -57,18 +61,20 @@ test("three managers on unequal hosts", async (t) => {
   };
   const body = async (lab: TestLab) => {
     const { dataRoot } = lab.host(3);
-    let created = 0;
+    const acknowledged: string[] = [];
+    let tried = 0;
     const change = async (number: number, bytes = 100) => {
-      const name = `c${created}`;
+      const name = `c${tried++}`;
       const file = `${lab.lab.runDirectory}/${name}`;
       writeFileSync(file, Buffer.alloc(bytes, name));
       await lab.ok(number, "config", "create", name, file);
-      created++;
+      acknowledged.push(name);
     };
     /** A manager reads its own copy of the records. */
     const hasAll = (number: number) =>
       eventually(`host ${number} has all`, 60_000, async () => {
-        return (await lab.ok(number, "config", "ls", "-q")).split("\n").length === created;
+        const found = (await lab.ok(number, "config", "ls", "--format", "{{.Name}}")).split("\n");
+        return acknowledged.every((name) => found.includes(name));
       });
 
     await t.test("one has a newer etcd", async () => {
@@ -91,8 +97,7 @@ test("three managers on unequal hosts", async (t) => {
     await t.test("its disk is full: the others work, and it is back when there is room", async () => {
       await command(["dd", "if=/dev/zero", `of=${dataRoot}/ballast`, "bs=1M"]);
       await eventually("it is missed", 120_000, async () => {
-        await change(1, 900_000);
-        return (await statusOf(lab, 3)) === "unreachable";
+        return (await isDone(change(1, 900_000))) && (await statusOf(lab, 3)) === "unreachable";
       });
       await change(2);
       assert.match(await told(lab, 3, "WEFT314"), /data root's disk/);
