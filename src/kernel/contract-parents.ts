@@ -62,7 +62,7 @@ export function parentLinkContract(
         await kernel.reconcile("net", [parentBridge, hostsEth0], signal);
         await kernel.reconcile("c", container(macvlan()), signal);
         const made = find(inside(), "eth0");
-        assert.deepEqual([made?.type, made?.mac, made?.up, made?.unit], ["macvlan", mac, true, "c"]);
+        assert.deepEqual([made?.type, made?.mac, made?.up, made?.isOurs], ["macvlan", mac, true, true]);
         assert.equal(find("host", "eth0")?.type, "bridge");
         kernel = await subject.restart();
         await kernel.reconcile("net", [parentBridge, hostsEth0], signal);
@@ -106,7 +106,7 @@ export function parentLinkContract(
         for (const link of [ipvlan("l2"), ipvlan("l3", "private"), ipvlan("l3s", "vepa")]) {
           await kernel.reconcile("c", container(link), signal);
           const made = find(inside(), "eth0");
-          assert.deepEqual([made?.type, made?.up, made?.unit], ["ipvlan", true, "c"]);
+          assert.deepEqual([made?.type, made?.up, made?.isOurs], ["ipvlan", true, true]);
           kernel = await subject.restart();
           await kernel.reconcile("net", [parentBridge], signal);
           await kernel.reconcile("c", container(link), signal);

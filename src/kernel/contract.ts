@@ -89,11 +89,11 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
       await kernel.reconcile("net", network, signal);
       await kernel.reconcile("c", container, signal);
       const outer = linkOf(host, "v1");
-      assert.equal(outer?.unit, "c");
+      assert.equal(outer?.isOurs, true);
       assert.equal(outer?.type, "veth");
       assert.equal(outer?.master, linkOf(host, "br0")?.index);
       const inner = linkOf(inside, "eth0");
-      assert.deepEqual([inner?.mac, inner?.mtuBytes, inner?.up, inner?.unit], [mac, 1450, true, undefined]);
+      assert.deepEqual([inner?.mac, inner?.mtuBytes, inner?.up, inner?.isOurs], [mac, 1450, true, false]);
       assert.ok(inner?.addresses.some((one) => one.address === "10.1.0.2" && one.prefix === 24));
       assert.equal(linkOf(inside, "lo")?.up, true);
       assert.ok(kernel.routes(inside).some((route) => route.gateway === "10.1.0.1" && route.destination.prefix === 0));

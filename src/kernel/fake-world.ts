@@ -141,7 +141,7 @@ export class FakeWorld {
       mtuBytes: one.mtuBytes,
       mac: one.mac,
       master: one.master === undefined ? undefined : links.get(one.master)?.index,
-      unit: one.unit,
+      isOurs: one.unit !== undefined,
       addresses: [
         ...(one.name === "lo" && one.up ? [parseCidr("127.0.0.1/8"), parseCidr("::1/128")] : []),
         ...[...addresses.values()].filter(({ link }) => link === one.name).map(({ address }) => address),

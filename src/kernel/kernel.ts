@@ -136,8 +136,8 @@ export interface LinkInfo {
   readonly mtuBytes: number;
   readonly mac: MacAddress | undefined;
   readonly master: number | undefined;
-  /** The unit in our mark, if the link is ours. */
-  readonly unit: string | undefined;
+  /** Whether Weft has made the link. This also holds if weftd was killed before the link was complete. */
+  readonly isOurs: boolean;
   readonly addresses: readonly Cidr[];
   /** VNI of a vxlan device. */
   readonly vni: number | undefined;

@@ -2,7 +2,7 @@ import type { Cidr } from "../base/ip.ts";
 import type { LinkInfo, PeerInfo, RouteInfo } from "./kernel.ts";
 import { allLinks } from "./links.ts";
 import { decodeAddress, dumpAddresses } from "./netlink/address.ts";
-import { unitOf } from "./netlink/link.ts";
+import { isOurs } from "./netlink/link.ts";
 import { decodeNeighbour, dumpNeighbours } from "./netlink/neighbour.ts";
 import { decodeRoute, dumpRoutes, mainTable, type RouteRecord } from "./netlink/route.ts";
 import type { NetlinkSocket } from "./netlink/socket.ts";
@@ -24,7 +24,7 @@ export function observeLinks(socket: NetlinkSocket): readonly LinkInfo[] {
     mtuBytes: link.mtuBytes,
     mac: link.mac,
     master: link.master,
-    unit: unitOf(link),
+    isOurs: isOurs(link),
     addresses: addresses.get(link.index) ?? [],
     vni: link.vxlan?.vni,
     tunnelPort: link.vxlan?.portHostOrder,

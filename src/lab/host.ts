@@ -169,8 +169,7 @@ async function refuseOtherEngines(signal: AbortSignal): Promise<void> {
   if (vxlan !== undefined) throw inTheWay("port 4789/udp", vxlan);
   await using kernel = await openKernel({ log: silentLog }, signal);
   const bridge = kernel.links("host").find((link) => link.name === host.bridge);
-  if (bridge !== undefined && bridge.unit === undefined)
-    throw inTheWay(`the bridge ${host.bridge}`, await engineName());
+  if (bridge !== undefined && !bridge.isOurs) throw inTheWay(`the bridge ${host.bridge}`, await engineName());
 }
 
 function inTheWay(what: string, owner: string): EngineError {

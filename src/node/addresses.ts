@@ -203,7 +203,7 @@ function addressOf(link: LinkInfo): IpAddress {
 /** The host's only address, without those of our own and other virtual devices. */
 function systemAddress(links: readonly LinkInfo[]): IpAddress {
   const candidates = links
-    .filter((link) => link.up && link.unit === undefined && !virtualTypes.has(link.type ?? ""))
+    .filter((link) => link.up && !link.isOurs && !virtualTypes.has(link.type ?? ""))
     .flatMap((link) => link.addresses.map(({ address }) => ({ link: link.name, address })))
     .filter(({ address }) => !isLoopback(address) && !isLinkLocal(address));
   for (const family of [4, 6] as const) {

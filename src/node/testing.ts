@@ -232,7 +232,7 @@ export const link = (name: string, ...addresses: readonly string[]) => ({
   mtuBytes: 1500,
   mac: undefined,
   master: undefined,
-  unit: undefined,
+  isOurs: false,
   addresses: addresses.map(parseCidr),
   vni: undefined,
   tunnelPort: undefined,

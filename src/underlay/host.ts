@@ -12,9 +12,7 @@ const maxPerFamily = 4;
 /** The addresses at which other hosts may reach this one. Pure. */
 export function hostEndpoints(links: readonly LinkInfo[], subnet: Cidr): readonly IpAddress[] {
   const addresses = links
-    .filter(
-      ({ up, unit, type = "", name }) => up && unit === undefined && !tunnelTypes.has(type) && !guestBridge.test(name),
-    )
+    .filter(({ up, isOurs, type = "", name }) => up && !isOurs && !tunnelTypes.has(type) && !guestBridge.test(name))
     .flatMap((link) => link.addresses.map(({ address }) => address))
     .filter((address) => isHostAddress(address, subnet));
   return [4, 6].flatMap((family) => addresses.filter((address) => familyOf(address) === family).slice(0, maxPerFamily));

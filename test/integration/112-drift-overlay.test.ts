@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { weftGroup } from "../../src/kernel/netlink/link.ts";
 import { startHost } from "../../src/lab/mod.ts";
 import { command, eventually, type TestLab, withLab } from "../support/lab.ts";
 import { Pings } from "../support/pings.ts";
@@ -165,6 +166,14 @@ test("an overlay, docker_gwbridge and an IPv6 network are put right", { timeout:
         await isBack(script, places, before);
         await allGoOn(script, talks);
       }
+    });
+
+    await t.test("a bridge that a killed weftd has only begun is completed", async () => {
+      await kill(lab);
+      await host.sh(`ip link del docker_gwbridge; ip link add docker_gwbridge group ${weftGroup} type bridge`);
+      await startHost(lab.host(1), () => {});
+      await isBack("begun", places, before);
+      await allGoOn("begun", talks);
     });
 
     await t.test("who joins a container's network with NET_ADMIN is not corrected, nor after a restart", async () => {

@@ -36,7 +36,7 @@ export async function readHost(
 ): Promise<HostReadings> {
   const { kernel, networks, dataRoot } = options;
   const links = kernel.links("host");
-  const own = new Set(links.flatMap(({ name, unit }) => (unit === undefined ? [] : [name])));
+  const own = new Set(links.flatMap(({ name, isOurs }) => (isOurs ? [name] : [])));
   const routes = kernel
     .routes("host")
     .filter(({ destination, link }) => destination.prefix > 0 && !own.has(link))
@@ -47,7 +47,7 @@ export async function readHost(
     readFirewall(networks, signal, known),
     readNetworks(options),
     readStrictLinks(own),
-    readCounters(links.flatMap(({ name, unit }) => (unit === undefined ? [name] : []))),
+    readCounters(links.flatMap(({ name, isOurs }) => (isOurs ? [] : [name]))),
   ]);
   return {
     node: options.node,
@@ -57,8 +57,8 @@ export async function readHost(
     ...firewall,
     networks: used,
     routes,
-    tunnels: links.flatMap(({ name, unit, vni, tunnelPort: port }) =>
-      unit !== undefined || vni === undefined || port === undefined ? [] : [{ link: name, vni, port }],
+    tunnels: links.flatMap(({ name, isOurs, vni, tunnelPort: port }) =>
+      isOurs || vni === undefined || port === undefined ? [] : [{ link: name, vni, port }],
     ),
     nameservers: readNameservers(options),
     isForwarding: (await read("/proc/sys/net/ipv4/ip_forward"))?.trim() === "1",

@@ -92,7 +92,7 @@ export class PredefinedNetworks {
       const text = `Error initializing network controller: error creating default "bridge" network: bridge device with non default name ${name} must be created manually`;
       throw new EngineError("invalid", text);
     }
-    return device === undefined || device.unit !== undefined ? [] : device.addresses;
+    return device === undefined || device.isOurs ? [] : device.addresses;
   }
 
   ensureGatewayBridge(signal: AbortSignal): Promise<Network> {

@@ -29,7 +29,7 @@ const networks = {
 };
 const eth0 = {
   ...{ index: 2, name: "eth0", type: "veth", up: true, mtuBytes: 1500, mac: undefined, master: undefined },
-  ...{ unit: undefined, vni: undefined, tunnelPort: undefined, addresses: [parseCidr(`${address}/24`)] },
+  ...{ isOurs: false, vni: undefined, tunnelPort: undefined, addresses: [parseCidr(`${address}/24`)] },
 };
 await using store = await openSqliteStore({ path: `${dataRoot}/store.db`, log }, signal);
 await using swarm = await openSwarm(

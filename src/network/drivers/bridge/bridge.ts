@@ -62,7 +62,7 @@ function ownershipOf(kernel: Pick<Kernel, "links">, network: Network, defaults: 
   const name = bridgeName(network, defaults);
   const { bridgeName: asked } = parseBridgeOptions(network.spec.options);
   const device = asked === undefined ? undefined : kernel.links("host").find((link) => link.name === name);
-  if (device === undefined || device.unit !== undefined) return { isOurs: true, addresses: [] };
+  if (device === undefined || device.isOurs) return { isOurs: true, addresses: [] };
   if (device.type !== "bridge") {
     throw new EngineError("forbidden", `existing interface ${name} is not a bridge`); // compat:
   }

@@ -150,7 +150,7 @@ test("join() makes the interface, leave() takes it; a parent that has gone is na
   const member = endpoint(net);
   await driver.join(net, member, path, signal);
   const made = kernel.links({ path }).find(({ name }) => name === "eth0");
-  assert.deepEqual([made?.type, made?.mac, made?.unit], ["macvlan", mac, `endpoint/${member.id}`]);
+  assert.deepEqual([made?.type, made?.mac, made?.isOurs], ["macvlan", mac, true]);
   await driver.leave(net, member, signal);
   assert.equal(
     kernel.links({ path }).some(({ name }) => name === "eth0"),

@@ -101,7 +101,7 @@ function standingOf(kind: ParentDriverKind, network: Network, kernel: Pick<Kerne
   }
   const links = kernel.links("host");
   const device = links.find((link) => link.name === parent);
-  const isMade = device?.type === "vlan" && device.unit?.startsWith("network/") === true;
+  const isMade = device?.type === "vlan" && device.isOurs;
   if (device !== undefined && !isMade) return { parent, objects: [] };
   const { master, vlanId } = parseSubInterface(parent);
   if (!links.some((link) => link.name === master)) {
