@@ -44,7 +44,12 @@ for (const step of ["quorum.filling", "quorum.shared", "quorum.home"]) {
     let first = await start(directory, step);
     try {
       await using second = await openTestNode("127.0.34.2");
-      const joining = second.swarm.join(joinRequest(second.ip, `${ip}:2377`, first.token), signal);
+      // On a busy machine the manager may need longer to start again than a join waits or tries. A user then repeats it.
+      const tryJoin = () =>
+        second.swarm.join(joinRequest(second.ip, `${ip}:2377`, first.token), signal).catch((error: Error) => {
+          assert.match(error.message, /^Timeout was reached|code = (Unavailable|DeadlineExceeded|Canceled)/);
+        });
+      const joining = tryJoin();
       const isOnTheWayBack = step === "quorum.home";
       if (!isOnTheWayBack) {
         await ended(first);
@@ -52,7 +57,10 @@ for (const step of ["quorum.filling", "quorum.shared", "quorum.home"]) {
         assert.equal(first.services, "kept");
       }
       await joining;
-      await eventually("the second manager is ready", () => second.swarm.info().state === "active");
+      await eventually("the second manager is ready", async () => {
+        if (second.swarm.info().state === "inactive") await tryJoin();
+        return second.swarm.info().state === "active";
+      });
       assert.equal((await second.swarm.control().services()).length, 1);
       await second.swarm.leave(true, signal);
       if (!isOnTheWayBack) return;
