@@ -6,6 +6,7 @@ import { type Cidr, contains, familyOf, formatCidr, tryParseCidr, tryParseIp } f
 import type { Kernel } from "../kernel/mod.ts";
 import type { Lab } from "./model.ts";
 import { run } from "./process.ts";
+import { removeLink } from "./remains.ts";
 import { labPrefixLength, machineIn } from "./subnets.ts";
 
 /** The cable's end in the switch. */
@@ -85,9 +86,5 @@ export async function removeLeg(lab: Lab): Promise<void> {
   const found = await run(["ip", "-json", "link", "show", "dev", bridge]).catch(() => "[]");
   const isOurs = (JSON.parse(found) as readonly { readonly ifalias?: string }[])[0]?.ifalias === alias;
   if (!isOurs) return;
-  for (const name of [cable, bridge]) {
-    await run(["ip", "link", "delete", "dev", name]).catch((error: unknown) => {
-      if (!/Cannot find device/.test(messageOf(error))) throw error;
-    });
-  }
+  for (const name of [cable, bridge]) await removeLink(name);
 }

@@ -1,12 +1,10 @@
 import { rm } from "node:fs/promises";
 import { cgroupParentOf, removeUnusedCgroups } from "../base/cgroup.ts";
-import { messageOf } from "../base/errors.ts";
 import { silentLog } from "../base/log.ts";
 import { openKernel } from "../kernel/mod.ts";
 import { startHost } from "./lab.ts";
 import { hostState, type Lab, type LabHost } from "./model.ts";
-import { run } from "./process.ts";
-import { forgetContainers, killAllOf, removeNamespace, unmountBelow } from "./remains.ts";
+import { forgetContainers, killAllOf, removeLink, removeNamespace, unmountBelow } from "./remains.ts";
 
 /**
  * Does what a power cut does to a host. All its processes and those of its containers are gone at the same moment, and
@@ -37,9 +35,5 @@ export async function powerOn(lab: Lab, host: LabHost, extra: Parameters<typeof 
  * to send data that the processes left in sockets, up to two minutes.
  */
 async function cutCables(lab: Lab, host: LabHost): Promise<void> {
-  for (const cable of [`p${host.number}`, `d${host.number}`]) {
-    await run(["ip", "-netns", lab.switchNamespace, "link", "delete", cable]).catch((error: unknown) => {
-      if (!/Cannot find device/.test(messageOf(error))) throw error;
-    });
-  }
+  for (const cable of [`p${host.number}`, `d${host.number}`]) await removeLink(cable, lab.switchNamespace);
 }

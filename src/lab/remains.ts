@@ -8,7 +8,8 @@ import { type LabHost, namespacePath } from "./model.ts";
 import { mountsBelow, processesInNamespace, processesMentioning, run, signalQuietly } from "./process.ts";
 
 /**
- * This file removes everything that a weftd has on this machine besides its files: processes, mounts and namespaces.
+ * This file removes everything that a weftd has on this machine besides its files: processes, mounts, links and
+ * namespaces.
  */
 
 export async function killMentioning(mention: string): Promise<void> {
@@ -97,4 +98,15 @@ export async function removeNamespace(name: string): Promise<void> {
   for (const pid of await processesInNamespace(path)) signalQuietly(pid, "SIGKILL");
   await unmountBelow(path);
   await rm(path, { force: true });
+}
+
+/**
+ * Removes a link if it is there. One end of a cable may vanish with the other end's namespace at any moment, also after
+ * `ip` has found it.
+ */
+export async function removeLink(name: string, namespace?: string): Promise<void> {
+  const inside = namespace === undefined ? [] : ["-netns", namespace];
+  await run(["ip", ...inside, "link", "delete", "dev", name]).catch((error: unknown) => {
+    if (!/Cannot find device|No such device/.test(messageOf(error))) throw error;
+  });
 }

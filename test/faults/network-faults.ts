@@ -34,7 +34,7 @@ const atSwitch = (name: string, begin: (port: string) => string, end: (port: str
     const run = (script: string) =>
       command(["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`, "sh", "-c", script]);
     const { code, output } = await run(begin(`p${host.number}`));
-    if (code !== 0 && !/Cannot find device/.test(output)) throw new Error(`${name}: ${output}`);
+    if (code !== 0 && !/Cannot find device|No such device/.test(output)) throw new Error(`${name}: ${output}`);
     return () => run(end(`p${host.number}`));
   },
 });
