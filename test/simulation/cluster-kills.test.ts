@@ -60,6 +60,7 @@ for (const { name, act } of deeds) {
       await world.createNetwork("silk");
       let calls = 0;
       for (let wasFull = true; wasFull; calls++) {
+        assert.ok(calls < 100, "the calls do not end");
         await world.finish(world.run("b", { on: 2, networks: ["cloth"] }));
         await world.agree();
         process.troubles.isDiskFull = calls === 0;
