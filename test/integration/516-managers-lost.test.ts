@@ -79,7 +79,9 @@ test("a swarm of three managers loses hosts", async (t) => {
           );
         });
         part.diagnostic(`changes again after ${((performance.now() - start) / 1000).toFixed(1)} s`);
-        assert.ok((await managers(lab, 2)).includes("host1 Unreachable"));
+        await eventually("host 2 misses it", 60_000, async () =>
+          (await managers(lab, 2)).includes("host1 Unreachable"),
+        );
         await eventually(
           "dockerd is connected",
           60_000,
