@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { told } from "../support/doctor.ts";
+import { findingsOn } from "../support/doctor.ts";
 import { command, eventually, restart, type TestLab, withLab } from "../support/lab.ts";
 import { votersOf } from "../support/managers.ts";
 
@@ -27,6 +28,19 @@ const isDone = (change: Promise<void>) =>
       return false;
     },
   );
+
+/** Fills a disk and keeps it full, because an etcd that ends can give back the room that it had reserved for its log. */
+async function keepFull(directory: string): Promise<AsyncDisposableStack> {
+  const file = `${directory}/ballast`;
+  const fill = () => command(["dd", "if=/dev/zero", `of=${file}`, "bs=1M", "oflag=append", "conv=notrunc"]);
+  const ballast = new AsyncDisposableStack();
+  await fill();
+  const filling = (async () => {
+    for (; !ballast.disposed; await sleep(200)) await fill();
+  })();
+  ballast.defer(() => filling.then(() => rmSync(file)));
+  return ballast;
+}
 
 test("a manager whose etcd is older than that of the others is refused", async () => {
   await withLab("wmold", 2, async (lab) => {
@@ -95,12 +109,14 @@ test("three managers on unequal hosts", async (t) => {
     });
 
     await t.test("its disk is full: the others work, and it is back when there is room", async () => {
-      await command(["dd", "if=/dev/zero", `of=${dataRoot}/ballast`, "bs=1M"]);
+      await using ballast = await keepFull(dataRoot);
       await eventually("it is missed", 120_000, async () => {
         return (await isDone(change(1, 900_000))) && (await statusOf(lab, 3)) === "unreachable";
       });
       await change(2);
-      assert.match(await told(lab, 3, "WEFT314"), /data root's disk/);
+      await eventually("the doctor says so", 60_000, async () =>
+        (await findingsOn(lab, 3)).some(({ code, what }) => code === "WEFT314" && /data root's disk/.test(what)),
+      );
       const message = () => lab.ok(1, "node", "inspect", "-f", "{{.Status.Message}}", "host3");
       await eventually("it says so", 60_000, async () => /its disk is full/.test(await message()));
       const service = ["--name", "web", "--mode", "global", "toolbox", "sleep", "9999"];
@@ -108,7 +124,7 @@ test("three managers on unequal hosts", async (t) => {
       const task = () =>
         lab.ok(1, "service", "ps", "web", "-f", "node=host3", "--format", "{{.CurrentState}} {{.Error}}");
       await eventually("it gets no task", 60_000, async () => /^Pending .*full disk on 1 node/.test(await task()));
-      rmSync(`${dataRoot}/ballast`);
+      await ballast.disposeAsync();
       await eventually("it is back", 120_000, async () => (await statusOf(lab, 3)) === "reachable");
       await hasAll(3);
       await change(3);
