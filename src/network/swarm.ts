@@ -117,3 +117,10 @@ export interface PeerTable {
     listener: (node: string, endpoints: readonly string[] | undefined) => void,
   ): Disposable;
 }
+
+/**
+ * How long the kernel keeps what an earlier process was told, counted from `whenSynced`. If all nodes lost contact at
+ * once, for example because their manager restarted, they are back within this time: the longest pause before an agent
+ * tries again, plus that of a late sync.
+ */
+export const sweepDelayMs = 15_000;

@@ -8,7 +8,7 @@ import type { PortBinding } from "../model.ts";
 import { forgetEarlierFlows } from "../portmapping/forget-flows.ts";
 import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
-import type { PeerTable } from "../swarm.ts";
+import { type PeerTable, sweepDelayMs } from "../swarm.ts";
 import { balancePort, ipv6Takers, type MeshPort, type MeshSandbox, portKey } from "./desired.ts";
 import { type EntryDeps, MeshEntry } from "./entry.ts";
 import { PortOwners } from "./port-owners.ts";
@@ -62,11 +62,6 @@ interface Opened {
 
 /** After this time without an answer from other nodes, what we know is complete. */
 const holdMs = 5000;
-/**
- * How long old state stays after the first exchange. As for peers (drivers/overlay), nodes that lost contact at the
- * same time are back within this time.
- */
-const sweepDelayMs = 15_000;
 const portsPerTurn = 16;
 
 /**

@@ -8,7 +8,7 @@ import { seldom } from "../../../base/seldom.ts";
 import type { Kernel, KernelObject } from "../../../kernel/mod.ts";
 import type { Endpoint, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
-import type { OverlayPeer, PeerTable, SwarmNetworks } from "../../swarm.ts";
+import { type OverlayPeer, type PeerTable, type SwarmNetworks, sweepDelayMs } from "../../swarm.ts";
 import type { Driver } from "../driver.ts";
 import { endpointObjects, networkObjects, overlayNamespace, type Subnet, subnetFor, subnetsOf } from "./desired.ts";
 import { Encryption, type NetworkSecurity } from "./encryption/mod.ts";
@@ -413,13 +413,6 @@ class Overlays implements OverlayDriver {
 
 /** When an endpoint is announced again. Docker continues for two seconds (reference: network-data-plane 10.4). */
 const announcementsMs = [20, 200];
-
-/**
- * How long old entries stay after the first exchange. If all nodes lost contact at once, for example because their
- * manager restarted, they are back within this time: the longest pause before an agent tries again, plus that of a late
- * sync.
- */
-const sweepDelayMs = 15_000;
 
 type DataPath = NonNullable<SwarmNetworks["dataPath"]>;
 
