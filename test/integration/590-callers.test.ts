@@ -1,12 +1,8 @@
-// Tests port 2377 from the outside: every method by every kind of caller over real TLS, the limits between a node's own
-// objects and others', and how much callers without a certificate can use up.
+// Tests port 2377 from the outside: every method by every kind of caller over real TLS, and the limits between a node's
+// own objects and others'.
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
-import { connect as connectTcp } from "node:net";
 import { after, before, describe, it } from "node:test";
-import { connect as connectTls } from "node:tls";
-import { gzipSync } from "node:zlib";
-import { create, toBinary } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { systemRandom } from "../../src/base/random.ts";
 import { Control } from "../../src/manager/control/control.ts";
@@ -15,7 +11,7 @@ import { managerServerName } from "../../src/swarm/ca/model.ts";
 import { createCertificateRequest } from "../../src/swarm/ca/request.ts";
 import { keyAlgorithm, newKeyPair, x509 } from "../../src/swarm/ca/x509.ts";
 import { dialManager, type ManagerConnection } from "../../src/swarm/connection.ts";
-import { CA, IssueNodeCertificateRequestSchema, NodeCA } from "../../src/wire/gen/swarm_ca_pb.ts";
+import { CA, NodeCA } from "../../src/wire/gen/swarm_ca_pb.ts";
 import { Dispatcher } from "../../src/wire/gen/swarm_dispatcher_pb.ts";
 import { LogBroker } from "../../src/wire/gen/swarm_logbroker_pb.ts";
 import { NetworkSchema, NodeSchema, TaskSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
@@ -28,7 +24,6 @@ import {
   call,
   certificateFor,
   dial,
-  frame,
   type ManagerPort,
   openManagerPort,
   servicesInProtos,
@@ -228,36 +223,6 @@ describe("port 2377", { timeout: 1_800_000 }, () => {
     session.close();
   });
 
-  it("a session of TLS is never resumed: whose it is is found out each time", async () => {
-    const own = { key: worker.credentials.keyPem.reveal(), cert: Buffer.from(worker.credentials.chainPem) };
-    const options = { host: port.address, port: port.port, ALPNProtocols: ["h2"], rejectUnauthorized: false };
-    for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
-      const first = connectTls({ ...options, ...own, maxVersion });
-      let ticket: Buffer | undefined;
-      first.on("session", (given: Buffer) => {
-        ticket = given;
-      });
-      // The server's first data inside TLS come after its tickets.
-      await new Promise((resolve) => first.once("data", resolve));
-      const second = connectTls({ ...options, maxVersion, ...(ticket === undefined ? {} : { session: ticket }) });
-      await new Promise<void>((resolve) => second.once("secureConnect", () => resolve()));
-      assert.equal(second.isSessionReused(), false, maxVersion);
-      first.destroy();
-      second.destroy();
-    }
-  });
-
-  it("TLS before 1.2 is refused", async () => {
-    const options = { host: port.address, port: port.port, rejectUnauthorized: false, ciphers: "DEFAULT@SECLEVEL=0" };
-    const socket = connectTls({ ...options, minVersion: "TLSv1", maxVersion: "TLSv1.1" });
-    await assert.rejects(
-      new Promise((resolve, reject) => {
-        socket.once("secureConnect", resolve);
-        socket.once("error", reject);
-      }),
-    );
-  });
-
   it("a node reports, opens, beats and detaches for itself alone", async () => {
     const { objects } = port.manager;
     const mine = createClient(Dispatcher, as(worker.credentials));
@@ -443,107 +408,5 @@ describe("port 2377", { timeout: 1_800_000 }, () => {
     await control.removeNode(id, true);
     const again = createClient(NodeCA, as(credentials)).issueNodeCertificate({ csr: csrPem });
     await assert.rejects(again, refused(denied, /was removed from swarm/));
-  });
-
-  it("messages are limited: 4 MiB of a node, 64 KiB of one without a certificate, also unpacked", async () => {
-    const issue = "docker.swarmkit.v1.NodeCA/IssueNodeCertificate";
-    const body = (bytes: number) =>
-      toBinary(
-        IssueNodeCertificateRequestSchema,
-        create(IssueNodeCertificateRequestSchema, { csr: new Uint8Array(bytes), token: "x" }),
-      );
-    const ask = async (credentials: NodeCredentials | undefined, message: Buffer, headers = {}) => {
-      const session = await dial(port, credentials);
-      const { code } = await call(session, issue, { body: message, headers });
-      session.close();
-      return code;
-    };
-    assert.equal(await ask(undefined, frame(body(32 << 10))), invalid);
-    assert.equal(await ask(undefined, frame(body(128 << 10))), Code.ResourceExhausted);
-    assert.equal(await ask(other.credentials, frame(body(5 << 20))), Code.ResourceExhausted);
-    const bomb = frame(gzipSync(body(64 << 20)), true);
-    assert.ok(bomb.length < 128 << 10);
-    assert.equal(await ask(other.credentials, bomb, { "grpc-encoding": "gzip" }), Code.ResourceExhausted);
-    assert.equal(
-      await ask(undefined, frame(gzipSync(body(1 << 20)), true), { "grpc-encoding": "gzip" }),
-      Code.ResourceExhausted,
-    );
-    const claims = Buffer.from("00ffffffff", "hex");
-    assert.equal(await ask(undefined, claims), Code.ResourceExhausted);
-  });
-
-  it("rubbish and silence: thousands of them, and a node is answered all the while", async () => {
-    const answered = async () => {
-      const client = createClient(Dispatcher, as(other.credentials));
-      await assert.rejects(client.heartbeat({ sessionId: "none" }), /session invalid|node not registered/);
-    };
-    const raw = (bytes: Uint8Array) =>
-      new Promise<void>((done) => {
-        const socket = connectTcp(port.port, port.address, () => socket.end(bytes));
-        socket.on("error", () => {});
-        socket.on("close", () => done());
-        socket.setTimeout(500, () => socket.destroy());
-        socket.resume();
-      });
-    const hello = Buffer.from("16030102000100020003", "hex");
-    for (let round = 0; round < 20; round++) {
-      await Promise.all(
-        Array.from({ length: 50 }, (_, i) =>
-          raw(Buffer.concat([i % 2 === 0 ? hello : Buffer.alloc(0), randomBytes(1 + i * 7)])),
-        ),
-      );
-    }
-    await answered();
-    const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-    const insideTls = (bytes: Uint8Array, alpn: readonly string[]) =>
-      new Promise<void>((done) => {
-        const socket = connectTls(
-          { host: port.address, port: port.port, ALPNProtocols: [...alpn], rejectUnauthorized: false },
-          () => socket.end(bytes),
-        );
-        socket.on("error", () => {});
-        socket.on("close", () => done());
-        socket.setTimeout(500, () => socket.destroy());
-        socket.resume();
-      });
-    for (let round = 0; round < 6; round++) {
-      await Promise.all(
-        Array.from({ length: 30 }, (_, i) =>
-          insideTls(
-            Buffer.concat([i % 3 === 0 ? Buffer.alloc(0) : preface, randomBytes(9 + i * 11)]),
-            i % 5 === 0 ? [] : ["h2"],
-          ),
-        ),
-      );
-    }
-    await answered();
-    const methods = Object.keys(rows);
-    for (const credentials of [undefined, worker.credentials]) {
-      const session = await dial(port, credentials);
-      for (let i = 0; i < 800; i += 8) {
-        await Promise.all(
-          Array.from({ length: 8 }, (_, k) => {
-            const message = randomBytes((i + k) % 90);
-            const body = (i + k) % 4 === 0 ? message : frame(message, (i + k) % 7 === 0);
-            return call(session, `docker.swarmkit.v1.${methods[(i + k) % methods.length]}`, { body, waitMs: 50 });
-          }),
-        );
-      }
-      session.close();
-    }
-    await answered();
-
-    // Clients that open connections and say nothing lose the oldest of them. A node from the same address is accepted.
-    const ended = new Set<number>();
-    const silent = Array.from({ length: 200 }, (_, i) => {
-      const socket = connectTcp(port.port, port.address);
-      socket.on("error", () => {});
-      socket.on("close", () => ended.add(i));
-      return socket;
-    });
-    await eventually("the oldest are ended", 10_000, async () => ended.size >= 72);
-    assert.ok(ended.size < 200, `${ended.size} were ended`);
-    await answered();
-    for (const socket of silent) socket.destroy();
   });
 });

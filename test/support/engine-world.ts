@@ -1,7 +1,9 @@
+import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { cgroupParentOf, removeUnusedCgroups } from "../../src/base/cgroup.ts";
 import { systemClock } from "../../src/base/clock.ts";
 import { EngineError } from "../../src/base/errors.ts";
@@ -386,4 +388,43 @@ export async function logText(
     text[line.stream] += new TextDecoder().decode(line.data);
   }
   return text;
+}
+
+export const execSpec = {
+  command: ["true"],
+  tty: false,
+  attachStdin: false,
+  attachStdout: true,
+  attachStderr: true,
+  env: [],
+  user: "",
+  workingDirectory: "",
+  privileged: false,
+  detachKeys: "",
+} as const;
+
+export async function execToEnd(world: EngineWorld, id: string, command: readonly string[], changes = {}) {
+  const execId = world.containers.execs.create(id, { ...execSpec, command, ...changes });
+  const streams = await world.containers.execs.start(execId, { detach: false });
+  assert.ok(streams?.stdout);
+  const [stdout, stderr] = await Promise.all([text(streams.stdout), streams.stderr ? text(streams.stderr) : ""]);
+  return { stdout, stderr, exitCode: world.containers.execs.find(execId).exitCode };
+}
+
+/** The container's first process, or 0 if it does not run. */
+export function pidOf(world: EngineWorld, id: string): number {
+  const { state } = world.containers.find(id);
+  return state.kind === "running" ? state.pid : 0;
+}
+
+/** Removes all containers, and checks that containerd and the networks keep nothing of them. */
+export async function assertNothingStays(world: EngineWorld): Promise<void> {
+  for (const { id } of world.containers.list())
+    await world.containers.remove(id, { force: true, volumes: true }, never);
+  assert.deepEqual((await world.containerd.tasks.list({})).tasks, []);
+  assert.deepEqual((await world.containerd.containers.list({})).containers, []);
+  assert.deepEqual(world.networks.live, []);
+  for await (const { info } of world.containerd.snapshots.list({ snapshotter: "overlayfs" })) {
+    assert.equal(info.length, 1, "the image's only");
+  }
 }

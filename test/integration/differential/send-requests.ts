@@ -1,5 +1,5 @@
 import { request } from "node:http";
-import type { ServiceRequest } from "./service-requests.ts";
+import type { ServiceRequest } from "./request-builders.ts";
 
 export interface Answer {
   readonly status: number;

@@ -1,71 +1,27 @@
 // Requests about services, secrets, configs, nodes and the swarm, good and bad. Their order matters: later ones use
 // what earlier ones made. The same bodies go to weftd and to dockerd.
 
-export interface ServiceRequest {
-  readonly name: string;
-  readonly method: "GET" | "POST" | "DELETE";
-  /**
-   * The path, in which `{services/web}` stands for the id of that object, `{version:services/web}` for its current
-   * version, and `{self}` for the node's id.
-   */
-  readonly path: string;
-  readonly body?: unknown;
-}
-
-type Json = Readonly<Record<string, unknown>>;
-
-/** No node has the label, so tasks stay where they are and nothing but the request changes what is stored. */
-const nowhere = { Constraints: ["node.labels.place==nowhere"] };
-const container: Json = { Image: "toolbox:latest", Command: ["sleep", "1d"] };
-
-const template = (changes: Json = {}, ofContainer: Json = {}): Json => ({
-  ContainerSpec: { ...container, ...ofContainer },
-  Placement: nowhere,
-  ...changes,
-});
-
-function spec(name: string, changes: Json = {}): Json {
-  return { Name: name, TaskTemplate: template(), Mode: { Replicated: { Replicas: 1 } }, ...changes };
-}
-
-const create = (name: string, body: unknown): ServiceRequest => ({
-  name,
-  method: "POST",
-  path: "/services/create",
-  body,
-});
-const made = (name: string, changes: Json = {}) => create(`create ${name}`, spec(name, changes));
-/** A service with one change in its container. */
-const inContainer = (name: string, changes: Json) =>
-  create(name, spec(word(name), { TaskTemplate: template({}, changes) }));
-const inTask = (name: string, changes: Json) => create(name, spec(word(name), { TaskTemplate: template(changes) }));
-const inSpec = (name: string, changes: Json) => create(name, spec(word(name), changes));
-const word = (name: string) =>
-  name
-    .toLowerCase()
-    .replaceAll(/[^a-z0-9]+/g, "-")
-    .slice(0, 60)
-    .replace(/-$/, "");
-const get = (path: string): ServiceRequest => ({ name: `GET ${path}`, method: "GET", path });
-const remove = (path: string): ServiceRequest => ({ name: `DELETE ${path}`, method: "DELETE", path });
-const update = (name: string, service: string, body: unknown, query = ""): ServiceRequest => ({
-  name,
-  method: "POST",
-  path: `/services/${service}/update?version={version:services/${service}}${query}`,
-  body,
-});
-const post = (name: string, path: string, body?: unknown): ServiceRequest => ({ name, method: "POST", path, body });
-const base64 = (text: string) => Buffer.from(text).toString("base64");
-const file = (name: string): Json => ({ Name: name, UID: "0", GID: "0", Mode: 292 });
-const port = (target: number, published: number, changes: Json = {}): Json => ({
-  Protocol: "tcp",
-  TargetPort: target,
-  PublishedPort: published,
-  PublishMode: "ingress",
-  ...changes,
-});
-const second = 1_000_000_000;
-const mount = (name: string, changes: Json) => inContainer(`mount ${name}`, { Mounts: [changes] });
+import {
+  base64,
+  create,
+  file,
+  get,
+  inContainer,
+  inSpec,
+  inTask,
+  type Json,
+  made,
+  mount,
+  nowhere,
+  port,
+  post,
+  remove,
+  type ServiceRequest,
+  second,
+  spec,
+  template,
+  update,
+} from "./request-builders.ts";
 
 const names = [
   "a",
