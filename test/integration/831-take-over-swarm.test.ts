@@ -169,7 +169,8 @@ async function goOn(t: import("node:test").TestContext, lab: TestLab, manager: D
     await runs(manager.ok, "own", 1);
     assert.equal((await manager.docker("service", "inspect", "late")).code, 1);
     await eventually("tasks that dockerd does not know are gone", 60_000, async () => {
-      return (await newer.ok("ps", "-q", "--filter", "name=late")) === "";
+      const left = await Promise.all(workers.map(({ ok }) => ok("ps", "-q", "--filter", "name=late")));
+      return left.every((ids) => ids === "");
     });
     assert.deepEqual(await Promise.all(workers.map(containersOf)), before.containers);
   });
