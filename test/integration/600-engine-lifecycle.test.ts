@@ -303,6 +303,20 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     assert.equal(await removed, 137, "the next end is the last");
   });
 
+  test("a removal that fails is finished when its cause has passed, also that of a --rm container", async (t) => {
+    const removeSnapshot = t.mock.method(world.containerd.snapshots, "remove", () => Promise.reject(new Error("away")));
+    const asked = await world.containers.create(specOf(["true"]), undefined, never);
+    await assert.rejects(world.containers.remove(asked.id, { force: true, volumes: true }, never), /away/);
+    const brief = await run(world, specOf(["true"], {}, { autoRemove: true }));
+    const triesFor = (id: string) => removeSnapshot.mock.calls.filter((call) => call.arguments[0]?.key?.includes(id));
+    await eventually("both are tried again", 30_000, () => [asked.id, brief].every((id) => triesFor(id).length > 1));
+    const states = () =>
+      world.containers.list().flatMap(({ id, state }) => ([asked.id, brief].includes(id) ? state.kind : []));
+    assert.deepEqual(states(), ["removing", "removing"]);
+    removeSnapshot.mock.restore();
+    await eventually("both are gone", 60_000, () => states().length === 0);
+  });
+
   test("a killed-for-memory container says so", async () => {
     const spec = specOf(
       ["sh", "-c", "x=$(head -c 50000000 /dev/zero | tr '\\0' x); echo done"],

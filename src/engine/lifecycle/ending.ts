@@ -8,14 +8,23 @@ import { restartsAfterExit } from "./restart.ts";
 import { isSandboxShared } from "./shared-sandbox.ts";
 import type { StartFailure } from "./start-failure.ts";
 
+/** The pauses before a failed removal is tried again. Each is twice as long as the one before. */
+const retryMs = { first: 500, longest: 60_000 };
+
+/** Runs `act` while the container is locked. */
+type Exclusively = (container: LiveContainer, act: () => Promise<void>) => Promise<void>;
+
 /**
  * Handles the end of runs and containers: clean-up, record, and notifications. The caller holds the container's lock.
  */
 export class Ending {
   readonly #context: LifecycleContext;
+  readonly #exclusively: Exclusively;
+  readonly #retried = new WeakSet<LiveContainer>();
 
-  constructor(context: LifecycleContext) {
+  constructor(context: LifecycleContext, exclusively: Exclusively) {
     this.#context = context;
+    this.#exclusively = exclusively;
   }
 
   /**
@@ -80,8 +89,9 @@ export class Ending {
     try {
       await steps.applyAll(planRemove(container.record, "dead run"), { container }, signal);
     } catch (error) {
-      // The removal has failed. The container is added again, so that it can be removed by hand.
+      // The container is listed again until its removal succeeds.
       directory.add(container);
+      this.#removeLater(container);
       throw error;
     }
   }
@@ -98,7 +108,7 @@ export class Ending {
     );
   }
 
-  /** Removes a container that does not run. After a crash recovery finishes the removal. */
+  /** Removes a container that does not run. If that fails, it goes on in the background; after a crash, in recovery. */
   async remove(container: LiveContainer, volumes: boolean, signal: AbortSignal): Promise<void> {
     const { state } = container.record;
     if (state.kind !== "removing") {
@@ -109,9 +119,42 @@ export class Ending {
         removeVolumes: volumes,
       });
     }
+    try {
+      await this.#removeRest(container, signal);
+    } catch (error) {
+      this.#removeLater(container);
+      throw error;
+    }
+  }
+
+  async #removeRest(container: LiveContainer, signal: AbortSignal): Promise<void> {
     const left = container.isReleased ? "nothing" : "run";
     await this.#context.steps.applyAll(planRemove(container.record, left), { container }, signal);
     this.#announceGone(container);
+  }
+
+  /**
+   * Repeats a failed removal until it succeeds. The container can never start again, and the cause often passes:
+   * containerd was restarting, the disk was full, or the client hung up.
+   */
+  #removeLater(container: LiveContainer): void {
+    const { scope, clock, directory, log } = this.#context;
+    if (this.#retried.has(container)) return;
+    this.#retried.add(container);
+    const isListed = () => directory.get(container.id) !== undefined;
+    scope.run(`remove-${container.id}`, async (signal) => {
+      for (let pauseMs = retryMs.first; isListed(); pauseMs = Math.min(2 * pauseMs, retryMs.longest)) {
+        await clock.sleep(pauseMs, signal);
+        try {
+          await this.#exclusively(container, async () => {
+            if (isListed()) await this.#removeRest(container, signal);
+          });
+        } catch (error) {
+          signal.throwIfAborted();
+          log.warn("cannot remove a container, trying again", { container: container.id, error });
+        }
+      }
+    });
   }
 
   /**

@@ -30,7 +30,7 @@ export class Lifecycle {
 
   constructor(context: LifecycleContext) {
     this.#context = context;
-    this.ending = new Ending(context);
+    this.ending = new Ending(context, (container, act) => this.exclusively(container, act));
     this.#policyStarts = new PolicyStarts(context, {
       exclusively: (container, act) => this.exclusively(container, act),
       start: (container, changes, signal) => this.#start(container, changes, signal),
