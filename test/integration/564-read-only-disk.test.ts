@@ -26,6 +26,22 @@ test("with a disk that became read-only, weftd and the containers keep working",
         const talk = `while :; do head -c 400000 /dev/zero | tr "\\0" x | fold -w 100; sleep 0.2; done`;
         const serve = `mkdir /w; echo hi >/w/index.html; httpd -p 80 -h /w; ${talk}`;
         await lab.ok(1, "run", "-d", "--name", "talks", "-p", "8080:80", "toolbox", "sh", "-c", serve);
+        for (const name of ["stop", "kill"]) {
+          await lab.ok(
+            1,
+            "run",
+            "-d",
+            "--name",
+            name,
+            "--restart",
+            "unless-stopped",
+            "--stop-signal",
+            "KILL",
+            "toolbox",
+            "sleep",
+            "9999",
+          );
+        }
         const logged = async () => (await lab.ok(1, "logs", "--tail", "3", "talks")).includes("xxx");
         await eventually("it talks", 20_000, logged);
         execFileSync("mount", ["-o", "remount,abort", disk]);
@@ -35,10 +51,18 @@ test("with a disk that became read-only, weftd and the containers keep working",
         assert.match(output, /cannot write to the store: .*\/1\/\S+ is on cannot be written; 'dmesg' says why/);
         const follows = lab.docker(1, "exec", "talks", "sh", "-c", "sleep 3; echo in");
         assert.equal((await follows).stdout, "in\n");
-        assert.match(await lab.ok(1, "ps", "--format", "{{.Names}} {{.Status}}"), /^talks Up/);
+        assert.match(await lab.ok(1, "ps", "-f", "name=talks", "--format", "{{.Names}} {{.Status}}"), /^talks Up/);
         const page = await lab.inHost(1, "curl", "-s", "-m", "5", "http://127.0.0.1:8080/");
         assert.equal(page.stdout, "hi\n");
         await lab.ok(1, "stop", "-t", "1", "talks");
+
+        // These stops do not last over a reboot, so they must not be acknowledged.
+        for (const name of ["stop", "kill"]) {
+          const ended = await lab.docker(1, name, name);
+          assert.equal(ended.code, 1);
+          assert.match(ended.output, /restart policy unless-stopped may start it .*cannot write to the store/);
+        }
+        assert.equal(await lab.ok(1, "ps", "-q"), "");
       },
       { prepare },
     );

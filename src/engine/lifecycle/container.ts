@@ -49,6 +49,8 @@ export interface ContainerPlaces {
  */
 export class LiveContainer {
   record: ContainerRecord;
+  /** Whether the record has changes that the disk has refused. */
+  isUnstored = false;
   /** Set while the container runs, starts or is cleaned up. */
   run: Run | undefined;
   /**

@@ -46,6 +46,7 @@ export async function updateRecord(
   } catch (error) {
     context.log.error("cannot store a container's state", { container: container.id, error });
     container.record = change(container.record);
+    container.isUnstored = true;
     return false;
   }
 }
@@ -64,5 +65,6 @@ export function storeRecord(
     const record = change(container.record);
     if (directory.get(record.id) !== undefined) await records.put(record.id, record);
     container.record = record;
+    container.isUnstored = false;
   });
 }

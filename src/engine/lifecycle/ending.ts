@@ -7,9 +7,7 @@ import { exitCodeOf, finishedAtOf, startedAtOf } from "./record.ts";
 import { restartsAfterExit } from "./restart.ts";
 import { isSandboxShared } from "./shared-sandbox.ts";
 import type { StartFailure } from "./start-failure.ts";
-
-/** The pauses before a failed removal is tried again. Each is twice as long as the one before. */
-const retryMs = { first: 500, longest: 60_000 };
+import { tryAgain } from "./try-again.ts";
 
 /** Runs `act` while the container is locked. */
 type Exclusively = (container: LiveContainer, act: () => Promise<void>) => Promise<void>;
@@ -138,23 +136,13 @@ export class Ending {
    * containerd was restarting, the disk was full, or the client hung up.
    */
   #removeLater(container: LiveContainer): void {
-    const { scope, clock, directory, log } = this.#context;
     if (this.#retried.has(container)) return;
     this.#retried.add(container);
-    const isListed = () => directory.get(container.id) !== undefined;
-    scope.run(`remove-${container.id}`, async (signal) => {
-      for (let pauseMs = retryMs.first; isListed(); pauseMs = Math.min(2 * pauseMs, retryMs.longest)) {
-        await clock.sleep(pauseMs, signal);
-        try {
-          await this.#exclusively(container, async () => {
-            if (isListed()) await this.#removeRest(container, signal);
-          });
-        } catch (error) {
-          signal.throwIfAborted();
-          log.warn("cannot remove a container, trying again", { container: container.id, error });
-        }
-      }
-    });
+    tryAgain(this.#context, container, "remove a container", (signal) =>
+      this.#exclusively(container, async () => {
+        if (this.#context.directory.get(container.id) !== undefined) await this.#removeRest(container, signal);
+      }),
+    );
   }
 
   /**

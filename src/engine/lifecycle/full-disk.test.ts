@@ -8,6 +8,7 @@ import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { systemRandom } from "../../base/random.ts";
 import { Scope } from "../../base/scope.ts";
+import { FullDisk } from "../disk-room.ts";
 import type { ContainerRecord, HostSpec } from "../model.ts";
 import { LiveContainer } from "./container.ts";
 import { ContainerDirectory } from "./directory.ts";
@@ -27,6 +28,8 @@ async function onFullDisk(
     readonly exits: (exitStatus: number) => void;
     /** Emits `start` at each attempt to start the container. */
     readonly starts: EventEmitter;
+    /** Lets the disk take records again. Resolves with the first one. */
+    readonly makeRoom: () => Promise<ContainerRecord>;
   }) => Promise<void>,
 ): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), "lifecycle-"));
@@ -36,6 +39,11 @@ async function onFullDisk(
   const full = async () => {
     throw new Error("the disk is full");
   };
+  const records = { put: async (_id: string, _record: ContainerRecord): Promise<void> => full() };
+  const makeRoom = () =>
+    new Promise<ContainerRecord>((resolve) => {
+      records.put = async (_id, record) => resolve(record);
+    });
   const scope = new Scope({ clock: systemClock, log: silentLog });
   const directory = new ContainerDirectory();
   const context = {
@@ -54,7 +62,7 @@ async function onFullDisk(
       applyAll: (steps: readonly Step[]) =>
         steps.some(({ kind }) => kind === "volumes.remove") ? full() : Promise.resolve(),
     },
-    records: { put: full },
+    records,
     emit: (_: unknown, action: string) => void events.push(action),
     stopTimeoutSeconds: () => 10,
     onGone: () => {},
@@ -68,7 +76,14 @@ async function onFullDisk(
   directory.add(container);
   lifecycle.follow(container, container.beginRun());
   try {
-    await use({ lifecycle, container, events, starts, exits: (exitStatus) => ending.resolve({ exitStatus }) });
+    await use({
+      lifecycle,
+      container,
+      events,
+      starts,
+      makeRoom,
+      exits: (exitStatus) => ending.resolve({ exitStatus }),
+    });
   } finally {
     lifecycle.letGo();
     await scope[Symbol.asyncDispose]();
@@ -95,6 +110,17 @@ test("on a full disk a container can be stopped, and stays so", () =>
     assert.equal(state.kind === "exited" && state.exitCode, 143);
     assert.equal(container.nextStart, undefined);
   }));
+
+test("a stop on a full disk is stored when there is room, so that the next daemon does not start the container", (t) =>
+  onFullDisk(
+    { restartPolicy: { name: "unless-stopped", maximumRetryCount: 0 } },
+    async ({ lifecycle, container, makeRoom }) => {
+      t.mock.getter(FullDisk.prototype, "isFull", () => true);
+      await lifecycle.stop(container, {}, never);
+      const { stoppedByUser, state } = await makeRoom();
+      assert.deepEqual([stoppedByUser, state.kind], [true, "exited"]);
+    },
+  ));
 
 test("on a full disk a container can be killed", () =>
   onFullDisk(always, async ({ lifecycle, container }) => {

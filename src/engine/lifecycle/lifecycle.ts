@@ -77,11 +77,12 @@ export class Lifecycle {
       await this.#thaw(container);
       return container.run;
     });
-    if (run === undefined) return;
+    if (run === undefined) return await this.#policyStarts.storeStop(container);
     const timeoutMs = timeoutSeconds < 0 ? undefined : timeoutSeconds * 1000;
     const finishedInTime = await finishedWithin(this.#context.clock, { run, timeoutMs }, signal);
     if (!finishedInTime) await killRun(this.#context, { container, run }, signal);
     this.#context.emit(container, "stop");
+    await this.#policyStarts.storeStop(container);
   }
 
   /**
@@ -138,6 +139,7 @@ export class Lifecycle {
     // As in Docker, this returns after a SIGKILL has taken effect.
     if (number === sigkill && run !== undefined)
       await finishedWithin(this.#context.clock, { run, timeoutMs: killWaitMs }, this.#context.scope.signal);
+    if (stops) await this.#policyStarts.storeStop(container);
   }
 
   async pause(container: LiveContainer): Promise<void> {

@@ -1,10 +1,13 @@
 import { withSignal } from "../../base/async.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import { FullDisk } from "../disk-room.ts";
 import type { ContainerRecord } from "../model.ts";
 import type { LiveContainer } from "./container.ts";
-import { type LifecycleContext, updateRecord } from "./context.ts";
+import { type LifecycleContext, storeRecord, updateRecord } from "./context.ts";
 import { neededBy, neededFirst } from "./needed.ts";
 import { nextRestartDelayMs, restartsAfterExit } from "./restart.ts";
 import { failureText } from "./start-failure.ts";
+import { tryAgain } from "./try-again.ts";
 
 /** The functions that are needed to start containers. */
 interface StartActions {
@@ -87,6 +90,27 @@ export class PolicyStarts {
     if (restartsAfterExit(beforeIt, record.state.exitCode)) return;
     this.callOff(container);
     await updateRecord(this.#context, container, { state: { ...record.state, willRestart: false } });
+  }
+
+  /**
+   * Sees to it that a user's stop is on disk, if the next daemon would otherwise start the container. A full disk is no
+   * error, because users stop and remove containers to make room.
+   * @throws {EngineError} `unavailable`
+   */
+  async storeStop(container: LiveContainer): Promise<void> {
+    if (!container.isUnstored) return;
+    const { name, spec } = container.record;
+    const policy = spec.host.restartPolicy.name;
+    if (policy !== "unless-stopped" && policy !== "on-failure") return;
+    const store = () => storeRecord(this.#context, container, (record) => record);
+    try {
+      await store();
+    } catch (error) {
+      tryAgain(this.#context, container, "store that a container was stopped", store);
+      if (new FullDisk(container.dataDirectory).isFull) return;
+      const risk = `its restart policy ${policy} may start it when weftd or the host restarts; stop it again then`;
+      throw new EngineError("unavailable", `container ${name} was told to stop, but ${risk}: ${messageOf(error)}`);
+    }
   }
 
   end(): void {
