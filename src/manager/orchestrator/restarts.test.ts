@@ -122,6 +122,27 @@ test("a manager that starts again waits for what is left of the delay", async ()
   assert.equal(await delayMs(world, id), 5000);
 });
 
+test("a new leader does not take failures that were hours apart for a crash loop", async () => {
+  const { world, id } = await one(undefined);
+  for (let i = 0; i < 5; i++) {
+    await world.run(3_600_000);
+    await world.restartManager();
+    await end(world, id);
+    assert.equal(await delayMs(world, id), 5000);
+  }
+});
+
+test("a crash loop keeps backing off while the leader changes", async () => {
+  const { world, id } = await one(undefined);
+  const delays: number[] = [];
+  for (let i = 0; i < 4; i++) {
+    await world.restartManager();
+    await end(world, id);
+    delays.push(await delayMs(world, id));
+  }
+  assert.deepEqual(delays, [5000, 10_000, 20_000, 40_000]);
+});
+
 test("when the clock is set back, waiting tasks start no later", async () => {
   const { world, id } = await one(undefined);
   for (const wait of [() => end(world, id), () => world.updateService(id, withImage("v2"))]) {

@@ -121,8 +121,11 @@ export function restartDelayMs(view: ServiceView, slot: Slot, ended: Task): numb
   // docker always sends 5 s with any other part of the policy, so this does not count as chosen.
   if (askedMs !== serviceDefaults.restartDelayMs) return askedMs;
   if (!hasRun(view.memory, ended) && view.memory.hasHope(ended)) return 0;
-  const quick = view.memory.quickEnds(quickKey(ended)) ?? failuresInARow(slot, ended);
-  return Math.min(longestDelayMs, askedMs * 2 ** Math.max(0, Math.min(quick, 16) - 1));
+  return grownDelayMs(view.memory.quickEnds(quickKey(ended)) ?? estimateQuickEnds(slot, ended));
+}
+
+function grownDelayMs(quickEnds: number): number {
+  return Math.min(longestDelayMs, serviceDefaults.restartDelayMs * 2 ** Math.max(0, quickEnds - 1));
 }
 
 /** The key under which early ends are counted. A new version starts at zero. */
@@ -130,10 +133,17 @@ export function quickKey(task: Task): string {
   return `${task.serviceId}/${slotKey(task)}/${task.specVersion?.index ?? 0n}`;
 }
 
-function failuresInARow(slot: Slot, ended: Task): number {
+/**
+ * Counts the early ends in a row from the slot's history, for a manager that has not seen them. No task stores when it
+ * began to run, so its run is taken to be its life without the delay before it.
+ */
+function estimateQuickEnds(slot: Slot, ended: Task): number {
   const same = slot.tasks.filter((task) => isSameVersion(task, ended) && (!isWanted(task) || hasEnded(task)));
-  const lastGood = same.findLastIndex((task) => !hasFailed(task));
-  return same.length - 1 - lastGood;
+  return same.reduce((before, task) => {
+    if (!hasFailed(task)) return 0;
+    const ranMs = stateSinceMs(task) - createdMs(task) - grownDelayMs(before);
+    return ranMs >= healthyMs && stateOf(task) !== TaskState.REJECTED ? 1 : before + 1;
+  }, 0);
 }
 
 /** Whether the task ended by itself, not because it was told to. */
