@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { EngineError } from "../base/errors.ts";
 import { formatCidr, parseCidr, parseIp } from "../base/ip.ts";
-import { MemoryStore } from "../store/mod.ts";
+import { type Change, MemoryStore } from "../store/mod.ts";
 import { noSwarm, openFakeNetworks } from "./fake.ts";
 import type { Network, SwarmNetwork } from "./model.ts";
 import type { NetworkRoom } from "./open.ts";
@@ -105,6 +105,32 @@ test("a network that the manager has taken back goes after its last container, u
       assert.equal(isHere(), false);
     },
     { swarm: () => fake.swarm, peerTable: fake.peers },
+  );
+});
+
+test("a network that is taken back while the disk is full goes when there is room", async (t) => {
+  const store = new MemoryStore();
+  const fake = fakeSwarm(() => assert.fail("nobody attaches"));
+  const key = `network/${fake.overlay.id}`;
+  await withNetworks(
+    async ({ room }) => {
+      await room.node.installSwarmNetwork({ network: fake.overlay, nodeAddress: parseCidr("10.0.1.3/24") }, signal);
+      const commit = store.commit.bind(store);
+      const disk = t.mock.method(store, "commit", async (_: readonly Change[]): Promise<number> => {
+        throw new Error("the disk is full");
+      });
+      await assert.rejects(room.node.removeSwarmNetwork(fake.overlay.id, signal), /the disk is full/);
+      assert.ok(await store.get(key));
+      const deleted = Promise.withResolvers<void>();
+      disk.mock.mockImplementation(async (changes) => {
+        const revision = await commit(changes);
+        if (changes.some((change) => change.kind === "delete" && change.key === key)) deleted.resolve();
+        return revision;
+      });
+      await deleted.promise;
+      assert.deepEqual(await store.list("endpoint/"), []);
+    },
+    { store, swarm: () => fake.swarm, peerTable: fake.peers },
   );
 });
 
