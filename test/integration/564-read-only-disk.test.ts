@@ -63,6 +63,7 @@ test("with a disk that became read-only, weftd and the containers keep working",
           assert.match(ended.output, /restart policy unless-stopped may start it .*cannot write to the store/);
         }
         assert.equal(await lab.ok(1, "ps", "-q"), "");
+        assert.match((await lab.docker(1, "stop", "stop")).stderr, /restart policy unless-stopped may start it/);
       },
       { prepare },
     );

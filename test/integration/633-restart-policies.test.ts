@@ -97,6 +97,33 @@ test("restart policies", async (t) => {
       assert.match(await stateOf(lab, "thrice"), /^exited false 2 3$/);
     });
 
+    await t.test("a start by hand that fails changes nothing about what the policy does", async () => {
+      const port = ["--restart", "unless-stopped", "-p", "8092:80", "toolbox", "sleep", "1000"];
+      await lab.ok(1, "run", "-d", "--name", "stopped", ...port);
+      await lab.ok(1, "stop", "-t", "0", "stopped");
+      await lab.ok(1, "run", "-d", "--name", "holder", ...port);
+      assert.match((await lab.docker(1, "start", "stopped")).stderr, /port is already allocated/);
+      await lab.ok(1, "rm", "-f", "holder");
+      await crash(lab);
+      await startHost(lab.host(1), () => {}, {});
+      // A start with the daemon would have taken the port, or have failed and be counted.
+      await lab.ok(1, "run", "-d", "--name", "holder", ...port);
+      assert.match(await stateOf(lab, "stopped"), /^exited false 0 /);
+      await lab.ok(1, "rm", "-f", "stopped", "holder");
+
+      // This container cannot start while the owner of its network is stopped.
+      await run("owner", "no", "sleep 1000");
+      const shares = ["--restart", "always", "--network", "container:owner", "toolbox", "sleep", "1000"];
+      await lab.ok(1, "run", "-d", "--name", "wanted", ...shares);
+      await lab.ok(1, "stop", "-t", "0", "owner");
+      process.kill(Number(await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", "wanted")), "SIGKILL");
+      await reaches(lab, "wanted", /^restarting true [2-9]/);
+      assert.equal((await lab.docker(1, "start", "wanted")).code, 1);
+      await lab.ok(1, "start", "owner");
+      await reaches(lab, "wanted", /^running/);
+      await lab.ok(1, "rm", "-f", "wanted", "owner");
+    });
+
     await t.test("containerd and all its shims die, with weftd and without it", async () => {
       await run("survives", "always", "sleep 1000");
       await run("does-not", "no", "sleep 1000");

@@ -51,6 +51,8 @@ export class LiveContainer {
   record: ContainerRecord;
   /** Whether the record has changes that the disk has refused. */
   isUnstored = false;
+  /** Names the failed work that is being repeated in the background. */
+  readonly retried = new Set<string>();
   /** Set while the container runs, starts or is cleaned up. */
   run: Run | undefined;
   /**

@@ -18,7 +18,6 @@ type Exclusively = (container: LiveContainer, act: () => Promise<void>) => Promi
 export class Ending {
   readonly #context: LifecycleContext;
   readonly #exclusively: Exclusively;
-  readonly #retried = new WeakSet<LiveContainer>();
 
   constructor(context: LifecycleContext, exclusively: Exclusively) {
     this.#context = context;
@@ -95,13 +94,16 @@ export class Ending {
   }
 
   /** Undoes a start that failed before the process ran. The container's state is as before, with the error. */
-  async abandonStart(container: LiveContainer, failure: StartFailure | undefined): Promise<void> {
+  async abandonStart(
+    container: LiveContainer,
+    failed?: { readonly failure: StartFailure; readonly stoppedByUser: boolean },
+  ): Promise<void> {
     const withoutSandbox = await this.#withoutSandbox(container, this.#release(container, false));
     const { state } = container.record;
     await this.#tellReaders(container, () =>
       updateRecord(this.#context, container, {
         ...withoutSandbox,
-        ...(failure === undefined ? {} : { state: failedState(state, failure) }),
+        ...(failed && { state: failedState(state, failed.failure), stoppedByUser: failed.stoppedByUser }),
       }),
     );
   }
@@ -136,8 +138,6 @@ export class Ending {
    * containerd was restarting, the disk was full, or the client hung up.
    */
   #removeLater(container: LiveContainer): void {
-    if (this.#retried.has(container)) return;
-    this.#retried.add(container);
     tryAgain(this.#context, container, "remove a container", (signal) =>
       this.#exclusively(container, async () => {
         if (this.#context.directory.get(container.id) !== undefined) await this.#removeRest(container, signal);

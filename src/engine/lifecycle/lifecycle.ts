@@ -55,9 +55,14 @@ export class Lifecycle {
         // compat:
         throw new EngineError("conflict", "container is marked for removal and cannot be started");
       }
-      this.#policyStarts.callOff(container);
+      const wasPending = this.#policyStarts.callOff(container);
       container.restartDelayMs = 0;
-      await this.#start(container, { restartCount: 0, stoppedByUser: false }, signal);
+      try {
+        await this.#start(container, { restartCount: 0, stoppedByUser: false }, signal);
+      } catch (error) {
+        if (wasPending) await this.#policyStarts.retry(container, {});
+        throw error;
+      }
     });
   }
 
@@ -71,7 +76,11 @@ export class Lifecycle {
     const timeoutSeconds = options.timeoutSeconds ?? spec.stopTimeoutSeconds ?? this.#context.stopTimeoutSeconds();
     const run = await this.exclusively(container, async () => {
       if (await this.#staysDown(container)) return undefined;
-      if (!container.isRunning) throw new EngineError("not-modified", `container ${container.id} is not running`);
+      if (!container.isRunning) {
+        // An earlier stop may not be on disk yet.
+        await this.#policyStarts.storeStop(container);
+        throw new EngineError("not-modified", `container ${container.id} is not running`);
+      }
       if (!this.#policyStarts.hasEnded) await updateRecord(this.#context, container, { stoppedByUser: true });
       await signalTask(this.#context, container, options.signal ?? stopSignalOf(spec));
       await this.#thaw(container);
@@ -359,6 +368,7 @@ export class Lifecycle {
     let pid = 0;
     let startedAt = "";
     let exited: PendingExit | undefined;
+    const { stoppedByUser = false } = container.record;
     const run = container.beginRun();
     try {
       const owner = await this.#joinSandbox(container);
@@ -387,7 +397,8 @@ export class Lifecycle {
     } catch (error) {
       const failure = startFailure(error, "container");
       const { sandboxOwner } = container.record;
-      await this.ending.abandonStart(container, failure);
+      // A stopped container stays stopped, or else its restart policy would start it with the next daemon.
+      await this.ending.abandonStart(container, { failure, stoppedByUser });
       await this.closeUnusedSandbox(sandboxOwner);
       container.endRun();
       if (container.record.spec.host.autoRemove) await this.ending.remove(container, true, this.#context.scope.signal);

@@ -134,16 +134,16 @@ export class PolicyStarts {
           container: container.id,
           error: failureText(error),
         });
-        await this.#tryAgain(container, changes);
+        await this.retry(container, changes);
       }
     });
   }
 
   /**
    * Retries a failed start, because what was missing may appear later: a disk, a server, the container whose network
-   * is shared. Docker gives up here.
+   * is shared. Docker gives up here. The caller holds the container's lock.
    */
-  async #tryAgain(container: LiveContainer, changes: Partial<ContainerRecord>): Promise<void> {
+  async retry(container: LiveContainer, changes: Partial<ContainerRecord>): Promise<void> {
     const record = { ...container.record, ...changes };
     const { state, restartCount } = record;
     if (this.#hasEnded || state.kind !== "exited" || !restartsAfterExit(record, state.exitCode)) return;

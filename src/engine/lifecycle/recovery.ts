@@ -109,7 +109,7 @@ async function recoverOne(
       await lifecycle.ending.remove(container, true, signal);
       return;
     case "abandon-start":
-      await lifecycle.ending.abandonStart(container, undefined);
+      await lifecycle.ending.abandonStart(container);
       return;
     case "lost":
     case "exit":
