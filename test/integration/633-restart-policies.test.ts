@@ -113,13 +113,21 @@ test("restart policies", async (t) => {
 
       // This container cannot start while the owner of its network is stopped.
       await run("owner", "no", "sleep 1000");
-      const shares = ["--restart", "always", "--network", "container:owner", "toolbox", "sleep", "1000"];
+      const shares = ["--restart", "unless-stopped", "--network", "container:owner", "toolbox", "sleep", "1000"];
       await lab.ok(1, "run", "-d", "--name", "wanted", ...shares);
       await lab.ok(1, "stop", "-t", "0", "owner");
       process.kill(Number(await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", "wanted")), "SIGKILL");
       await reaches(lab, "wanted", /^restarting true [2-9]/);
       assert.equal((await lab.docker(1, "start", "wanted")).code, 1);
       await lab.ok(1, "start", "owner");
+      await reaches(lab, "wanted", /^running/);
+
+      // A restart that fails is no stop by the user.
+      await lab.ok(1, "stop", "-t", "0", "owner");
+      assert.equal((await lab.docker(1, "restart", "-t", "0", "wanted")).code, 1);
+      await lab.ok(1, "start", "owner");
+      await crash(lab);
+      await startHost(lab.host(1), () => {}, {});
       await reaches(lab, "wanted", /^running/);
       await lab.ok(1, "rm", "-f", "wanted", "owner");
     });

@@ -104,6 +104,7 @@ export class Lifecycle {
     signal: AbortSignal,
   ): Promise<void> {
     const { run } = container;
+    const { stoppedByUser = false } = container.record;
     if (container.isRunning && run !== undefined) {
       run.isRestarted = true;
       try {
@@ -120,7 +121,10 @@ export class Lifecycle {
       await this.start(container, signal);
     } catch (error) {
       // Its restart policy has already started it.
-      if (!hasCode(error, "not-modified")) throw error;
+      if (hasCode(error, "not-modified")) return;
+      // The user did not want the container to stay down, so its policy may start it with the next daemon.
+      await this.exclusively(container, () => updateRecord(this.#context, container, { stoppedByUser }));
+      throw error;
     }
   }
 
