@@ -75,6 +75,7 @@ export {
   parseReference as parseImageReference,
 } from "./images/mod.ts";
 export { ensureDataDirectory } from "./lifecycle/data-directory.ts";
+export { lostExit } from "./lifecycle/exit.ts";
 export { mergeProcess } from "./lifecycle/merge.ts";
 export { pointOf as mountPointOf, refusePrivateDataRoot } from "./lifecycle/mounts.ts";
 export { containerCodec } from "./lifecycle/record.ts";

@@ -87,6 +87,8 @@ test("a worker that dies, and one that only seems to", async (t) => {
     });
 
     await t.test("a weftd that says that it will be back loses no task in 20 s", async () => {
+      // The weftd that was just started can only say so when it has a session, and an attachment needs one too.
+      await lab.ok(2, "run", "--rm", "--network", "cloth", "toolbox", "true");
       const before = await tasks("web");
       await killWeftd(lab, 2, "SIGUSR2");
       // There is no event for something that does not happen. The tasks of a killed weftd would be replaced after 15 s.

@@ -174,6 +174,19 @@ test("a host boots again after a power cut", async (t) => {
         assert.notEqual(await lab.ok(host, "exec", task as string, "cat", "/run/secrets/word"), "");
         const rows = await lab.ok(1, "service", "ps", "web", "-f", "desired-state=running", "--format", "{{.Node}}");
         assert.deepEqual(rows.split("\n").sort(), ["host1", "host2"]);
+        const over = await lab.ok(
+          1,
+          "service",
+          "ps",
+          "web",
+          "-q",
+          "-f",
+          "desired-state=shutdown",
+          "-f",
+          `node=host${host}`,
+        );
+        const told = await lab.ok(1, "inspect", "-f", "{{.Status.Message}}", ...over.split("\n"));
+        assert.match(told, /^ended with its host$/m);
       });
 
       await t.test(`${what}: and all of them obey`, async () => {

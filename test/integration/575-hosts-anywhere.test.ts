@@ -195,6 +195,9 @@ async function onNarrowWays(t: TestContext, { lab, internet, box, join, remove }
 
   await t.test("a host that may only use 443/tcp joins, and changes to 443/udp when that opens", async (t) => {
     await askUnderlay(lab, 1, "/enable", { fallbackPort: 443 });
+    await eventually("host1 has opened the port", 0, async () =>
+      (await lab.inHost(1, "nft", "list", "ruleset")).stdout.includes("tcp dport 443"),
+    );
     await internet.setRouter("b", 24, { only: "tcp dport 443" });
     await internet.putBehind(4, "b", 10);
     t.diagnostic(await join(4, `${publicAddress(1)}:443`));

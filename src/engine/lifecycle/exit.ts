@@ -13,6 +13,9 @@ export interface Exit {
   readonly exitedAt: string | undefined;
 }
 
+/** The end of a run of which containerd knows nothing, as after a reboot. The exit code is Docker's. */
+export const lostExit: Exit = { exitCode: 255, exitedAt: undefined };
+
 /** A `wait` that was sent before the start, so that a quick exit is not missed. */
 export type PendingExit = ReturnType<Containerd["tasks"]["wait"]>;
 
@@ -34,7 +37,7 @@ export async function awaitExit(
       return { exitCode: response.exitStatus, exitedAt: response.exitedAt && formatNanoTime(response.exitedAt) };
     } catch (error) {
       if (signal.aborted) return undefined;
-      if (isNotFound(error)) return { exitCode: 255, exitedAt: undefined };
+      if (isNotFound(error)) return lostExit;
       if (!isUnavailable(error)) context.log.warn("waiting for a container failed", { container: containerId, error });
       await context.clock.sleep(retryMs, signal).catch(() => {});
       waiting = context.containerd.tasks.wait({ containerId });

@@ -7,7 +7,7 @@ import { sigkill, stopSignalOf } from "../signals.ts";
 import type { LiveContainer, Run } from "./container.ts";
 import { type LifecycleContext, storeRecord, updateRecord } from "./context.ts";
 import { Ending } from "./ending.ts";
-import { awaitExit, type Exit, type PendingExit } from "./exit.ts";
+import { awaitExit, type Exit, lostExit, type PendingExit } from "./exit.ts";
 import { pauseTask, resumeTask, unpauseTask } from "./pausing.ts";
 import { planStart } from "./plan.ts";
 import { PolicyStarts } from "./policy-starts.ts";
@@ -17,9 +17,6 @@ import { isSandboxShared, sandboxOwnerOf } from "./shared-sandbox.ts";
 import { finishedWithin, killRun, killWaitMs, runKilled, signalTask } from "./signalling.ts";
 import { startFailure } from "./start-failure.ts";
 import { type ContainerUpdate, updatedRecord, updateTask } from "./updating.ts";
-
-/** compat: */
-const lostExit: Exit = { exitCode: 255, exitedAt: undefined };
 
 /** Starts, follows, stops and removes containers. Only one operation at a time for each container. */
 export class Lifecycle {

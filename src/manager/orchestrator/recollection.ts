@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { Memory } from "./model.ts";
-import { hasFailed, healthyMs, quickKey } from "./restarts.ts";
+import { hasEndedWithHost, hasFailed, healthyMs, quickKey } from "./restarts.ts";
 import { hasEnded, isRunning, madeIn } from "./slots.ts";
 
 interface Place {
@@ -80,7 +80,8 @@ export class Recollection implements Memory {
     const place = this.#places.get(quickKey(after));
     if (place === undefined || hasEnded(before) || !hasFailed(after)) return;
     const sinceMs = this.runningSinceMs(after.id);
-    if (typeof sinceMs === "number" && nowMs - sinceMs >= healthyMs) place.quickEnds = 1;
+    if (hasEndedWithHost(after)) place.quickEnds = 0;
+    else if (typeof sinceMs === "number" && nowMs - sinceMs >= healthyMs) place.quickEnds = 1;
     else if (place.quickEnds !== undefined) place.quickEnds += 1;
   }
 

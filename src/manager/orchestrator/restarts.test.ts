@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { registryLabel } from "../../swarm/state/registries.ts";
+import { endedWithHost } from "../../swarm/state/tasks.ts";
 import { type Node, SecretSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, RestartPolicy_RestartCondition, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { ServiceWorld } from "./testing.ts";
@@ -90,6 +91,27 @@ test("the delay doubles while a task ends again and again, and begins anew after
   await world.run(60_000);
   await end(world, id);
   assert.equal(await delayMs(world, id), 5000);
+});
+
+test("a task that a reboot has ended is replaced at once, and is no part of a crash loop", async () => {
+  for (const hasNewLeader of [false, true]) {
+    const { world, id } = await one(undefined);
+    for (let i = 0; i < 3; i++) {
+      await world.setTask(world.running(id)[0] as Task, TaskState.FAILED, endedWithHost);
+      await world.settle();
+      assert.equal(await delayMs(world, id), 0);
+    }
+    if (hasNewLeader) await world.restartManager();
+    await end(world, id);
+    assert.equal(await delayMs(world, id), 5000);
+  }
+});
+
+test("a delay that was chosen also holds after a reboot", async () => {
+  const { world, id } = await one({ restart: restartPolicy({ delayMs: 2000 }) });
+  await world.setTask(world.running(id)[0] as Task, TaskState.FAILED, endedWithHost);
+  await world.settle();
+  assert.equal(await delayMs(world, id), 2000);
 });
 
 test("the delay holds for a task from before the service was scaled", async () => {

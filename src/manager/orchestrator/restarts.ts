@@ -1,6 +1,6 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { serviceDefaults } from "../../swarm/defaults.ts";
-import { stateOf } from "../../swarm/state/tasks.ts";
+import { endedWithHost, stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { RestartPolicy_RestartCondition, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { isDirty } from "./dirty.ts";
@@ -113,13 +113,14 @@ function wasMoved(view: ServiceView, task: Task): boolean {
 
 /**
  * The requested delay before the next task runs. If none was chosen, the delay doubles each time a task of the slot
- * ends early. It is over if the task never ran, and something has changed since that may let one start.
+ * ends early. There is none after a reboot, or if the task never ran and something has changed that may let one start.
  */
 export function restartDelayMs(view: ServiceView, slot: Slot, ended: Task): number {
   const delay = ended.spec?.restart?.delay;
   const askedMs = delay === undefined ? serviceDefaults.restartDelayMs : durationMs(delay);
   // docker always sends 5 s with any other part of the policy, so this does not count as chosen.
   if (askedMs !== serviceDefaults.restartDelayMs) return askedMs;
+  if (hasEndedWithHost(ended)) return 0;
   if (!hasRun(view.memory, ended) && view.memory.hasHope(ended)) return 0;
   return grownDelayMs(view.memory.quickEnds(quickKey(ended)) ?? estimateQuickEnds(slot, ended));
 }
@@ -140,7 +141,7 @@ export function quickKey(task: Task): string {
 function estimateQuickEnds(slot: Slot, ended: Task): number {
   const same = slot.tasks.filter((task) => isSameVersion(task, ended) && (!isWanted(task) || hasEnded(task)));
   return same.reduce((before, task) => {
-    if (!hasFailed(task)) return 0;
+    if (!hasFailed(task) || hasEndedWithHost(task)) return 0;
     const ranMs = stateSinceMs(task) - createdMs(task) - grownDelayMs(before);
     return ranMs >= healthyMs && stateOf(task) !== TaskState.REJECTED ? 1 : before + 1;
   }, 0);
@@ -150,4 +151,9 @@ function estimateQuickEnds(slot: Slot, ended: Task): number {
 export function hasFailed(task: Task): boolean {
   const state = stateOf(task);
   return state === TaskState.FAILED || state === TaskState.REJECTED || state === TaskState.COMPLETE;
+}
+
+/** Whether a reboot has ended the task, which says nothing about its program. */
+export function hasEndedWithHost(task: Task): boolean {
+  return task.status?.message === endedWithHost;
 }

@@ -213,10 +213,10 @@ export class ServiceWorld {
     }));
   }
 
-  async setTask(task: Task, state: TaskState): Promise<void> {
+  async setTask(task: Task, state: TaskState, message?: string): Promise<void> {
     await this.objects.write((draft) => {
       const found = draft.get("task", task.id);
-      if (found !== undefined) draft.put("task", withState(found, state, this.#nowMs()));
+      if (found !== undefined) draft.put("task", withState(found, state, this.#nowMs(), message));
     });
     await this.rest();
   }
@@ -379,10 +379,10 @@ function isOpen(node: Node): boolean {
   return node.status?.state === NodeStatus_State.READY && node.spec?.availability === NodeSpec_Availability.ACTIVE;
 }
 
-function withState(task: Task, state: TaskState, nowMs: number): Task {
+function withState(task: Task, state: TaskState, nowMs: number, message?: string): Task {
   const at = timestampFromMs(nowMs);
   const status = { ...(task.status as NonNullable<Task["status"]>), state, timestamp: at, appliedAt: at };
-  return { ...task, status };
+  return { ...task, status: { ...status, message: message ?? status.message } };
 }
 
 function jobStatus(iteration: bigint): NonNullable<Service["jobStatus"]> {

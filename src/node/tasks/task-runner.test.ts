@@ -336,16 +336,22 @@ test("after a restart of the daemon: goes on with what runs, tells what ended, d
   assert.deepEqual(running.calls, ["activate"]);
   running.stop.abort();
 
-  const ended = world(
-    task,
-    (fake) => {
-      fake.add("c1", spec);
-      fake.exit("c1", 5);
-    },
-    status,
-  );
-  assert.equal((await ended.until(TaskState.FAILED)).err, "task: non-zero exit (5)");
-  ended.stop.abort();
+  for (const [exitCode, message] of [
+    [5, "started"],
+    [255, "ended with its host"],
+  ] as const) {
+    const ended = world(
+      task,
+      (fake) => {
+        fake.add("c1", spec);
+        fake.exit("c1", exitCode);
+      },
+      status,
+    );
+    const told = await ended.until(TaskState.FAILED);
+    assert.deepEqual([told.err, told.message], [`task: non-zero exit (${exitCode})`, message]);
+    ended.stop.abort();
+  }
 
   const gone = world(task, () => {}, status);
   assert.match((await gone.until(TaskState.FAILED)).err, /this task's container was removed/);

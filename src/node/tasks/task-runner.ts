@@ -11,11 +11,12 @@ import {
   type ContainerRuns,
   type Images,
   isProbed,
+  lostExit,
   volumeRemarks,
 } from "../../engine/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
 import { isHostPort, protocolOf } from "../../swarm/state/ports.ts";
-import { obstacleGone } from "../../swarm/state/tasks.ts";
+import { endedWithHost, obstacleGone } from "../../swarm/state/tasks.ts";
 import type { TaskNode } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
@@ -71,6 +72,9 @@ class TaskExit extends Error {
     this.exitCode = exitCode;
   }
 }
+
+/** The end of a run that a reboot has caused, and not the task. */
+class HostExit extends TaskExit {}
 
 /**
  * One service task and its container, from ACCEPTED to its end (reference: swarm-control-plane 8.3). Each state is
@@ -257,6 +261,9 @@ export class TaskRunner {
     const health = this.#watchHealth(containers, containerId);
     using _listener = health.listener;
     const before = containers.find(containerId);
+    if (before.state.kind === "exited" && before.state.exitCode === lostExit.exitCode) {
+      throw new HostExit(lostExit.exitCode, before.state.error);
+    }
     if (before.state.kind !== "created") this.#keepNetworks(signal);
     else {
       await this.#context.ensureNetworks(this.#task, signal);
@@ -336,8 +343,8 @@ export class TaskRunner {
   }
 
   async #fail(error: unknown): Promise<void> {
-    const { state, message } = this.#status;
-    const hasStarted = state >= TaskState.STARTING;
+    const hasStarted = this.#status.state >= TaskState.STARTING;
+    const message = error instanceof HostExit ? endedWithHost : this.#status.message;
     this.#context.log.info("a task failed", { task: this.#task.id, error: messageOf(error) });
     const runtime = error instanceof TaskExit ? { exitCode: error.exitCode } : {};
     await this.#advance(hasStarted ? TaskState.FAILED : TaskState.REJECTED, message, {

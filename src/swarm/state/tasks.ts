@@ -12,6 +12,9 @@ export function stateOf(task: Task): TaskState {
  */
 export const obstacleGone = "what prevented the start is gone";
 
+/** The message of a node about a task that it found ended after a reboot. This text must stay for the same reason. */
+export const endedWithHost = "ended with its host";
+
 /** Whether the task still holds its addresses and networks, which it does up to RUNNING. */
 export function isLive(task: Task): boolean {
   return stateOf(task) <= TaskState.RUNNING;
