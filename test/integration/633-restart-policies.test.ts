@@ -132,6 +132,22 @@ test("restart policies", async (t) => {
       await lab.ok(1, "rm", "-f", "wanted", "owner");
     });
 
+    await t.test("a restart that the death of weftd interrupts is no stop by the user", async () => {
+      await run("halfway", "unless-stopped", "trap 'echo asked' TERM; echo ready; while :; do sleep 1 & wait; done");
+      const said = (word: string) => async () => (await lab.ok(1, "logs", "halfway")).includes(word);
+      await eventually("it heeds signals", 20_000, said("ready"));
+      const pid = Number(await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", "halfway"));
+      const restarting = lab.docker(1, "restart", "-t", "1000", "halfway");
+      await eventually("it was asked to end", 20_000, said("asked"));
+      await crash(lab);
+      assert.equal((await restarting).code, 1);
+      killQuietly(pid);
+      await eventually("its process is gone", 20_000, async () => !existsSync(`/proc/${pid}`));
+      await startHost(lab.host(1), () => {}, {});
+      await reaches(lab, "halfway", /^running/);
+      await lab.ok(1, "rm", "-f", "halfway");
+    });
+
     await t.test("containerd and all its shims die, with weftd and without it", async () => {
       await run("survives", "always", "sleep 1000");
       await run("does-not", "no", "sleep 1000");

@@ -32,7 +32,7 @@ export interface Run {
   oomKilled: boolean;
   /** Whether the process has ended. Its last output may not be in the log yet. */
   hasExited: boolean;
-  /** Whether `docker restart` ended the run. It will start the next one, so `--rm` does not apply. */
+  /** Whether `docker restart` ended the run. It will start the next one, so `--rm` and the policy do not apply. */
   isRestarted: boolean;
 }
 

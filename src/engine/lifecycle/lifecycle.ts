@@ -18,6 +18,11 @@ import { finishedWithin, killRun, killWaitMs, runKilled, signalTask } from "./si
 import { startFailure } from "./start-failure.ts";
 import { type ContainerUpdate, updatedRecord, updateTask } from "./updating.ts";
 
+interface StopOptions {
+  readonly timeoutSeconds?: number;
+  readonly signal?: number;
+}
+
 /** Starts, follows, stops and removes containers. Only one operation at a time for each container. */
 export class Lifecycle {
   readonly ending: Ending;
@@ -64,13 +69,7 @@ export class Lifecycle {
   }
 
   /** Sends the stop signal, and SIGKILL after the timeout. Resolves when the run is cleaned up. */
-  async stop(
-    container: LiveContainer,
-    options: { readonly timeoutSeconds?: number; readonly signal?: number },
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { spec } = container.record;
-    const timeoutSeconds = options.timeoutSeconds ?? spec.stopTimeoutSeconds ?? this.#context.stopTimeoutSeconds();
+  async stop(container: LiveContainer, options: StopOptions, signal: AbortSignal): Promise<void> {
     const run = await this.exclusively(container, async () => {
       if (await this.#staysDown(container)) return undefined;
       if (!container.isRunning) {
@@ -79,50 +78,55 @@ export class Lifecycle {
         throw new EngineError("not-modified", `container ${container.id} is not running`);
       }
       if (!this.#policyStarts.hasEnded) await updateRecord(this.#context, container, { stoppedByUser: true });
-      await signalTask(this.#context, container, options.signal ?? stopSignalOf(spec));
-      await this.#thaw(container);
-      return container.run;
+      return await this.#askToEnd(container, options);
     });
-    if (run === undefined) return await this.#policyStarts.storeStop(container);
-    const timeoutMs = timeoutSeconds < 0 ? undefined : timeoutSeconds * 1000;
-    const finishedInTime = await finishedWithin(this.#context.clock, { run, timeoutMs }, signal);
-    if (!finishedInTime) await killRun(this.#context, { container, run }, signal);
-    this.#context.emit(container, "stop");
+    if (run !== undefined) await this.#awaitEnd(container, { ...options, run }, signal);
     await this.#policyStarts.storeStop(container);
   }
 
   /**
-   * Stops and starts a container. compat: a `--rm` container survives the stop, and is removed if it cannot start
-   * again.
+   * Stops and starts a container. This is no stop by the user: if the start fails or the daemon dies before it, the
+   * restart policy starts the container with the next daemon. compat: a `--rm` container survives the stop, and is
+   * removed if it cannot start again.
    */
-  async restart(
-    container: LiveContainer,
-    options: Parameters<Lifecycle["stop"]>[1],
-    signal: AbortSignal,
-  ): Promise<void> {
+  async restart(container: LiveContainer, options: StopOptions, signal: AbortSignal): Promise<void> {
     const { run } = container;
-    const { stoppedByUser = false } = container.record;
     if (container.isRunning && run !== undefined) {
       run.isRestarted = true;
       try {
-        await this.stop(container, options, signal);
+        const asked = await this.exclusively(container, async () =>
+          container.isRunning ? await this.#askToEnd(container, options) : undefined,
+        );
+        if (asked !== undefined) await this.#awaitEnd(container, { ...options, run: asked }, signal);
       } catch (error) {
-        // "not-modified" means that the run ended by itself in between.
-        if (!hasCode(error, "not-modified")) {
-          run.isRestarted = false;
-          throw error;
-        }
+        run.isRestarted = false;
+        throw error;
       }
     }
-    try {
-      await this.start(container, signal);
-    } catch (error) {
-      // Its restart policy has already started it.
-      if (hasCode(error, "not-modified")) return;
-      // The user did not want the container to stay down, so its policy may start it with the next daemon.
-      await this.exclusively(container, () => updateRecord(this.#context, container, { stoppedByUser }));
-      throw error;
-    }
+    await this.start(container, signal).catch((error: unknown) => {
+      // "not-modified" means that somebody else has started it.
+      if (!hasCode(error, "not-modified")) throw error;
+    });
+  }
+
+  /** Sends the stop signal to a running container. The caller holds its lock. */
+  async #askToEnd(container: LiveContainer, options: StopOptions): Promise<Run | undefined> {
+    await signalTask(this.#context, container, options.signal ?? stopSignalOf(container.record.spec));
+    await this.#thaw(container);
+    return container.run;
+  }
+
+  /** Waits until a run that was asked to end is cleaned up, and kills it after the timeout. */
+  async #awaitEnd(
+    container: LiveContainer,
+    { run, timeoutSeconds }: StopOptions & { readonly run: Run },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const seconds = timeoutSeconds ?? container.record.spec.stopTimeoutSeconds ?? this.#context.stopTimeoutSeconds();
+    const timeoutMs = seconds < 0 ? undefined : seconds * 1000;
+    const finishedInTime = await finishedWithin(this.#context.clock, { run, timeoutMs }, signal);
+    if (!finishedInTime) await killRun(this.#context, { container, run }, signal);
+    this.#context.emit(container, "stop");
   }
 
   async kill(container: LiveContainer, number: number): Promise<void> {
@@ -307,7 +311,7 @@ export class Lifecycle {
       const restarts = await this.ending.finish(container, {
         run,
         exit,
-        mayRestart: () => mayRestart && !this.#policyStarts.hasEnded,
+        mayRestart: () => mayRestart && !run.isRestarted && !this.#policyStarts.hasEnded,
       });
       if (restarts) this.#policyStarts.schedule(container, this.#context.clock.now() - run.startedMs);
     });
