@@ -9,46 +9,64 @@ const firstWidth = 9;
 const maxWidth = 12;
 const maxCode = (1 << maxWidth) - 1;
 
+// Both directions keep their tables between calls, because making them costs more than the work on a packet.
+
+/** The compressor's hash table. Each used slot holds a key of 20 bits above its code; the others hold 0. */
+const slotBits = 14;
+const slots = new Int32Array(1 << slotBits);
+/** The slot of each code, by which the table is emptied. */
+const slotOfCode = new Uint16Array(maxCode + 1);
+
+const prefix = new Uint16Array(maxCode + 1);
+const suffix = new Uint8Array(maxCode + 1);
+const stack = new Uint8Array(maxCode + 2);
+
 export function compress(input: Uint8Array): Uint8Array {
   const bits = new BitWriter(input.length);
-  // The key is the current code and the next byte, and the value is the code for both.
-  let table = new Map<number, number>();
   let width = firstWidth;
   let highest = endCode;
-  const grow = (): boolean => {
-    highest += 1;
-    if (highest === 1 << width) width += 1;
-    if (highest !== maxCode) return true;
-    bits.write(clearCode, maxWidth);
-    width = firstWidth;
-    highest = endCode;
-    table = new Map();
-    return false;
-  };
-
   bits.write(clearCode, width);
-  let code: number | undefined;
-  for (const byte of input) {
-    if (code === undefined) {
-      code = byte;
-      continue;
-    }
-    const key: number = (code << 8) | byte;
-    const known = table.get(key);
-    if (known !== undefined) {
+  let code = input[0] ?? 0;
+  for (let at = 1; at <= input.length; at++) {
+    const isLast = at === input.length;
+    const byte = isLast ? 0 : (input[at] as number);
+    // The key is the current code and the next byte.
+    const key = (code << 8) | byte;
+    const slot = slotFor(key);
+    const known = (slots[slot] as number) & maxCode;
+    if (known !== 0 && !isLast) {
       code = known;
       continue;
     }
     bits.write(code, width);
     code = byte;
-    if (grow()) table.set(key, highest);
+    highest += 1;
+    if (highest === 1 << width) width += 1;
+    slots[slot] = (key << maxWidth) | highest;
+    slotOfCode[highest] = slot;
+    if (highest === maxCode) {
+      bits.write(clearCode, maxWidth);
+      forgetCodes(highest);
+      width = firstWidth;
+      highest = endCode;
+    }
   }
-  if (code !== undefined) {
-    bits.write(code, width);
-    grow();
-  }
+  forgetCodes(highest);
   bits.write(endCode, width);
   return bits.finish();
+}
+
+/** The slot that holds a key, or the free one in which it belongs. */
+function slotFor(key: number): number {
+  let slot = Math.imul(key, 0x9e3779b1) >>> (32 - slotBits);
+  for (let held = slots[slot] as number; held !== 0 && held >>> maxWidth !== key; held = slots[slot] as number) {
+    slot = (slot + 1) & (slots.length - 1);
+  }
+  return slot;
+}
+
+function forgetCodes(highest: number): void {
+  for (let code = endCode + 1; code <= highest; code++) slots[slotOfCode[code] as number] = 0;
 }
 
 /**
@@ -56,9 +74,6 @@ export function compress(input: Uint8Array): Uint8Array {
  * @throws {DecodeError} for an invalid code, a missing end code, or more output than `maxBytes`.
  */
 export function decompress(input: Uint8Array, maxBytes: number): Uint8Array {
-  const prefix = new Uint16Array(maxCode + 1);
-  const suffix = new Uint8Array(maxCode + 1);
-  const stack = new Uint8Array(maxCode + 2);
   let out = new Uint8Array(Math.min(maxBytes, Math.max(64, input.length * 3)));
   let length = 0;
   let offset = 0;
@@ -94,7 +109,7 @@ export function decompress(input: Uint8Array, maxBytes: number): Uint8Array {
     let walk = code;
     if (code === highest && last >= 0) {
       // This code is only being defined now. It stands for the last expansion followed by its own first byte.
-      stack[depth++] = firstByte(last, prefix);
+      stack[depth++] = firstByte(last);
       walk = last;
     }
     while (walk >= clearCode) {
@@ -128,7 +143,7 @@ export function decompress(input: Uint8Array, maxBytes: number): Uint8Array {
   }
 }
 
-function firstByte(code: number, prefix: Uint16Array): number {
+function firstByte(code: number): number {
   let walk = code;
   while (walk >= clearCode) walk = prefix[walk] as number;
   return walk;
