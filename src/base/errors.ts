@@ -81,5 +81,10 @@ export async function runAll(act: string, steps: readonly (() => Promise<void> |
       failures.push(error);
     }
   }
-  if (failures.length > 0) throw new AggregateError(failures, `${act}: ${failures.map(messageOf).join("; ")}`);
+  if (failures.length > 0) throw joinFailures(act, failures);
+}
+
+/** One error for several. Its message has all of theirs, because logs and clients only show the message. */
+export function joinFailures(act: string, failures: readonly unknown[]): AggregateError {
+  return new AggregateError(failures, `${act}: ${failures.map(messageOf).join("; ")}`);
 }

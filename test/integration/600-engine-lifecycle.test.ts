@@ -306,7 +306,10 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
   test("a removal that fails is finished when its cause has passed, also that of a --rm container", async (t) => {
     const removeSnapshot = t.mock.method(world.containerd.snapshots, "remove", () => Promise.reject(new Error("away")));
     const asked = await world.containers.create(specOf(["true"]), undefined, never);
-    await assert.rejects(world.containers.remove(asked.id, { force: true, volumes: true }, never), /away/);
+    await assert.rejects(
+      world.containers.remove(asked.id, { force: true, volumes: true }, never),
+      /cannot remove container ".+": away; weftd keeps trying/,
+    );
     const brief = await run(world, specOf(["true"], {}, { autoRemove: true }));
     const triesFor = (id: string) => removeSnapshot.mock.calls.filter((call) => call.arguments[0]?.key?.includes(id));
     await eventually("both are tried again", 30_000, () => [asked.id, brief].every((id) => triesFor(id).length > 1));

@@ -1,3 +1,4 @@
+import { EngineError, messageOf } from "../../base/errors.ts";
 import type { ContainerRecord, ContainerState } from "../model.ts";
 import type { LiveContainer, Run } from "./container.ts";
 import { type LifecycleContext, updateRecord } from "./context.ts";
@@ -123,7 +124,10 @@ export class Ending {
       await this.#removeRest(container, signal);
     } catch (error) {
       this.#removeLater(container);
-      throw error;
+      signal.throwIfAborted();
+      const text = `cannot remove container "${container.record.name}": ${messageOf(error)}; weftd keeps trying until the cause is mended`;
+      const options = { cause: error };
+      throw error instanceof EngineError ? new EngineError(error.code, text, options) : new Error(text, options);
     }
   }
 

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { crashPoint } from "../../base/crash-point.ts";
-import { EngineError } from "../../base/errors.ts";
+import { EngineError, joinFailures } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { ContainerNetworks, SandboxRequest } from "../../network/mod.ts";
 import type { Collection } from "../../store/mod.ts";
@@ -156,7 +156,7 @@ export class StepRunner {
       for (const result of results) if (result.status === "rejected") failures.push(result.reason);
     }
     if (failures.length === 1) throw failures[0];
-    if (failures.length > 1) throw new AggregateError(failures, `cleaning up container ${input.container.id} failed`);
+    if (failures.length > 1) throw joinFailures(`cleaning up container ${input.container.id} failed`, failures);
   }
 
   async removeSnapshot(key: string): Promise<void> {
