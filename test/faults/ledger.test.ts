@@ -6,19 +6,19 @@ const found = (...things: readonly [string, string][]) => new Map(things);
 
 test("what was acknowledged must be there, and nothing else", () => {
   const ledger = new Ledger();
-  ledger.note("volume/a", "there", 201);
+  ledger.note("volume/a", "there", { status: 201 });
   assert.deepEqual(ledger.differences(found(["volume/a", "there"])), []);
   assert.deepEqual(ledger.differences(found()), ["volume/a is gone, but clients were told: there"]);
   assert.equal(ledger.differences(found(["volume/a", "there"], ["volume/b", "there"])).length, 1);
-  ledger.note("volume/a", gone, 204);
+  ledger.note("volume/a", gone, { status: 204 });
   assert.deepEqual(ledger.differences(found()), []);
   assert.equal(ledger.differences(found(["volume/a", "there"])).length, 1);
 });
 
 test("a request without an answer may have done its work or not", () => {
   const ledger = new Ledger();
-  ledger.note("container/a", "running", 204);
-  ledger.note("container/a", "exited", 0);
+  ledger.note("container/a", "running", { status: 204 });
+  ledger.note("container/a", "exited", { status: 0 });
   assert.equal(ledger.stateOf("container/a"), undefined);
   for (const state of ["running", "exited"]) assert.deepEqual(ledger.differences(found(["container/a", state])), []);
   assert.equal(ledger.differences(found()).length, 1);
@@ -28,7 +28,7 @@ test("a request without an answer may have done its work or not", () => {
 
 test("a bad request changes nothing", () => {
   const ledger = new Ledger();
-  ledger.note("service/a", "2 replicas", 201);
-  ledger.note("service/a", "3 replicas", 400);
+  ledger.note("service/a", "2 replicas", { status: 201 });
+  ledger.note("service/a", "3 replicas", { status: 400 });
   assert.equal(ledger.stateOf("service/a"), "2 replicas");
 });

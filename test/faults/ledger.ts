@@ -1,5 +1,11 @@
 // Remembers what the API has told its clients, and compares it with what is there.
 
+/** How a request ended. The status is that of HTTP, or 0 if no answer came. */
+interface Outcome {
+  readonly status: number;
+  readonly body?: unknown;
+}
+
 /** A thing that does not exist, or no longer. */
 export const gone = "gone";
 
@@ -30,7 +36,7 @@ export class Ledger {
    * Notes how a request ended that wanted `thing` to be in this state. If it ended half-way, the thing may also be in a
    * state `between`.
    */
-  note(thing: string, wanted: string, status: number, ...between: readonly string[]): void {
+  note(thing: string, wanted: string, { status, body }: Outcome, ...between: readonly string[]): void {
     if (status >= 200 && status < 400) {
       this.acknowledged += 1;
       this.#possible.set(thing, new Set([wanted]));
@@ -40,7 +46,7 @@ export class Ledger {
     if (status === 400) this.refused += 1;
     else {
       this.unanswered += 1;
-      this.lastUnanswered = `${thing} should become ${wanted}: status ${status}`;
+      this.lastUnanswered = `${thing} should become ${wanted}: status ${status}, ${JSON.stringify(body)}`;
       this.#possible.set(thing, new Set([...(this.#possible.get(thing) ?? [gone]), ...between, wanted]));
     }
   }

@@ -29,7 +29,7 @@ const nameOf = (thing: string) => thing.slice(thing.indexOf("/") + 1);
 async function container({ ledger, random, host }: Client, thing: string, state: string): Promise<void> {
   const path = `/containers/${nameOf(thing)}`;
   const ask = async (wanted: string, method: string, rest: string, body?: object) =>
-    ledger.note(thing, wanted, (await askDocker(host, method, rest, body)).status);
+    ledger.note(thing, wanted, await askDocker(host, method, rest, body));
   if (state === gone) {
     const settings = {
       ...{ RestartPolicy: { Name: "unless-stopped" }, NetworkMode: pick(["bridge", street], random) },
@@ -45,9 +45,9 @@ async function container({ ledger, random, host }: Client, thing: string, state:
     return ask("created", "POST", `/containers/create?name=${nameOf(thing)}`, body);
   }
   if (random.below(4) === 0) {
-    const { status } = await askDocker(host, "DELETE", `${path}?force=1`);
+    const answer = await askDocker(host, "DELETE", `${path}?force=1`);
     // A container is stopped before it is removed.
-    return ledger.note(thing, gone, status, "exited");
+    return ledger.note(thing, gone, answer, "exited");
   }
   return state === "running" ? ask("exited", "POST", `${path}/stop`) : ask("running", "POST", `${path}/start`);
 }
@@ -57,10 +57,10 @@ const makeOrRemove =
   (kind: string, create: string, bodyOf: (name: string) => object): Act =>
   async ({ ledger, host }, thing, state) => {
     const name = nameOf(thing);
-    const { status } = await (state === gone
+    const answer = await (state === gone
       ? askDocker(host, "POST", create, bodyOf(name))
       : askDocker(host, "DELETE", `/${kind}/${name}`));
-    ledger.note(thing, state === gone ? "there" : gone, status);
+    ledger.note(thing, state === gone ? "there" : gone, answer);
   };
 
 interface Found {
@@ -71,7 +71,7 @@ interface Found {
 
 async function service({ ledger, random, host }: Client, thing: string, state: string): Promise<void> {
   const name = nameOf(thing);
-  const note = (wanted: string, { status }: Answer) => ledger.note(thing, wanted, status);
+  const note = (wanted: string, answer: Answer) => ledger.note(thing, wanted, answer);
   const replicas = random.below(4);
   const wanted = `${replicas} replicas`;
   const mode = { Mode: { Replicated: { Replicas: replicas } } };
@@ -134,7 +134,6 @@ export async function removeAll(ledger: Ledger, hosts: readonly LabHost[], manag
   for (const thing of ledger.things("")) {
     const [kind] = thing.split("/");
     const host = hosts.find(({ hostname }) => thing.includes(`-${hostname}-`)) ?? manager;
-    const { status } = await askDocker(host, "DELETE", `/${kind}s/${nameOf(thing)}?force=1`);
-    ledger.note(thing, gone, status);
+    ledger.note(thing, gone, await askDocker(host, "DELETE", `/${kind}s/${nameOf(thing)}?force=1`));
   }
 }

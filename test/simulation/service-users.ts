@@ -44,10 +44,10 @@ export class ServiceUsers {
     this.#changing.add(number);
     try {
       await withSignal(manager.objects.write(change), manager.process.ended);
-      this.#ledger.note(name, wanted, 200);
+      this.#ledger.note(name, wanted, { status: 200 });
     } catch (error) {
       if (manager.process.isRunning && !(error instanceof EngineError)) throw error;
-      this.#ledger.note(name, wanted, 500);
+      this.#ledger.note(name, wanted, { status: 500 });
     }
     this.#changing.delete(number);
   }
