@@ -34,6 +34,8 @@ export interface Run {
   hasExited: boolean;
   /** Whether `docker restart` ended the run. It will start the next one, so `--rm` and the policy do not apply. */
   isRestarted: boolean;
+  /** Whether the disk has refused the record which says that this run has begun. */
+  isUnstored: boolean;
 }
 
 export interface ContainerPlaces {
@@ -241,7 +243,7 @@ export class LiveContainer {
 
   beginRun(): Run {
     this.isReleased = false;
-    const begun = { oomKilled: false, hasExited: false, isRestarted: false };
+    const begun = { oomKilled: false, hasExited: false, isRestarted: false, isUnstored: false };
     this.run = { finished: deferred(), startedMs: this.#clock.now(), ...begun };
     return this.run;
   }

@@ -30,10 +30,12 @@ async function onFullDisk(
     readonly starts: EventEmitter;
     /** Lets the disk take records again. Resolves with the first one. */
     readonly makeRoom: () => Promise<ContainerRecord>;
+    /** Ends the container, and lets its next start succeed until the process runs. */
+    readonly fillAfterNextStart: () => Promise<void>;
   }) => Promise<void>,
 ): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), "lifecycle-"));
-  const ending = Promise.withResolvers<{ readonly exitStatus: number }>();
+  let ending = Promise.withResolvers<{ readonly exitStatus: number }>();
   const events: string[] = [];
   const starts = new EventEmitter();
   const full = async () => {
@@ -55,7 +57,7 @@ async function onFullDisk(
       },
     },
     steps: {
-      apply: () => {
+      apply: (): Promise<number> => {
         starts.emit("start");
         return full();
       },
@@ -75,8 +77,14 @@ async function onFullDisk(
   } as unknown as ConstructorParameters<typeof LiveContainer>[0]);
   directory.add(container);
   lifecycle.follow(container, container.beginRun());
+  const fillAfterNextStart = async () => {
+    await lifecycle.stop(container, {}, never);
+    ending = Promise.withResolvers();
+    context.steps.apply = async () => 2;
+  };
   try {
     await use({
+      fillAfterNextStart,
       lifecycle,
       container,
       events,
@@ -121,6 +129,22 @@ test("a stop on a full disk is stored when there is room, so that the next daemo
       assert.deepEqual([stoppedByUser, state.kind], [true, "exited"]);
     },
   ));
+
+test("a start that a reboot would forget is not acknowledged, and is stored when there is room", () =>
+  onFullDisk(always, async ({ lifecycle, container, fillAfterNextStart, makeRoom }) => {
+    await fillAfterNextStart();
+    const told = /container writes runs, but its restart policy always may not start it .*the disk is full/;
+    for (let tries = 1; tries <= 2; tries++) await assert.rejects(lifecycle.start(container, never), told);
+    assert.equal((await makeRoom()).state.kind, "running");
+    await assert.rejects(lifecycle.start(container, never), { code: "not-modified" });
+  }));
+
+test("without a restart policy, a start that is not stored is acknowledged", () =>
+  onFullDisk({}, async ({ lifecycle, container, fillAfterNextStart }) => {
+    await fillAfterNextStart();
+    await lifecycle.start(container, never);
+    assert.equal(container.isRunning, true);
+  }));
 
 test("on a full disk a container can be killed", () =>
   onFullDisk(always, async ({ lifecycle, container }) => {

@@ -51,8 +51,11 @@ export class Lifecycle {
       if (container.isPaused) {
         throw new EngineError("conflict", "cannot start a paused container, try unpause instead");
       }
-      if (state.kind === "running")
+      if (state.kind === "running") {
+        // An earlier start may not be on disk yet.
+        await this.#policyStarts.storeStart(container);
         throw new EngineError("not-modified", `container ${container.id} is already running`);
+      }
       if (state.kind === "removing" || state.kind === "dead") {
         // compat:
         throw new EngineError("conflict", "container is marked for removal and cannot be started");
@@ -65,6 +68,7 @@ export class Lifecycle {
         if (wasPending) await this.#policyStarts.retry(container, {});
         throw error;
       }
+      await this.#policyStarts.storeStart(container);
     });
   }
 
@@ -410,7 +414,8 @@ export class Lifecycle {
       throw error instanceof EngineError ? error : failure;
     }
     const finishedAt = finishedAtOf(container.record.state);
-    await updateRecord(this.#context, container, { state: { kind: "running", pid, startedAt, finishedAt } });
+    const state = { kind: "running", pid, startedAt, finishedAt } as const;
+    run.isUnstored = !(await updateRecord(this.#context, container, { state }));
     this.#context.emit(container, "start");
     this.#watch(container, run, exited);
   }

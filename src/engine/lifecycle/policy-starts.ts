@@ -98,18 +98,39 @@ export class PolicyStarts {
    * @throws {EngineError} `unavailable`
    */
   async storeStop(container: LiveContainer): Promise<void> {
-    if (!container.isUnstored) return;
     const { name, spec } = container.record;
     const policy = spec.host.restartPolicy.name;
     if (policy !== "unless-stopped" && policy !== "on-failure") return;
+    await this.#store(container).catch((error: unknown) => {
+      if (new FullDisk(container.dataDirectory).isFull) return;
+      const risk = `its restart policy ${policy} may start it when weftd or the host restarts; stop it again then`;
+      throw new EngineError("unavailable", `container ${name} was told to stop, but ${risk}: ${messageOf(error)}`);
+    });
+  }
+
+  /**
+   * Sees to it that a user's start is on disk, if the container would otherwise stay down after a reboot.
+   * @throws {EngineError} `unavailable`
+   */
+  async storeStart(container: LiveContainer): Promise<void> {
+    const { name, spec } = container.record;
+    const policy = spec.host.restartPolicy.name;
+    if (policy === "" || policy === "no" || container.run?.isUnstored !== true) return;
+    await this.#store(container).catch((error: unknown) => {
+      const risk = `its restart policy ${policy} may not start it after a reboot; start it again then`;
+      throw new EngineError("unavailable", `container ${name} runs, but ${risk}: ${messageOf(error)}`);
+    });
+  }
+
+  /** Stores a record that the disk has refused. If it refuses again, this fails and goes on in the background. */
+  async #store(container: LiveContainer): Promise<void> {
+    if (!container.isUnstored) return;
     const store = () => storeRecord(this.#context, container, (record) => record);
     try {
       await store();
     } catch (error) {
-      tryAgain(this.#context, container, "store that a container was stopped", store);
-      if (new FullDisk(container.dataDirectory).isFull) return;
-      const risk = `its restart policy ${policy} may start it when weftd or the host restarts; stop it again then`;
-      throw new EngineError("unavailable", `container ${name} was told to stop, but ${risk}: ${messageOf(error)}`);
+      tryAgain(this.#context, container, "store a container's state", store);
+      throw error;
     }
   }
 
