@@ -3,6 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isNotFound } from "../../src/engine/containerd/mod.ts";
 import { finishedAtOf } from "../../src/engine/lifecycle/record.ts";
 import { noLimits } from "../../src/engine/mod.ts";
 import {
@@ -318,6 +319,40 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     assert.deepEqual(states(), ["removing", "removing"]);
     removeSnapshot.mock.restore();
     await eventually("both are gone", 60_000, () => states().length === 0);
+  });
+
+  test("what containerd could not remove after a run or a failed start goes when it can", async (t) => {
+    const away = () => Promise.reject(new Error("away"));
+    const ended = await run(world, specOf(["sleep", "60"]));
+    const removeTask = t.mock.method(world.containerd.tasks, "delete", away);
+    await world.containers.stop(ended, { signal: 9 }, never);
+    const startTask = t.mock.method(world.containerd.tasks, "start", away);
+    const failed = await world.containers.create(specOf(["sleep", "60"]), undefined, never);
+    await assert.rejects(world.containers.start(failed.id, never), /away/);
+    const both = [ended, failed.id];
+    const left = async () =>
+      (await world.containerd.containers.list({})).containers.filter(({ id }) => both.includes(id));
+    assert.equal((await left()).length, 2);
+    for (const { mock } of [removeTask, startTask]) mock.restore();
+    await eventually("both are cleaned up", 60_000, () => both.every((id) => !world.containers.find(id).sandboxId));
+    assert.deepEqual(await left(), []);
+  });
+
+  test("the snapshot of a failed creation goes when containerd can remove it", async (t) => {
+    const { snapshots } = world.containerd;
+    const { prepare } = snapshots;
+    let key = "";
+    t.mock.method(snapshots, "prepare", async (request: Parameters<typeof prepare>[0]) => {
+      await prepare(request);
+      key = request.key ?? "";
+      throw new Error("the answer is lost");
+    });
+    const remove = t.mock.method(snapshots, "remove", () => Promise.reject(new Error("away")));
+    await assert.rejects(world.containers.create(specOf(["true"]), undefined, never), /the answer is lost/);
+    const isGone = () => snapshots.mounts({ snapshotter: "overlayfs", key }).then(() => false, isNotFound);
+    assert.equal(await isGone(), false);
+    remove.mock.restore();
+    await eventually("it is gone", 60_000, isGone);
   });
 
   test("a killed-for-memory container says so", async () => {

@@ -7,6 +7,7 @@ import type { Images } from "../engine.ts";
 import { imageHealth, mergeHealth, shellOf } from "../health/model.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import type { ContainerDirectory } from "../lifecycle/directory.ts";
+import type { Ending } from "../lifecycle/ending.ts";
 import { checkLinks, withLinkNames } from "../lifecycle/links.ts";
 import { mergeLabels, mergeProcess } from "../lifecycle/merge.ts";
 import {
@@ -16,7 +17,7 @@ import {
   wantedMounts,
   withDataRoot,
 } from "../lifecycle/mounts.ts";
-import { planCreate, planRemove } from "../lifecycle/plan.ts";
+import { planCreate } from "../lifecycle/plan.ts";
 import { endpointsOf, normaliseNetworkMode, publishOf } from "../lifecycle/sandbox-request.ts";
 import type { StepRunner } from "../lifecycle/steps.ts";
 import type { ContainerRecord, ContainerSpec, ImageToRun, MountPoint } from "../model.ts";
@@ -40,6 +41,7 @@ export interface CreateContext {
   readonly volumes: HostVolumes;
   readonly directory: ContainerDirectory;
   readonly steps: StepRunner;
+  readonly ending: Pick<Ending, "abandonCreation">;
   readonly intents: Collection<CreationIntent>;
   readonly host: () => HostFacts;
   /** The cgroup driver for a container with this parent cgroup; empty: the daemon's. */
@@ -105,11 +107,7 @@ export async function createContainer(
     container.isReleased = true;
     await context.steps.apply(planCreate(resolved.toFill.length > 0), input, signal);
   } catch (error) {
-    await context.steps.applyAll(
-      planRemove({ ...container.record, removeVolumes: true }, "nothing"),
-      { container },
-      signal,
-    );
+    await context.ending.abandonCreation(container);
     throw error;
   }
   failed.move();

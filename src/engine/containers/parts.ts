@@ -191,6 +191,7 @@ export function openParts(options: ContainersOptions, fifos: FifoPool, places: C
     volumes,
     directory,
     steps,
+    ending: lifecycle.ending,
     intents: new Collection<CreationIntent>({
       ...options,
       prefix: "container-intent",

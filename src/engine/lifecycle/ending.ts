@@ -10,19 +10,27 @@ import { isSandboxShared } from "./shared-sandbox.ts";
 import type { StartFailure } from "./start-failure.ts";
 import { tryAgain } from "./try-again.ts";
 
-/** Runs `act` while the container is locked. */
-type Exclusively = (container: LiveContainer, act: () => Promise<void>) => Promise<void>;
+/** The functions that are needed to finish a clean-up later. */
+interface EndActions {
+  /** Runs `act` while the container is locked. */
+  readonly exclusively: (container: LiveContainer, act: () => Promise<void>) => Promise<void>;
+  readonly closeUnusedSandbox: (ownerId: string | undefined) => Promise<void>;
+}
+
+/** These tries take about five minutes. They are limited, because every creation on a broken disk may need them. */
+const triesToUndo = 10;
+const noSandbox = { sandboxId: undefined, sandboxOwner: undefined };
 
 /**
  * Handles the end of runs and containers: clean-up, record, and notifications. The caller holds the container's lock.
  */
 export class Ending {
   readonly #context: LifecycleContext;
-  readonly #exclusively: Exclusively;
+  readonly #actions: EndActions;
 
-  constructor(context: LifecycleContext, exclusively: Exclusively) {
+  constructor(context: LifecycleContext, actions: EndActions) {
     this.#context = context;
-    this.#exclusively = exclusively;
+    this.#actions = actions;
   }
 
   /**
@@ -94,6 +102,15 @@ export class Ending {
     }
   }
 
+  /** Removes what a failed creation has made. If that fails too, it goes on in the background. */
+  async abandonCreation(container: LiveContainer): Promise<void> {
+    const steps = planRemove({ ...container.record, removeVolumes: true }, "nothing");
+    const undo = (signal: AbortSignal) => this.#context.steps.applyAll(steps, { container }, signal);
+    await undo(this.#context.scope.signal).catch(() =>
+      tryAgain(this.#context, container, "undo the creation of a container", undo, triesToUndo),
+    );
+  }
+
   /** Undoes a start that failed before the process ran. The container's state is as before, with the error. */
   async abandonStart(
     container: LiveContainer,
@@ -143,7 +160,7 @@ export class Ending {
    */
   #removeLater(container: LiveContainer): void {
     tryAgain(this.#context, container, "remove a container", (signal) =>
-      this.#exclusively(container, async () => {
+      this.#actions.exclusively(container, async () => {
         if (this.#context.directory.get(container.id) !== undefined) await this.#removeRest(container, signal);
       }),
     );
@@ -162,16 +179,30 @@ export class Ending {
   }
 
   /**
-   * The changes to the record after a clean-up. A failure is only logged, so that the end is reported anyway. The
-   * removal or the next daemon tries again.
+   * The changes to the record after a clean-up. After a failure the end is reported anyway, and the clean-up goes on in
+   * the background.
    */
   async #withoutSandbox(container: LiveContainer, cleanUp: Promise<unknown>): Promise<Partial<ContainerRecord>> {
     try {
-      return (await cleanUp) === "kept" ? {} : { sandboxId: undefined, sandboxOwner: undefined };
+      return (await cleanUp) === "kept" ? {} : noSandbox;
     } catch (error) {
       this.#context.log.error("cannot clean up after a run", { container: container.id, error });
+      this.#releaseLater(container);
       return {};
     }
+  }
+
+  /** Repeats a failed clean-up, unless a new run or the removal has taken over what was left. */
+  #releaseLater(container: LiveContainer): void {
+    tryAgain(this.#context, container, "clean up after a run", async () => {
+      const { sandboxOwner } = container.record;
+      await this.#actions.exclusively(container, async () => {
+        if (container.isRunning || container.record.state.kind === "removing") return;
+        if ((await this.#release(container, false)) === "closed")
+          await updateRecord(this.#context, container, noSandbox);
+      });
+      await this.#actions.closeUnusedSandbox(sandboxOwner);
+    });
   }
 
   /**

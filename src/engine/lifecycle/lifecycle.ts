@@ -32,7 +32,10 @@ export class Lifecycle {
 
   constructor(context: LifecycleContext) {
     this.#context = context;
-    this.ending = new Ending(context, (container, act) => this.exclusively(container, act));
+    this.ending = new Ending(context, {
+      exclusively: (container, act) => this.exclusively(container, act),
+      closeUnusedSandbox: (ownerId) => this.closeUnusedSandbox(ownerId),
+    });
     this.#policyStarts = new PolicyStarts(context, {
       exclusively: (container, act) => this.exclusively(container, act),
       start: (container, changes, signal) => this.#start(container, changes, signal),
