@@ -192,6 +192,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/605-containerd-hangs": ["engine/containerd"],
   "integration/606-waiting-shim": ["engine/containerd", "engine/streams/shim.ts"],
   "integration/607-crun": ["engine/runtime-spec", "engine/lifecycle"],
+  "integration/608-engine-outages": ["engine/lifecycle", "engine/containers", "engine/volumes"],
   "integration/610-engine-crash": ["engine"],
   "integration/630-output": ["engine/streams", "engine/logs", "kernel/spool"],
   "integration/631-health": ["engine/health"],

@@ -35,6 +35,7 @@ export interface EngineWorld extends AsyncDisposable {
   readonly containers: HostContainers;
   readonly volumes: HostVolumes;
   readonly containerd: Containerd;
+  readonly store: Store;
   readonly process: ContainerdProcess;
   readonly networks: BareNetworks;
   readonly events: EngineEvent[];
@@ -142,12 +143,12 @@ class World implements EngineWorld {
   readonly root: string;
   readonly process: ContainerdProcess;
   readonly containerd: Containerd;
+  readonly store: Store;
   readonly networks: BareNetworks;
   readonly events: EngineEvent[] = [];
   readonly warnings: string[] = [];
   stack: AsyncDisposableStack | undefined;
   readonly #image: ImageDetail;
-  readonly #store: Store;
   #containers: HostContainers | undefined;
   #volumes: HostVolumes | undefined;
 
@@ -164,7 +165,7 @@ class World implements EngineWorld {
     this.containerd = parts.containerd;
     this.networks = parts.networks;
     this.#image = parts.image;
-    this.#store = parts.store;
+    this.store = parts.store;
   }
 
   get containers(): HostContainers {
@@ -179,7 +180,7 @@ class World implements EngineWorld {
 
   async reopen(): Promise<void> {
     await this.#containers?.[Symbol.asyncDispose]();
-    const parts = { root: this.root, containerd: this.containerd, store: this.#store, networks: this.networks };
+    const parts = { root: this.root, containerd: this.containerd, store: this.store, networks: this.networks };
     const log = { ...silentLog, warn: (message: string) => void this.warnings.push(message) };
     const engine = await openEngine({ ...parts, image: this.#image, log });
     this.#volumes = engine.volumes;

@@ -111,7 +111,8 @@ export async function createContainer(
     throw error;
   }
   failed.move();
-  if (wanted.anonymous.length > 0) await context.intents.delete(id);
+  // The container exists, whatever the disk says to this. An intent that stays is deleted by the next weftd.
+  if (wanted.anonymous.length > 0) await context.intents.delete(id).catch(() => {});
   return container;
 }
 

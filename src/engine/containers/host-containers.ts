@@ -206,11 +206,11 @@ export class EngineContainers implements HostContainers {
   }
 
   pause(id: string): Promise<void> {
-    return this.#parts.lifecycle.pause(this.#parts.directory.find(id));
+    return this.#parts.lifecycle.pausing.pause(this.#parts.directory.find(id));
   }
 
   unpause(id: string): Promise<void> {
-    return this.#parts.lifecycle.unpause(this.#parts.directory.find(id));
+    return this.#parts.lifecycle.pausing.unpause(this.#parts.directory.find(id));
   }
 
   update(id: string, update: ContainerUpdate): Promise<readonly string[]> {

@@ -30,7 +30,7 @@ test("stop reaches a container that a commit holds, also while somebody waits to
   const lifecycle = new Lifecycle(context as unknown as LifecycleContext);
   const committed = deferred<void>();
   const commit = container.execGate.close(() => committed.promise);
-  const pausing = assert.rejects(lifecycle.pause(container), { message: "container c is not running" });
+  const pausing = assert.rejects(lifecycle.pausing.pause(container), { message: "container c is not running" });
   await lifecycle.stop(container, { timeoutSeconds: 5 }, new AbortController().signal);
   assert.deepEqual(calls, ["kill 15", "resume"]);
   committed.resolve();

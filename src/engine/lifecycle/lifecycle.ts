@@ -8,7 +8,7 @@ import type { LiveContainer, Run } from "./container.ts";
 import { type LifecycleContext, storeRecord, updateRecord } from "./context.ts";
 import { Ending } from "./ending.ts";
 import { awaitExit, type Exit, lostExit, type PendingExit } from "./exit.ts";
-import { pauseTask, resumeTask, unpauseTask } from "./pausing.ts";
+import { Pausing } from "./pausing.ts";
 import { planStart } from "./plan.ts";
 import { PolicyStarts } from "./policy-starts.ts";
 import { finishedAtOf } from "./record.ts";
@@ -26,6 +26,7 @@ interface StopOptions {
 /** Starts, follows, stops and removes containers. Only one operation at a time for each container. */
 export class Lifecycle {
   readonly ending: Ending;
+  readonly pausing: Pausing;
   readonly #context: LifecycleContext;
   readonly #mutex = new KeyedMutex();
   readonly #policyStarts: PolicyStarts;
@@ -36,6 +37,7 @@ export class Lifecycle {
       exclusively: (container, act) => this.exclusively(container, act),
       closeUnusedSandbox: (ownerId) => this.closeUnusedSandbox(ownerId),
     });
+    this.pausing = new Pausing(context, (container, act) => this.exclusively(container, act));
     this.#policyStarts = new PolicyStarts(context, {
       exclusively: (container, act) => this.exclusively(container, act),
       start: (container, changes, signal) => this.#start(container, changes, signal),
@@ -84,8 +86,7 @@ export class Lifecycle {
         await this.#policyStarts.storeStop(container);
         throw new EngineError("not-modified", `container ${container.id} is not running`);
       }
-      if (!this.#policyStarts.hasEnded) await updateRecord(this.#context, container, { stoppedByUser: true });
-      return await this.#askToEnd(container, options);
+      return await this.#askToEnd(container, options.signal, this.#policyStarts.hasEnded ? "weftd" : "user");
     });
     if (run !== undefined) await this.#awaitEnd(container, { ...options, run }, signal);
     await this.#policyStarts.storeStop(container);
@@ -102,7 +103,7 @@ export class Lifecycle {
       run.isRestarted = true;
       try {
         const asked = await this.exclusively(container, async () =>
-          container.isRunning ? await this.#askToEnd(container, options) : undefined,
+          container.isRunning ? await this.#askToEnd(container, options.signal, "weftd") : undefined,
         );
         if (asked !== undefined) await this.#awaitEnd(container, { ...options, run: asked }, signal);
       } catch (error) {
@@ -116,10 +117,25 @@ export class Lifecycle {
     });
   }
 
-  /** Sends the stop signal to a running container. The caller holds its lock. */
-  async #askToEnd(container: LiveContainer, options: StopOptions): Promise<Run | undefined> {
-    await signalTask(this.#context, container, options.signal ?? stopSignalOf(container.record.spec));
-    await this.#thaw(container);
+  /**
+   * Sends a running container a signal that should end it. If the user wants that, its restart policy is switched off
+   * first, and on again if the signal cannot be sent. The caller holds its lock.
+   */
+  async #askToEnd(
+    container: LiveContainer,
+    number: number | undefined,
+    by: "user" | "weftd",
+  ): Promise<Run | undefined> {
+    const { spec, stoppedByUser = false } = container.record;
+    if (by === "user") await updateRecord(this.#context, container, { stoppedByUser: true });
+    try {
+      await signalTask(this.#context, container, number ?? stopSignalOf(spec));
+    } catch (error) {
+      if (by === "user") await updateRecord(this.#context, container, { stoppedByUser });
+      throw error;
+    }
+    // compat: a frozen process only reacts when it is thawed.
+    await this.pausing.thaw(container);
     return container.run;
   }
 
@@ -151,38 +167,14 @@ export class Lifecycle {
           `cannot kill container: ${container.record.name}: container ${container.id} is not running`,
         );
       }
-      if (stops) await updateRecord(this.#context, container, { stoppedByUser: true });
+      if (stops) return await this.#askToEnd(container, number, "user");
       await signalTask(this.#context, container, number);
-      // compat: a frozen process only reacts when it is thawed.
-      if (stops) await this.#thaw(container);
-      return container.run;
+      return undefined;
     });
     // As in Docker, this returns after a SIGKILL has taken effect.
     if (number === sigkill && run !== undefined)
       await finishedWithin(this.#context.clock, { run, timeoutMs: killWaitMs }, this.#context.scope.signal);
     if (stops) await this.#policyStarts.storeStop(container);
-  }
-
-  async pause(container: LiveContainer): Promise<void> {
-    // The gate is closed before the lock is taken. A commit keeps the gate closed for long, and a pause that waits for
-    // it must not hold the container's lock meanwhile.
-    await container.execGate.close(() =>
-      this.exclusively(container, async () => {
-        await pauseTask(this.#context.containerd, container);
-        crashPoint("task.pause");
-        await this.#setPaused(container, true);
-        this.#context.emit(container, "pause");
-      }),
-    );
-  }
-
-  async unpause(container: LiveContainer): Promise<void> {
-    await this.exclusively(container, async () => {
-      await unpauseTask(this.#context.containerd, container);
-      crashPoint("task.resume");
-      await this.#setPaused(container, false);
-      this.#context.emit(container, "unpause");
-    });
   }
 
   /** `docker update`: stores the new limits first, so that after a crash the next start applies them. */
@@ -244,10 +236,7 @@ export class Lifecycle {
     }
     // Output that still waits for the log need not be read, because the log is removed too.
     if (container.throttle.isBehind && !container.isLogSent) container.io.discard();
-    await updateRecord(this.#context, container, { stoppedByUser: true });
-    await signalTask(this.#context, container, sigkill);
-    await this.#thaw(container);
-    return container.run;
+    return await this.#askToEnd(container, sigkill, "user");
   }
 
   /**
@@ -273,7 +262,7 @@ export class Lifecycle {
     const { state } = container.record;
     const { pid, isPaused } = task;
     if (state.kind === "running" && state.pid === pid) {
-      if (container.isPaused !== isPaused) await this.#setPaused(container, isPaused);
+      await this.pausing.record(container, isPaused);
       return;
     }
     await updateRecord(this.#context, container, {
@@ -485,21 +474,6 @@ export class Lifecycle {
     const settled = state.kind === "exited" ? { state: { ...state, willRestart: false } } : {};
     if (!this.#policyStarts.hasEnded) await updateRecord(this.#context, container, { stoppedByUser: true, ...settled });
     return true;
-  }
-
-  async #setPaused(container: LiveContainer, isPaused: boolean): Promise<void> {
-    const { state } = container.record;
-    if (state.kind !== "running") return;
-    const { paused: _paused, ...running } = state;
-    await updateRecord(this.#context, container, { state: isPaused ? { ...running, paused: true } : running });
-  }
-
-  async #thaw(container: LiveContainer): Promise<void> {
-    if (!container.isFrozen) return;
-    await resumeTask(this.#context.containerd, container.id);
-    if (!container.isPaused) return;
-    await this.#setPaused(container, false);
-    this.#context.emit(container, "unpause");
   }
 }
 

@@ -32,19 +32,27 @@ export async function observeTask(
 ): Promise<ObservedTask> {
   const deadline = clock.now() + silenceMs;
   while (clock.now() < deadline) {
-    try {
-      const { process } = await containerd.tasks.get({ containerId: id }, { timeoutMs: silenceMs, signal });
-      const known = process === undefined ? undefined : observedOf(process);
-      if (known !== undefined) return known;
-    } catch (error) {
-      if (isNotFound(error)) return { kind: "none" };
-    }
+    const known = await askForTask(containerd, id, signal).catch(() => undefined);
+    if (known !== undefined) return known;
     await clock.sleep(pauseMs, signal);
   }
   const { state } = record;
   return state.kind === "running" && shimOf(id, state.pid) !== undefined
     ? { kind: "running", pid: state.pid, isPaused: state.paused === true }
     : { kind: "none" };
+}
+
+/** Asks once for the task of a container. @throws if containerd or the task's shim does not answer. */
+export async function askForTask(containerd: Containerd, id: string, signal: AbortSignal): Promise<ObservedTask> {
+  try {
+    const { process } = await containerd.tasks.get({ containerId: id }, { timeoutMs: silenceMs, signal });
+    const known = process === undefined ? undefined : observedOf(process);
+    if (known === undefined) throw new Error("containerd does not know the state of the task");
+    return known;
+  } catch (error) {
+    if (isNotFound(error)) return { kind: "none" };
+    throw error;
+  }
 }
 
 /** The task's state; undefined if containerd does not know it. */
