@@ -6,7 +6,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { observeTasks } from "../../src/engine/lifecycle/observed.ts";
-import { type EngineWorld, never, openEngineWorld, run, specOf } from "../support/engine-world.ts";
+import { restartsWithDaemon } from "../../src/engine/lifecycle/restart.ts";
+import { type ContainerRecord, containerCodec } from "../../src/engine/mod.ts";
+import { Collection } from "../../src/store/mod.ts";
+import { type EngineWorld, never, openEngineWorld, run, specOf, testSeal } from "../support/engine-world.ts";
 import { eventually } from "../support/lab.ts";
 import { containerdOutage, type Outage, storeOutage } from "../support/outage.ts";
 
@@ -46,6 +49,16 @@ function statesIn({ containers }: EngineWorld): readonly string[] {
   return containers.list().map(({ state }) => (state.kind === "running" && state.paused ? "paused" : state.kind));
 }
 
+/** For each container, whether it would start after a reboot: by what is on disk, and by what the engine knows. */
+async function afterReboot({ store, containers }: EngineWorld) {
+  const records = new Collection({ store, seal: testSeal, prefix: "container", codec: containerCodec });
+  const stored = (await records.list()).map(({ value }) => value);
+  // A reboot removes containers with --rm.
+  const fates = (all: readonly ContainerRecord[]) =>
+    all.filter(({ spec }) => !spec.host.autoRemove).map(restartsWithDaemon);
+  return { stored: fates(stored), known: fates(containers.list()) };
+}
+
 /** Everything that exists for containers, and what should exist by the engine's own list. */
 async function inventory(world: EngineWorld) {
   const { containerd, networks, volumes, root } = world;
@@ -53,7 +66,9 @@ async function inventory(world: EngineWorld) {
   const states = statesIn(world).filter((state) => state === "running" || state === "paused");
   let snapshots = 0;
   for await (const { info } of containerd.snapshots.list({ snapshotter: "overlayfs" })) snapshots += info.length;
+  const reboot = await afterReboot(world);
   const found = {
+    startsAfterReboot: reboot.stored,
     listed: world.containers.list().length,
     tasks: [...(await observeTasks(containerd)).values()].map((task) =>
       task.kind === "running" && task.isPaused ? "paused" : task.kind,
@@ -69,6 +84,7 @@ async function inventory(world: EngineWorld) {
   };
   const [all, living] = [records.length, states.length];
   const wanted: typeof found = {
+    startsAfterReboot: reboot.known,
     ...{ listed: all, snapshots: all, volumes: all, directories: all },
     ...{ tasks: states, containers: living, sandboxes: living, runningWithoutPolicy: 0 },
   };
@@ -97,8 +113,10 @@ async function sweep(world: EngineWorld, { prepare, act, result }: Operation, be
     const id = await prepare(world);
     const outage = begin(spared);
     const [answer] = await Promise.allSettled([act(world.containers, id)]);
+    const reboot = await afterReboot(world);
     outage.end();
     const what = `after an outage at ${outage.firstHit ?? "no call"}, ${spared} calls into the operation`;
+    if (answer.status === "fulfilled") assert.deepEqual(reboot.stored, reboot.known, `${what}: not stored`);
     await untilTidy(world, what);
     if (answer.status === "fulfilled") assert.deepEqual(statesIn(world), result, what);
     for (const { id } of world.containers.list())

@@ -28,6 +28,7 @@ import type { ContainerNetworks, Sandbox, SandboxRequest } from "../../src/netwo
 import { aesSeal, openSqliteStore, type Store } from "../../src/store/mod.ts";
 
 export const never = new AbortController().signal;
+export const testSeal = aesSeal(new Uint8Array(32));
 
 /** An engine of its own under /tmp/we-*, with one image of busybox and namespaces without networks. */
 export interface EngineWorld extends AsyncDisposable {
@@ -215,7 +216,7 @@ export async function openEngine(parts: {
     engineId: "engine-world",
     dataRoot: join(parts.root, "data"),
     store: parts.store,
-    seal: aesSeal(new Uint8Array(32)),
+    seal: testSeal,
     clock: systemClock,
     random: systemRandom,
     log: parts.log ?? silentLog,
