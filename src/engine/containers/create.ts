@@ -107,8 +107,7 @@ export async function createContainer(
     container.isReleased = true;
     await context.steps.apply(planCreate(resolved.toFill.length > 0), input, signal);
   } catch (error) {
-    await context.ending.abandonCreation(container);
-    throw error;
+    throw await context.ending.abandonCreation(container, error);
   }
   failed.move();
   // The container exists, whatever the disk says to this. An intent that stays is deleted by the next weftd.

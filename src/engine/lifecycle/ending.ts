@@ -1,4 +1,4 @@
-import { EngineError, messageOf } from "../../base/errors.ts";
+import { EngineError, joinFailures, messageOf } from "../../base/errors.ts";
 import type { ContainerRecord, ContainerState } from "../model.ts";
 import type { LiveContainer, Run } from "./container.ts";
 import { type LifecycleContext, updateRecord } from "./context.ts";
@@ -102,13 +102,20 @@ export class Ending {
     }
   }
 
-  /** Removes what a failed creation has made. If that fails too, it goes on in the background. */
-  async abandonCreation(container: LiveContainer): Promise<void> {
+  /**
+   * Removes what a failed creation has made. If that fails too, it goes on in the background.
+   * @returns the error for the client
+   */
+  async abandonCreation(container: LiveContainer, cause: unknown): Promise<unknown> {
     const steps = planRemove({ ...container.record, removeVolumes: true }, "nothing");
     const undo = (signal: AbortSignal) => this.#context.steps.applyAll(steps, { container }, signal);
-    await undo(this.#context.scope.signal).catch(() =>
-      tryAgain(this.#context, container, "undo the creation of a container", undo, triesToUndo),
-    );
+    try {
+      await undo(this.#context.scope.signal);
+      return cause;
+    } catch (error) {
+      tryAgain(this.#context, container, "undo the creation of a container", undo, triesToUndo);
+      return joinFailures(`cannot create container ${container.record.name}`, [cause, error]);
+    }
   }
 
   /** Undoes a start that failed before the process ran. The container's state is as before, with the error. */

@@ -98,6 +98,7 @@ export class PolicyStarts {
    * @throws {EngineError} `unavailable`
    */
   async storeStop(container: LiveContainer): Promise<void> {
+    if (!container.isUnstored) return;
     const { name, spec } = container.record;
     const policy = spec.host.restartPolicy.name;
     if (policy !== "unless-stopped" && policy !== "on-failure") return;
@@ -113,9 +114,10 @@ export class PolicyStarts {
    * @throws {EngineError} `unavailable`
    */
   async storeStart(container: LiveContainer): Promise<void> {
+    if (!container.isUnstored || container.run?.isUnstored !== true) return;
     const { name, spec } = container.record;
     const policy = spec.host.restartPolicy.name;
-    if (policy === "" || policy === "no" || container.run?.isUnstored !== true) return;
+    if (policy === "" || policy === "no") return;
     await this.#store(container).catch((error: unknown) => {
       const risk = `its restart policy ${policy} may not start it after a reboot; start it again then`;
       throw new EngineError("unavailable", `container ${name} runs, but ${risk}: ${messageOf(error)}`);
@@ -124,7 +126,6 @@ export class PolicyStarts {
 
   /** Stores a record that the disk has refused. If it refuses again, this fails and goes on in the background. */
   async #store(container: LiveContainer): Promise<void> {
-    if (!container.isUnstored) return;
     const store = () => storeRecord(this.#context, container, (record) => record);
     try {
       await store();
