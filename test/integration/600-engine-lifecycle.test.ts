@@ -169,6 +169,22 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     await world.containers.remove(id, { force: true, volumes: true }, never);
   });
 
+  test("a process that sends both streams to one has all its lines in that one", async () => {
+    const lines = Array.from({ length: 50 }, (_, at) => `${at + 1}\n`).join("");
+    const talk = "for n in $(seq 50); do echo $n; sleep 0.01; done";
+    for (const [redirect, wanted] of [
+      ["2>&1", { stdout: lines, stderr: "" }],
+      ["1>&2", { stdout: "", stderr: lines }],
+    ] as const) {
+      const script = `until [ -e /go ]; do sleep 0.05; done; exec ${redirect}; ${talk}`;
+      const id = await run(world, specOf(["sh", "-c", script]));
+      const ended = world.containers.wait(id, "next-exit", never);
+      writeFileSync(`/proc/${pidOf(world, id)}/root/go`, "");
+      await ended;
+      assert.deepEqual(await logText(world, id), wanted);
+    }
+  });
+
   test("volumes: named, anonymous with the image's content, bind; in use, pruned, gone with the container", async () => {
     const source = join(world.root, "bind/made");
     const bare = { source: "", readonly: false, propagation: "", createSource: true, noCopy: false };

@@ -27,12 +27,24 @@ test("a full disk", async (t) => {
       const part = (n: number) => `until [ -e /go${n} ]; do sleep 0.05; done; seq 1 300000; touch /done${n};`;
       const script = `${part(1)} ${part(2)} ${part(3)} echo last; sleep 1000`;
       await lab.ok(1, "run", "-d", "--name", "writes", "toolbox", "sh", "-c", script);
+      const both = "until [ -e /go ]; do sleep 0.05; done; exec 2>&1; sleep 0.2; seq 1 900000; touch /done; sleep 1000";
+      await lab.ok(1, "run", "-d", "--name", "both", "toolbox", "sh", "-c", both);
 
       await t.test("the container goes on, though nothing can be written any more", async () => {
         // The disk is so full that neither the log nor the shim's own file can grow.
         writeFileSync(`${place}/ballast`, Buffer.alloc(4 << 20));
         await go("/go1");
         await eventually("it has written all", 30_000, has("/done1"));
+      });
+
+      await t.test("so does one that sends both streams to one", async () => {
+        await lab.ok(1, "exec", "both", "touch", "/go");
+        await eventually(
+          "it has written all",
+          30_000,
+          async () => (await lab.docker(1, "exec", "both", "ls", "/done")).code === 0,
+        );
+        await lab.ok(1, "rm", "-f", "both");
       });
 
       await t.test("also past a restart of weftd", async () => {

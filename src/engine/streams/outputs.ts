@@ -42,23 +42,31 @@ export function spoolOutputs(options: {
   readonly abandoned: (stream: LogStream) => string | undefined;
 }): Outputs {
   const pathOf = (stream: LogStream) => `${options.prefix}${stream}.spool`;
+  const sources = new Map<LogStream, SpoolSource>();
+  const takeOver = (stream: LogStream) => {
+    const pipe = options.abandoned(stream);
+    if (pipe === undefined) return undefined;
+    // After `exec 2>&1` the shim closes a file because its stream has ended, and the pipe is that of the other stream.
+    const other = stream === "stdout" ? "stderr" : "stdout";
+    return pipe === options.abandoned(other) && sources.get(other)?.isFed ? undefined : openReader(pipe);
+  };
   return {
     pathOf,
     async place(stream) {
       rmSync(pathOf(stream), { force: true });
       closeSync(openSync(pathOf(stream), "wx", 0o600));
     },
-    open: (stream) =>
-      new SpoolSource({
+    open(stream) {
+      const source = new SpoolSource({
         path: pathOf(stream),
         watch: options.watch,
         offset: options.offsets()[stream],
         committed: () => options.offsets()[stream],
         onBacklog: (bytes) => options.onBacklog(stream, bytes),
-        takeOver: () => {
-          const pipe = options.abandoned(stream);
-          return pipe === undefined ? undefined : openReader(pipe);
-        },
-      }),
+        takeOver: () => takeOver(stream),
+      });
+      sources.set(stream, source);
+      return source;
+    },
   };
 }

@@ -72,6 +72,11 @@ export class SpoolSource implements OutputSource {
     this.#schedule();
   }
 
+  /** Whether output still comes, through the file or the pipe. */
+  get isFed(): boolean {
+    return !this.#closed && (this.#rest !== undefined || hasWriter(this.#fd));
+  }
+
   on(event: "data", listener: (chunk: Buffer) => void): void;
   on(event: "error", listener: (error: Error) => void): void;
   on(event: "data" | "error", listener: ((chunk: Buffer) => void) | ((error: Error) => void)): void {
