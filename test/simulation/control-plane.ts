@@ -61,7 +61,9 @@ export interface SimulatedManager {
 export async function foundSwarm(store: Store, process: WeftProcess, random: Random, count: number): Promise<string[]> {
   const objects = await ObjectStore.load({ store, seal, clock: process.clock });
   const authority = { certificatePem: new Uint8Array([1]), keyPem: new Secret("none") };
-  const options = { authority, spec: undefined, addressPools: [], subnetSize: 24, dataPathPort: 0 };
+  // Tasks grow with the hosts. A full subnet gives released addresses away at once, which breaks a promise on purpose.
+  const subnetSize = count > 40 ? 20 : 24;
+  const options = { authority, spec: undefined, addressPools: [], subnetSize, dataPathPort: 0 };
   const cluster = newCluster(options, random);
   const ids = Array.from({ length: count }, () => newSwarmId(random));
   await objects.write((draft) => {

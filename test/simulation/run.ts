@@ -12,7 +12,7 @@ const firstSeed = Number(given.seed ?? randomInt(1_000_000));
 const minutes = Number(given.minutes ?? 5);
 const hosts = Number(given.hosts ?? 10);
 
-/** Every host has an address on the network `ingress`, which is a /24. */
+/** The hosts' own addresses are in one /24. */
 const mostHosts = 250;
 
 const print = (line: string) => void process.stdout.write(`${line}\n`);
