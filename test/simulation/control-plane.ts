@@ -62,8 +62,9 @@ export async function foundSwarm(store: Store, process: WeftProcess, random: Ran
   const objects = await ObjectStore.load({ store, seal, clock: process.clock });
   const authority = { certificatePem: new Uint8Array([1]), keyPem: new Secret("none") };
   // Tasks grow with the hosts. A full subnet gives released addresses away at once, which breaks a promise on purpose.
-  const subnetSize = count > 40 ? 20 : 24;
-  const options = { authority, spec: undefined, addressPools: [], subnetSize, dataPathPort: 0 };
+  // The size of subnets only applies to pools that are named.
+  const pools = count > 40 ? { addressPools: ["10.0.0.0/8"], subnetSize: 20 } : { addressPools: [], subnetSize: 24 };
+  const options = { authority, spec: undefined, ...pools, dataPathPort: 0 };
   const cluster = newCluster(options, random);
   const ids = Array.from({ length: count }, () => newSwarmId(random));
   await objects.write((draft) => {
