@@ -122,7 +122,9 @@ async function sweep(world: EngineWorld, { prepare, act, result }: Operation, be
     for (const { id } of world.containers.list())
       await world.containers.remove(id, { force: true, volumes: true }, never);
     await untilTidy(world, `${what}, and the removal`);
-    if (outage.firstHit === undefined) return assert.equal(answer.status, "fulfilled");
+    if (outage.firstHit !== undefined) continue;
+    assert.notEqual(spared, 0, "the outage has hit no call");
+    return assert.equal(answer.status, "fulfilled");
   }
 }
 
@@ -142,4 +144,21 @@ test("outages in the middle of operations", { concurrency: 6 }, async (t) => {
     ),
   );
   await Promise.all(runs);
+});
+
+test("a volume that outlives its container survives the next weftd, whichever write of the creation failed", async () => {
+  await using world = await openEngineWorld();
+  const kept: string[] = [];
+  for (let spared = 0, isHit = true; isHit; spared++) {
+    const outage = storeOutage(world.store, spared);
+    const id = await created(world).catch(() => undefined);
+    outage.end();
+    isHit = outage.firstHit !== undefined;
+    if (id === undefined) continue;
+    kept.push(...world.containers.find(id).mounts.map(({ name }) => name));
+    await world.containers.remove(id, { force: false, volumes: false }, never);
+  }
+  await world.reopen();
+  assert.notEqual(kept.length, 0);
+  assert.deepEqual(new Set((await world.volumes.list()).map(({ name }) => name)), new Set(kept));
 });

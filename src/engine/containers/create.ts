@@ -103,15 +103,15 @@ export async function createContainer(
     restartCount: 0,
   });
   try {
-    const input = { container, parentSnapshot: image.chainId, fill: resolved.toFill };
+    // An intent that outlived the container would make the next weftd remove volumes that the user has kept.
+    const withRecord = wanted.anonymous.length > 0 ? [context.intents.deleteChange(id)] : [];
+    const input = { container, parentSnapshot: image.chainId, fill: resolved.toFill, withRecord };
     container.isReleased = true;
     await context.steps.apply(planCreate(resolved.toFill.length > 0), input, signal);
   } catch (error) {
     throw await context.ending.abandonCreation(container, error);
   }
   failed.move();
-  // The container exists, whatever the disk says to this. An intent that stays is deleted by the next weftd.
-  if (wanted.anonymous.length > 0) await context.intents.delete(id).catch(() => {});
   return container;
 }
 

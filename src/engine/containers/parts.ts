@@ -239,6 +239,7 @@ function stepContextOf(
   const { runtime, directory } = kept;
   const { engineId, containerd, networks, volumes, log, snapshotter = "overlayfs" } = options;
   return {
+    store: options.store,
     ...kept,
     imageViews: new ImageViews({ containerd, snapshotter, engineId }),
     engineId,

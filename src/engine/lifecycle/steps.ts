@@ -4,7 +4,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, joinFailures } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { ContainerNetworks, SandboxRequest } from "../../network/mod.ts";
-import type { Collection } from "../../store/mod.ts";
+import type { Change, Collection, Store } from "../../store/mod.ts";
 import { devicesFor, readCdiDevices, withDevices } from "../cdi/mod.ts";
 import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
 import type { ContainerRecord, MountPoint } from "../model.ts";
@@ -40,6 +40,7 @@ export interface StepContext extends HoldContext {
   readonly volumes: HostVolumes;
   readonly imageViews: ImageViews;
   readonly records: Collection<ContainerRecord>;
+  readonly store: Pick<Store, "commit">;
   readonly fifos: FifoPool;
   readonly log: Log;
   readonly host: () => HostFacts;
@@ -59,6 +60,8 @@ interface StepInput {
   /** Only set at creation. */
   readonly parentSnapshot?: string;
   readonly fill?: ResolvedMounts["toFill"];
+  /** These changes are stored in one commit with the record. */
+  readonly withRecord?: readonly Change[];
   /** Only set at a start: the changes of the record, which are written first. */
   readonly next?: Partial<ContainerRecord>;
 }
@@ -225,10 +228,10 @@ export class StepRunner {
     }
   }
 
-  #writeRecord({ container, next }: StepInput): Promise<void> {
+  #writeRecord({ container, next, withRecord = [] }: StepInput): Promise<void> {
     return this.#context.directory.writes.run(container.id, async () => {
       const record = { ...container.record, ...next };
-      await this.#context.records.put(record.id, record);
+      await this.#context.store.commit([this.#context.records.putChange(record.id, record), ...withRecord]);
       container.record = record;
     });
   }
