@@ -11,6 +11,7 @@ import { askDocker } from "../support/ask-docker.ts";
 import "../support/etcd.ts";
 import { eventually, type TestLab, withLab } from "../support/lab.ts";
 import { votersOf } from "../support/managers.ts";
+import { complaintsOf } from "./complaints.ts";
 import { makeDisks } from "./disk-faults.ts";
 import { promisedMs } from "./fault.ts";
 import { examine } from "./found.ts";
@@ -125,6 +126,7 @@ async function play(lab: TestLab): Promise<void> {
   );
   await removeAll(ledger, lab.hosts, lab.host(1));
   tell("everything can be removed", (await recover(lab)).broken);
+  if (isSoak) tell("weftd has logged no warning, error or repair", lab.hosts.flatMap(complaintsOf));
 }
 
 const options = `--seed ${firstSeed} --minutes ${minutes} --hosts ${hosts} --managers ${managers}`;

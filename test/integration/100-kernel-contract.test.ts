@@ -103,3 +103,18 @@ test("Linux: in a directory that another engine uses, the sweep removes the name
     rmSync(directory, { recursive: true });
   }
 });
+
+test("Linux: changes through a context that stays open count as our own, however many others come and go", async () => {
+  await using namespaces = new Namespaces();
+  using low = LowDescriptors.reserve(4);
+  await using nft = new NftContexts(namespaces, low);
+  const kept = await nft.use("host", async ({ port }) => port);
+  await using lent = nft.open("host");
+
+  const passing = Array.from({ length: 1000 }, () => nft.useNow("host", ({ port }) => port));
+
+  assert.ok(nft.isOwnPort(kept));
+  assert.ok(nft.isOwnPort(lent.port));
+  assert.ok(nft.isOwnPort(passing.at(-1) ?? 0), "a notification may come after its context was closed");
+  assert.ok(!nft.isOwnPort(passing[0] ?? 0), "the ports of closed contexts do not pile up");
+});

@@ -19,6 +19,7 @@ export class NftContext implements AsyncDisposable {
   readonly #handle: NftHandle;
   readonly #socket: number;
   readonly #low: LowDescriptors;
+  readonly #onClose: () => void;
   /** The netlink port by which notifications show that a change was made here. */
   readonly port: number;
   #deleted = false;
@@ -27,7 +28,7 @@ export class NftContext implements AsyncDisposable {
    * Opens a context, which takes 60 µs and 130 KB. The socket needs a low descriptor, because libnftables uses
    * select(2).
    */
-  constructor(namespaceFd: number, low: LowDescriptors) {
+  constructor(namespaceFd: number, low: LowDescriptors, onClose: () => void) {
     const library = libnftables();
     const { opened, fd } = low.open("open nftables", {
       open: () => inNamespace(namespaceFd, () => library.open()),
@@ -37,6 +38,7 @@ export class NftContext implements AsyncDisposable {
     this.#handle = opened;
     this.#socket = fd;
     this.#low = low;
+    this.#onClose = onClose;
     bindSocket("open nftables", fd, netlinkAddress(0));
     this.port = netlinkPort(fd);
   }
@@ -102,6 +104,7 @@ export class NftContext implements AsyncDisposable {
    * the low descriptor is free at once.
    */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#onClose();
     const last = duplicateFd(this.#socket, selectLimit);
     libnftables().free(this.#handle);
     this.#low.giveBack(this.#socket);

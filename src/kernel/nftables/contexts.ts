@@ -6,8 +6,8 @@ import { NftContext } from "./context.ts";
 
 /** How many contexts to keep besides the host's. The least recently used one is closed first. */
 const maxKept = 8;
-/** How many ports of closed contexts to remember. Most contexts have the process's own port number. */
-const maxPorts = 256;
+/** How many ports of closed contexts to remember. */
+const maxClosedPorts = 256;
 /** How many contexts of other namespaces may be in use at a time. */
 const seats = 8;
 /** Low descriptors for all these contexts and the host's, plus some that others may take. */
@@ -35,8 +35,9 @@ export class NftContexts implements AsyncDisposable {
   /** Least recently used first. */
   readonly #kept = new Map<string, Kept>();
   readonly #closing = new Set<Promise<void>>();
-  /** The ports of open and closed contexts. Notifications of their changes may arrive late. */
-  readonly #ports = new Set<number>();
+  readonly #open = new Set<NftContext>();
+  /** Notifications of a context's changes may arrive after it was closed. */
+  readonly #closedPorts = new Set<number>();
 
   constructor(namespaces: Namespaces, low: LowDescriptors) {
     this.#namespaces = namespaces;
@@ -66,11 +67,8 @@ export class NftContexts implements AsyncDisposable {
 
   /** Opens a context that the caller closes. */
   open(ns: Netns): NftContext {
-    const context = new NftContext(this.#namespaces.get(ns).fd, this.#low);
-    this.#ports.delete(context.port);
-    this.#ports.add(context.port);
-    const [oldest] = this.#ports;
-    if (this.#ports.size > maxPorts && oldest !== undefined) this.#ports.delete(oldest);
+    const context = new NftContext(this.#namespaces.get(ns).fd, this.#low, () => this.#noteClosed(context));
+    this.#open.add(context);
     return context;
   }
 
@@ -85,7 +83,7 @@ export class NftContexts implements AsyncDisposable {
   }
 
   isOwnPort(port: number): boolean {
-    return this.#ports.has(port);
+    return this.#closedPorts.has(port) || this.#open.values().some((context) => context.port === port);
   }
 
   /** Closes the namespace's context, because an open one would keep a removed namespace alive. */
@@ -119,6 +117,14 @@ export class NftContexts implements AsyncDisposable {
       this.#close(context);
       return;
     }
+  }
+
+  #noteClosed(context: NftContext): void {
+    this.#open.delete(context);
+    this.#closedPorts.delete(context.port);
+    this.#closedPorts.add(context.port);
+    const [oldest] = this.#closedPorts;
+    if (this.#closedPorts.size > maxClosedPorts && oldest !== undefined) this.#closedPorts.delete(oldest);
   }
 
   #close(context: NftContext): void {
