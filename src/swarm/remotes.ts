@@ -28,7 +28,7 @@ export class Remotes {
     return [...this.#peers.values()].map(({ peer }) => peer);
   }
 
-  /** A random one by weight; undefined if none is known. The former address is tried in turn with the others. */
+  /** The address of a manager that answers there, although the managers' list has dropped it. */
   get former(): string | undefined {
     return this.#former;
   }

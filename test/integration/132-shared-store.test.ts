@@ -149,6 +149,30 @@ it("a host that connects anew goes on knowing who leads, and hears of the next l
   }
 });
 
+it("a host that finds itself elected by the lease of its last life is elected anew, and only once", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "weft-etcd-"));
+  const onRemoved = () => assert.fail("nobody removed it");
+  try {
+    await using parts = new AsyncDisposableStack();
+    const common = { clock: systemClock, log: silentLog };
+    const member = parts.use(new EtcdMember({ ...common, program, directory, name: "one", onRemoved }));
+    await member.start({ state: "new", token: "test", members: ["one"] }, signal);
+    const { client, election, stand } = openHost("one", { member, parts });
+    const { ID: lease } = await client.lease.leaseGrant({ TTL: 3600n });
+    const value = { key: new TextEncoder().encode(leaderKey), value: new TextEncoder().encode("one"), lease };
+    const { header } = await client.kv.txn({ success: [{ request: { case: "requestPut", value } }] });
+    const first = Promise.withResolvers<bigint>();
+    using _listening = election.changes.listen(() => election.leader && first.resolve(election.leader.term));
+
+    stand();
+
+    assert.ok((await first.promise) > (header?.revision ?? 0n), "it leads by a lease that nobody renews");
+    await assert.rejects(client.lease.leaseRevoke({ ID: lease }), /lease not found/);
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+});
+
 it("a database that has reached its quota is cleared, and takes writes again", async () => {
   const directory = await mkdtemp(join(tmpdir(), "weft-etcd-"));
   const onRemoved = () => assert.fail("nobody removed it");

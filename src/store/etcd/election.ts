@@ -1,7 +1,7 @@
 import { Hub } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
-import { type Event, Event_EventType } from "../../wire/gen/etcd_pb.ts";
+import { Event_EventType, type KeyValue } from "../../wire/gen/etcd_pb.ts";
 import { decode, type EtcdClient, encode, isCreatedBy, onlyWithLeader } from "./client.ts";
 
 /** After this time without a sign of life from the leader, another host may be elected. */
@@ -83,12 +83,12 @@ export class Election {
       if (signal.aborted || !this.#hasLooked || !isElsewhere) this.#see(undefined, new Map());
       if (!signal.aborted) await clock.sleep(againMs, signal).catch(() => {}); // ended
     }
-    await this.#giveUp();
+    await this.#revoke(this.#lease);
   }
 
   /** Lets another host lead. This one stays a candidate. */
   async resign(): Promise<void> {
-    if (this.#leader?.name === this.#options.name) await this.#giveUp();
+    if (this.#leader?.name === this.#options.name) await this.#revoke(this.#lease);
   }
 
   async #takePart(): Promise<void> {
@@ -140,25 +140,30 @@ export class Election {
     const { client } = this.#options;
     const { revision, entries } = await client.list(prefix, { signal, timeoutMs: answerMs });
     this.#hasLooked = true;
-    let leader: Elected | undefined;
-    const alive = new Map<string, string>();
-    const note = (key: string, value: string | undefined, created: bigint) => {
-      if (key === leaderKey) leader = value === undefined ? undefined : { name: value, term: created };
-      if (!key.startsWith(alivePrefix)) return;
-      const name = key.slice(alivePrefix.length);
-      if (value === undefined) alive.delete(name);
-      else alive.set(name, value);
-    };
-    for (const { key, value, createRevision } of entries) note(decode(key), decode(value), createRevision);
-    const noteEvent = ({ type, kv }: Event) =>
-      note(decode(kv?.key), type === Event_EventType.DELETE ? undefined : decode(kv?.value), kv?.createRevision ?? 0n);
-    this.#see(leader, new Map(alive));
-    if (leader === undefined) await this.#stand(signal);
+    const known = new Map(entries.map((entry) => [decode(entry.key), entry]));
+    await this.#heed(known, signal);
     for await (const events of client.watch(prefix, revision + 1n, signal)) {
-      events.forEach(noteEvent);
-      this.#see(leader, new Map(alive));
-      if (leader === undefined) await this.#stand(signal);
+      for (const { type, kv } of events) {
+        if (kv === undefined || type === Event_EventType.DELETE) known.delete(decode(kv?.key));
+        else known.set(decode(kv.key), kv);
+      }
+      await this.#heed(known, signal);
     }
+  }
+
+  /** Acts on the election's entries, given by their keys. */
+  async #heed(entries: ReadonlyMap<string, KeyValue>, signal: AbortSignal): Promise<void> {
+    const alive = new Map<string, string>();
+    for (const [key, { value }] of entries) {
+      if (key.startsWith(alivePrefix)) alive.set(key.slice(alivePrefix.length), decode(value));
+    }
+    const entry = entries.get(leaderKey);
+    const leader = entry && { name: decode(entry.value), term: entry.createRevision };
+    // Nobody renews the lease of an earlier round or process. A term by it would end within seconds.
+    const isOutlived = leader?.name === this.#options.name && entry?.lease !== this.#lease;
+    this.#see(isOutlived ? undefined : leader, alive);
+    if (entry === undefined) await this.#stand(signal);
+    else if (isOutlived) await this.#revoke(entry.lease);
   }
 
   /** Tries to become the leader. The watch tells who has won. */
@@ -172,10 +177,9 @@ export class Election {
     );
   }
 
-  async #giveUp(): Promise<void> {
-    const { client } = this.#options;
-    if (this.#lease !== 0n)
-      await client.lease.leaseRevoke({ ID: this.#lease }, { timeoutMs: answerMs }).catch(() => {});
+  /** Ends a lease now. If that fails, it runs out by itself. */
+  async #revoke(ID: bigint): Promise<void> {
+    if (ID !== 0n) await this.#options.client.lease.leaseRevoke({ ID }, { timeoutMs: answerMs }).catch(() => {});
   }
 
   #see(leader: Elected | undefined, alive: ReadonlyMap<string, string>): void {
