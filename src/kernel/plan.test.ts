@@ -87,6 +87,19 @@ test("plan() makes a moved veth anew, with what was on it", () => {
   assert.ok(describePlan(container, moved).includes("address.ensure /ns/c eth0 10.1.0.2/24"));
 });
 
+test("plan() sees a property come, change and go, but not its place", () => {
+  const [destination, gateway] = [parseCidr("10.8.0.0/16"), parseIp("10.1.0.1")];
+  const direct: KernelObject = { kind: "route", ns: inside, route: { destination, link: "eth0" } };
+  const routed: KernelObject = { ...direct, route: { ...direct.route, gateway } };
+  const isChange = (object: KernelObject, next: KernelObject) =>
+    plan(new Map([[objectKey(object), { object, sure: true }]]), [next], () => false).length > 0;
+
+  assert.ok(isChange(direct, routed));
+  assert.ok(isChange(routed, direct));
+  assert.ok(isChange(routed, { ...routed, route: { ...routed.route, gateway: parseIp("10.1.0.2") } }));
+  assert.ok(!isChange(routed, { ...routed, route: { link: "eth0", gateway, destination: { ...destination } } }));
+});
+
 test("plan() leaves what another unit has, and repeats what is in doubt", () => {
   assert.deepEqual(
     describePlan(container, [], (key) => key.startsWith("link") || key.startsWith("netns")),

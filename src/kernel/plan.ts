@@ -290,7 +290,7 @@ export function mustBeMadeAnew(object: KernelObject, next: KernelObject): boolea
   if (a.type === "adopted" && b.type === "adopted") return a.from !== b.from;
   // Parent, number, mode and hardware address are fixed; the MTU can be changed.
   if (a.type === "vlan" || a.type === "macvlan" || a.type === "ipvlan") {
-    return canonical({ ...a, mtuBytes: undefined }) !== canonical({ ...b, mtuBytes: undefined });
+    return !sameData({ ...a, mtuBytes: undefined }, { ...b, mtuBytes: undefined });
   }
   return false;
 }
@@ -302,9 +302,9 @@ function holdsWhatIsOutside({ type }: Link): boolean {
 function sameObject(a: KernelObject, b: KernelObject): boolean {
   if (a.kind === "nft-elements" && b.kind === "nft-elements") return sameParts(a.group.parts, b.group.parts);
   if (a === b) return true;
-  // Secrets have no text to compare.
+  // A secret has no properties to compare.
   if (a.kind === "xfrm-state" && b.kind === "xfrm-state" && !a.state.aeadKey.equals(b.state.aeadKey)) return false;
-  return canonical(a) === canonical(b);
+  return sameData(a, b);
 }
 
 function sameParts(a: NftElements["parts"], b: NftElements["parts"]): boolean {
@@ -314,13 +314,17 @@ function sameParts(a: NftElements["parts"], b: NftElements["parts"]): boolean {
   return true;
 }
 
-/** A text that does not depend on the order of properties. Undefined properties are ignored. */
-function canonical(value: unknown): string {
-  return JSON.stringify(value, (_, part: unknown) =>
-    part !== null && typeof part === "object" && !Array.isArray(part)
-      ? Object.fromEntries(Object.entries(part).toSorted(([x], [y]) => compareText(x, y)))
-      : part,
-  );
+/** Compares plain data. A property that is undefined counts as missing. */
+function sameData(a: unknown, b: unknown): boolean {
+  if (a === b) return true;
+  if (!hasProperties(a) || !hasProperties(b)) return false;
+  for (const key in a) if (!sameData(a[key], b[key])) return false;
+  for (const key in b) if (a[key] === undefined && b[key] !== undefined) return false;
+  return true;
+}
+
+function hasProperties(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null;
 }
 
 /** The phase in which an object is ensured. Removal uses the reverse order. */

@@ -141,7 +141,7 @@ await withLab(
     for (const { logFile, hostname } of lab.hosts) cpSync(logFile, `${logs}/${hostname}.log`);
     print(`      # the hosts' logs are in ${logs}`);
   },
-  { prepare: async (lab) => makeDisks(lab, hosts) },
+  isSoak ? {} : { prepare: async (lab) => makeDisks(lab, hosts) },
 );
 print(`\n${total.faults} faults\n${total.passed} passed, ${total.failed} failed, 0 skipped`);
 process.exitCode = total.failed === 0 ? 0 : 1;
