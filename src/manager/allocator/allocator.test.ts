@@ -136,7 +136,24 @@ describe("addresses", () => {
       draft.delete("task", "removed");
     });
     assert.equal(await attach(follower, new AddressPointers(), "t1"), "10.0.1.5/24");
-    assert.notEqual(await attach(await open(store), new AddressPointers(), "t2"), "10.0.1.2/24");
+    assert.equal(await attach(await open(store), new AddressPointers(), "t2"), "10.0.1.6/24");
+  });
+
+  it("that have rested are forgotten with the next write, unless that releases them again", async () => {
+    const [store, clock] = [new MemoryStore(), new HandClock()];
+    const objects = await cluster(store, clock);
+    const resting = async () => (await store.list("swarm/resting/")).map(({ key }) => key.split("/").at(-1));
+    const pointers = new AddressPointers();
+    for (const id of ["t1", "t2"]) await attach(objects, pointers, id);
+    await objects.write((draft) => ["t1", "t2"].map((id) => draft.delete("task", id)));
+    await attach(objects, pointers, "t3", ["10.0.1.2"]);
+    assert.deepEqual(await resting(), ["10.0.1.2", "10.0.1.4"]);
+
+    clock.moveTo(restMs);
+    await objects.write((draft) => draft.delete("task", "t3"));
+
+    assert.deepEqual(await resting(), ["10.0.1.2"]);
+    assert.equal(await attach(objects, new AddressPointers(), "t4"), "10.0.1.4/24");
   });
 
   it("are not given away in the commit that releases them, unless they are asked for", async () => {

@@ -73,6 +73,17 @@ export function claimsOf<K extends Kind>(kind: K, object: Objects[K]): readonly 
   }
 }
 
+/** The claims that an object gives up by a change. */
+export function releasedBy<K extends Kind>(
+  kind: K,
+  before: Objects[K] | undefined,
+  after: Objects[K] | undefined,
+): readonly Claim[] {
+  if (before === undefined) return none;
+  const kept = new Set(after === undefined ? none : claimsOf(kind, after));
+  return claimsOf(kind, before).filter((claim) => !kept.has(claim));
+}
+
 /** The networks of a service. They are in its task spec, or in the service itself if an older client sent it. */
 export function networksOfService(service: Service): readonly NetworkAttachmentConfig[] {
   const ofTask = service.spec?.task?.networks ?? [];
@@ -93,14 +104,8 @@ function claimsOfService(service: Service): readonly Claim[] {
   ];
 }
 
-/** The addresses that a task holds, or held until it ended. */
-export function addressesOfTask({ networks }: Task): readonly Claim[] {
-  return networks.flatMap(addressesOf);
-}
-
-function claimsOfTask(task: Task): readonly Claim[] {
-  const { nodeId, networks } = task;
-  const addresses = addressesOfTask(task);
+function claimsOfTask({ nodeId, networks }: Task): readonly Claim[] {
+  const addresses = networks.flatMap(addressesOf);
   if (nodeId === "") return addresses;
   return [
     ...addresses,

@@ -42,16 +42,13 @@ export class ClaimIndex {
     return this.#holders.get(claim) ?? nobody;
   }
 
-  /** @returns the claims that have lost their last holder. */
-  put(kind: Kind, before: Objects[Kind] | undefined, after: Objects[Kind] | undefined): readonly Claim[] {
-    const held = before === undefined ? [] : claimsOf(kind, before);
-    for (const claim of held) {
+  put(kind: Kind, before: Objects[Kind] | undefined, after: Objects[Kind] | undefined): void {
+    for (const claim of before === undefined ? [] : claimsOf(kind, before)) {
       const holders = this.#holders.get(claim);
       holders?.delete(`${kind}/${before?.id}`);
       if (holders?.size === 0) this.#holders.delete(claim);
     }
     if (after !== undefined) this.#add(kind, after);
-    return held.filter((claim) => !this.#holders.has(claim));
   }
 
   #add(kind: Kind, after: Objects[Kind]): void {

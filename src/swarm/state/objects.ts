@@ -7,7 +7,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { type Change, keyOf, type Seal, type Store, type StoreEvent } from "../../store/mod.ts";
 import { type Cluster, type Meta, MetaSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { VersionSchema } from "../../wire/gen/swarm_types_pb.ts";
-import { addressesOfTask, type Claim, claimsOf } from "./claims.ts";
+import { type Claim, claimsOf, releasedBy } from "./claims.ts";
 import { ClaimIndex, ownersOf, TaskIndex } from "./indexes.ts";
 import {
   decodeIndex,
@@ -25,7 +25,6 @@ import {
 } from "./object-records.ts";
 import { RestingAddresses } from "./resting-addresses.ts";
 import type { Sealing } from "./swarm-keys.ts";
-import { isLive } from "./tasks.ts";
 
 export type { Kind, Objects, SwarmObject } from "./object-records.ts";
 
@@ -133,8 +132,6 @@ export class ObjectStore implements ClaimsView, Disposable {
       for (const object of this.list(kind)) this.#claims.put(kind, undefined, object);
     }
     this.#resting = new RestingAddresses(options.clock);
-    // A manager that has just started did not see when these tasks ended.
-    for (const task of this.list("task")) if (!isLive(task)) this.#resting.add(addressesOfTask(task));
     this.#watching = options.store.watch(`${prefix}/`, (events) => this.#hear(events));
   }
 
@@ -155,7 +152,10 @@ export class ObjectStore implements ClaimsView, Disposable {
         if (place !== undefined) tables[place.kind].set(place.id, decodeRecord(place.kind, key, value, options.seal));
       }
       // There is no pause here, so that the new store hears every later change.
-      if (!isOld) return new ObjectStore(options, tables, index);
+      if (isOld) continue;
+      const objects = new ObjectStore(options, tables, index);
+      for (const { key } of entries) objects.#resting.hear(key, "put");
+      return objects;
     }
   }
 
@@ -274,6 +274,7 @@ export class ObjectStore implements ClaimsView, Disposable {
     const changes: ObjectChange[] = [];
     for (const event of events) {
       const key = keyOf(event);
+      this.#resting.hear(key, event.kind);
       if (key === versionKey && event.kind === "put") this.#index = decodeIndex(event.entry.value);
       const place = placeOf(key);
       if (place === undefined) continue;
@@ -300,7 +301,8 @@ export class ObjectStore implements ClaimsView, Disposable {
       return { kind: "put", key, value };
     });
     this.#sent = sent;
-    return [...records, ...(sealing?.changes ?? []), indexRecord(index)];
+    const released = [...edits.values()].flatMap(({ kind, id, after }) => releasedBy(kind, this.get(kind, id), after));
+    return [...records, ...this.#resting.changesFor(released), ...(sealing?.changes ?? []), indexRecord(index)];
   }
 
   #apply(edit: Edit): ObjectChange {
@@ -309,7 +311,7 @@ export class ObjectStore implements ClaimsView, Disposable {
     if (edit.after === undefined) table.delete(edit.id);
     else table.set(edit.id, edit.after);
     if (edit.kind === "task") this.#tasks.put(before as Task | undefined, edit.after as Task | undefined);
-    this.#resting.add(this.#claims.put(edit.kind, before, edit.after));
+    this.#claims.put(edit.kind, before, edit.after);
     return { ...edit, before } as ObjectChange;
   }
 }
