@@ -3,6 +3,8 @@ import { withSignal } from "../../src/base/async.ts";
 import { EngineError } from "../../src/base/errors.ts";
 import { addressesHeldTwice } from "./cluster-truth.ts";
 import { type ClusterWorld, scenario } from "./cluster-world.ts";
+import { wrongServices } from "./service-truth.ts";
+import { ServiceUsers } from "./service-users.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 
 interface Deed {
@@ -122,5 +124,28 @@ scenario(
     await world.finish(world.host(3).remove("c3"));
     await world.finish(host.start());
     await world.agree(20_000);
+  },
+);
+
+scenario(
+  "a restarted manager gives no container the address of a removed task, to which a host without weftd still sends",
+  { hosts: 3, hasServices: true },
+  async (world) => {
+    const { manager } = world.manager;
+    assert.ok(manager !== undefined);
+    const users = new ServiceUsers(world, ["cloth"]);
+    await world.createNetwork("cloth");
+    await world.finish(world.run("client", { on: 3, networks: ["cloth"] }));
+    await world.finish(users.change(manager, 0, { replicas: 3 }));
+    await world.agree();
+
+    world.host(3).kill();
+    await world.finish(users.change(manager, 0, { replicas: 0 }));
+    await world.runFor(5000);
+    world.manager.kill();
+    await world.finish(world.manager.start());
+    for (const name of ["a", "b", "c"]) await world.finish(world.run(name, { on: 2, networks: ["cloth"] }));
+
+    assert.deepEqual(wrongServices(world), []);
   },
 );

@@ -8,8 +8,15 @@ import { type ServiceSpec, ServiceSpecSchema } from "../../src/wire/gen/swarm_sp
 import { PortConfig_Protocol } from "../../src/wire/gen/swarm_types_pb.ts";
 import { gone, Ledger } from "../faults/ledger.ts";
 import type { ClusterWorld } from "./cluster-world.ts";
+import type { SimulatedManager } from "./control-plane.ts";
 
 const servicesCount = 4;
+
+interface Wish {
+  readonly replicas: number;
+  readonly forceUpdate?: bigint;
+  readonly isRemoved?: boolean;
+}
 
 /** Users who create, scale, update and remove services, and note what the manager has acknowledged. */
 export class ServiceUsers {
@@ -29,11 +36,22 @@ export class ServiceUsers {
     const { manager } = this.#world.manager;
     const number = random.below(servicesCount);
     if (manager === undefined || this.#changing.has(number)) return;
-    const name = `s${number}`;
     const isRemoved = random.below(6) === 0;
     const replicas = random.below(Math.ceil(hosts.length / 2) + 1);
-    const spec = this.#specOf(number, { replicas, forceUpdate: BigInt(random.below(2)) });
-    const request = { id: newSwarmId(random), spec, local: () => undefined, now: manager.process.clock.wall() };
+    await this.change(manager, number, { isRemoved, replicas, forceUpdate: BigInt(random.below(2)) });
+  }
+
+  /** Creates, updates or removes the service with this number. */
+  async change(manager: SimulatedManager, number: number, wish: Wish): Promise<void> {
+    const name = `s${number}`;
+    const { isRemoved = false } = wish;
+    const spec = this.#specOf(number, wish);
+    const request = {
+      id: newSwarmId(this.#world.random),
+      spec,
+      local: () => undefined,
+      now: manager.process.clock.wall(),
+    };
     const change = (draft: Draft) => {
       const { id, meta } = draft.list("service").find((one) => one.spec?.annotations?.name === name) ?? {};
       if (id === undefined) return isRemoved ? undefined : createService(draft, request);
@@ -59,7 +77,7 @@ export class ServiceUsers {
   }
 
   /** Every second service publishes a port. It is for SCTP, because only such a port works without a socket. */
-  #specOf(number: number, { replicas, forceUpdate }: { readonly replicas: number; readonly forceUpdate: bigint }) {
+  #specOf(number: number, { replicas, forceUpdate = 0n }: Wish) {
     const network = this.#networks[Math.floor(number / 2) % this.#networks.length] ?? "";
     return create(ServiceSpecSchema, {
       annotations: { name: `s${number}` },
