@@ -14,6 +14,7 @@ import {
   TableEventSchema,
 } from "../../wire/gen/networkdb_pb.ts";
 import { limits } from "../limits.ts";
+import { encodeFlat } from "./flat-message.ts";
 
 /** Every message is `GossipMessage{type, data}` around the inner one (reference: network-data-plane 4.3). */
 export interface NodeEvent {
@@ -81,16 +82,16 @@ export function encodeDbMessage(message: DbMessage): Uint8Array {
   switch (message.kind) {
     case "node": {
       const { change, time, node } = message;
-      const body = create(NodeEventSchema, { type: nodeChanges[change], lTime: time, nodeName: node });
-      return wrap(MessageType.NODE_EVENT, NodeEventSchema, body);
+      const body = { type: nodeChanges[change], lTime: time, nodeName: node };
+      return encodeFlat(MessageType.NODE_EVENT, NodeEventSchema, body);
     }
     case "network": {
       const { change, time, node, networkId } = message;
-      const body = create(NetworkEventSchema, { type: networkChanges[change], lTime: time, nodeName: node, networkId });
-      return wrap(MessageType.NETWORK_EVENT, NetworkEventSchema, body);
+      const body = { type: networkChanges[change], lTime: time, nodeName: node, networkId };
+      return encodeFlat(MessageType.NETWORK_EVENT, NetworkEventSchema, body);
     }
-    case "table": {
-      const body = create(TableEventSchema, {
+    case "table":
+      return encodeFlat(MessageType.TABLE_EVENT, TableEventSchema, {
         type: tableChanges[message.change],
         lTime: message.time,
         nodeName: message.node,
@@ -100,8 +101,6 @@ export function encodeDbMessage(message: DbMessage): Uint8Array {
         value: message.value,
         residualReapTime: message.residualSeconds,
       });
-      return wrap(MessageType.TABLE_EVENT, TableEventSchema, body);
-    }
     case "push-pull": {
       const networks = message.attachments.map(({ networkId, node, time, isLeaving }) => ({
         networkId,

@@ -176,6 +176,13 @@ test("T12, T22: a bulk sync request is answered with a later time, attachments f
   assert.deepEqual(inside, ["join me", "join b", "create x 0", "delete y 1799", "create of-b 0"]);
 });
 
+test("an entry does not keep the bulk sync in memory that has brought it", () => {
+  const db = newDb();
+  const messages = [event({}), event({ networkId: "other", value: new Uint8Array(1000) })].map(encodeDbMessage);
+  receive(db, { kind: "bulk-sync", time: 20n, isRequest: false, node: "a", networkIds: ["n"], messages });
+  assert.equal(entriesOf(db, "t", "n")[0]?.value.buffer.byteLength, 1);
+});
+
 test("a newcomer is asked for its entries a little later, but not when it has synced with us meanwhile", () => {
   const isAsked = (outputs: readonly DbOutput[]) =>
     sentTo(outputs, "b").some((message) => message.kind === "bulk-sync" && message.isRequest);

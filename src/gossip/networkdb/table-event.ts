@@ -38,7 +38,8 @@ export function tableEvent(turn: Turn, event: TableMessage, bytes: Uint8Array, i
     key: event.key,
     owner: event.node,
     time: event.time,
-    value: event.value,
+    // The value is a view of what was received, and would keep a whole bulk sync in memory.
+    value: new Uint8Array(event.value),
     deletedUntil: isDelete ? now + Math.min(residualMs, dbTiming.tombstoneMs) : undefined,
   };
   if (!db.tables.hasRoomFor(entry)) return;
