@@ -191,7 +191,8 @@ function alive(turn: Turn, message: Alive): void {
     address: message.address,
     portHostOrder: message.portHostOrder,
     name: message.node,
-    meta: message.meta,
+    // A view would keep the whole exchange in memory.
+    meta: new Uint8Array(message.meta),
     versions: message.versions ?? known?.versions,
     incarnation: message.incarnation,
     state: known?.state.kind === "alive" ? known.state : { kind: "alive", since: now },
