@@ -1,3 +1,4 @@
+import { isSameEndpoint } from "../swim/model.ts";
 import { commonNetworks, dbTiming, isActive, type Turn } from "./model.ts";
 import { requestSync } from "./sync.ts";
 
@@ -22,4 +23,18 @@ export function catchUp(turn: Turn): void {
   requestSync(turn, node, commonNetworks(db, node));
   // The member may not be on all our networks. By then the exchange has told who is.
   db.bulkSyncAt = Math.min(db.bulkSyncAt, db.catchUpAt);
+}
+
+/**
+ * Asks each address that the push/pull with `sender` has just given a second name. A member list does not say which
+ * name is the newer one, but the answer names the node that lives there.
+ */
+export function askWhoIsThere({ db, now, out }: Turn, sender: string): void {
+  const certain = [db.config.advertise, db.nodes.get(sender) ?? db.config.advertise];
+  for (const node of db.nodes.values()) {
+    const isJustReplaced = node.state.kind === "left" && node.state.isReplaced && node.state.since === now;
+    if (!isJustReplaced || !node.isMember || certain.some((endpoint) => isSameEndpoint(endpoint, node))) continue;
+    certain.push(node);
+    out.push({ kind: "exchange", endpoint: node });
+  }
 }

@@ -327,3 +327,18 @@ test("after lost packets it catches up with one member a second, however often i
   for (const name of ["a", "a", "stranger", "b", "a"]) step(db, { kind: "member-missed", name }, 100);
   assert.deepEqual([100, 1099, 1100, 2100].map(exchanges), [["10.0.0.2"], [], ["10.0.0.3"], []]);
 });
+
+test("a member list with two names at one address: the address is asked, and its answer decides", () => {
+  const db = newDb();
+  const exchanges = (sender: string, now: number) => {
+    const state = encodeDbMessage({ kind: "push-pull", time: 9n, node: sender, attachments: [] });
+    const outputs = step(db, { kind: "remote-state", state, isJoin: false }, now);
+    return outputs.flatMap((o) => (o.kind === "exchange" ? [o.endpoint.address] : []));
+  };
+  step(db, { kind: "member-joined", name: "a-before", ...at(2) }, 100);
+  assert.equal(db.nodes.get("a")?.state.kind, "left");
+  assert.deepEqual(exchanges("b", 100), ["10.0.0.2"]);
+  assert.deepEqual(exchanges("a", 105), []);
+  assert.deepEqual([db.nodes.get("a")?.state.kind, db.nodes.get("a-before")?.state.kind], ["active", "left"]);
+  assert.deepEqual(exchanges("b", 200), []);
+});

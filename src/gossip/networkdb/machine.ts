@@ -4,7 +4,7 @@ import { shuffled } from "../../base/random.ts";
 import { limits } from "../limits.ts";
 import { type Endpoint, isSameEndpoint } from "../swim/model.ts";
 import { announceSelf, networkEventKey } from "./announce.ts";
-import { catchUp, noteMissed } from "./catch-up.ts";
+import { askWhoIsThere, catchUp, noteMissed } from "./catch-up.ts";
 import {
   type BulkSync,
   type DbMessage,
@@ -32,10 +32,10 @@ import {
   type RemoteNode,
   type Turn,
 } from "./model.ts";
-import { eagerPeers, flush, gossipTables, greet, greetOnAll } from "./news.ts";
+import { flush, gossipTables, greet, greetOnAll } from "./news.ts";
 import { joinNetwork, leaveNetwork, sayChangesAgain, writeEntry } from "./own-networks.ts";
 import { decideContests, defended, nextContest } from "./rivals.ts";
-import { peerSynced, periodicSync, requestSync, sendSync, synced, syncSoon } from "./sync.ts";
+import { peerSynced, periodicSync, requestSync, sendSync, synced, syncSoon, syncWithNewcomer } from "./sync.ts";
 import { tableEvent } from "./table-event.ts";
 import { entryId } from "./tables.ts";
 
@@ -292,7 +292,7 @@ function activate(turn: Turn, node: RemoteNode): void {
     turn.out.push({ kind: "change", event: eventOf(entry, "put") });
   }
   // Both sides missed changes while the member was away.
-  syncSoon(turn, node, 0);
+  syncWithNewcomer(turn, node, db.nodes.size, 0);
   greetOnAll(turn, node.name);
 }
 
@@ -347,6 +347,7 @@ function remoteState(turn: Turn, { state, isJoin }: Extract<DbInput, { kind: "re
   const message = decode(turn, state);
   if (message?.kind !== "push-pull") return;
   nodeEvent(turn, { kind: "node", change: "join", time: message.time, node: message.node });
+  askWhoIsThere(turn, message.node);
   for (const { networkId, node, time, isLeaving } of message.attachments) {
     const event: NetworkEvent = { kind: "network", change: isLeaving ? "leave" : "join", time, node, networkId };
     // Others have probably missed it too. For a node that joins, everything is news.
@@ -416,12 +417,8 @@ function networkEvent(turn: Turn, event: NetworkEvent): boolean {
 function welcome(turn: Turn, node: RemoteNode, networkId: string): void {
   const { db } = turn;
   greet(turn, node.name, networkId);
-  // A new node syncs with us by itself. This sync is for two nodes that did not know each other; a few peers are
-  // enough.
-  const peers = peersOf(db, networkId).size;
-  if (db.config.random.below(Math.max(peers, eagerPeers)) < eagerPeers) {
-    syncSoon(turn, node, 200 + db.config.random.below(1000));
-  }
+  // A new node syncs with us by itself. This sync is for two nodes that did not know each other.
+  syncWithNewcomer(turn, node, peersOf(db, networkId).size, 200 + db.config.random.below(1000));
 }
 
 function bulkSync(turn: Turn, message: BulkSync): void {

@@ -21,6 +21,8 @@ export const dbTiming = {
   reconnectIntervalMs: 1_000,
   /** The pause between two exchanges after lost packets. */
   catchUpMs: 1_000,
+  /** A periodic sync that is brought forward comes after this time, or up to twice as late. */
+  earlySyncMs: 3_000,
   /** How long a restarted node has to repeat what it said under its old name. */
   replacementMs: 5_000,
   /** A change is sent again after this time. */

@@ -4,16 +4,10 @@ import { announceNetwork, say } from "./announce.ts";
 import { endLingering, reportGone } from "./entry-ends.ts";
 import { dbTiming, type EntryInput, isJoined, ownNetwork, peersOf, type Turn } from "./model.ts";
 import { flush } from "./news.ts";
-import { requestSync, synced } from "./sync.ts";
+import { requestSync, synced, syncPartners } from "./sync.ts";
 import { entryId } from "./tables.ts";
 
 // This node's own part: it joins and leaves networks, and writes entries.
-
-/**
- * The most peers to ask when joining a network. Each answer to a bulk sync has all entries, so a few nodes are enough
- * in a large network.
- */
-const joinSyncPeers = 16;
 
 export function joinNetwork(turn: Turn, networkId: string): void {
   const { db, now, out } = turn;
@@ -21,7 +15,8 @@ export function joinNetwork(turn: Turn, networkId: string): void {
     throw new EngineError("conflict", `networkdb: network ${networkId} is already joined`); // compat: reference 4.7
   }
   const time = db.networkClock.increment();
-  const peers = peersOf(db, networkId).draw(joinSyncPeers, db.config.random);
+  const attached = peersOf(db, networkId);
+  const peers = attached.draw(syncPartners(attached.size), db.config.random);
   db.own.set(networkId, {
     time,
     joinedAt: now,

@@ -3,6 +3,7 @@ import { encodeDbMessage } from "./codec.ts";
 import {
   commonNetworks,
   type DbOutput,
+  dbTiming,
   isActive,
   isVisible,
   messageOfEntry,
@@ -12,7 +13,7 @@ import {
   type RemoteNode,
   type Turn,
 } from "./model.ts";
-import { ownJoin } from "./news.ts";
+import { eagerPeers, ownJoin } from "./news.ts";
 
 // A bulk sync exchanges all entries of some networks with one peer, over TCP.
 
@@ -58,6 +59,23 @@ export function sendSync(
 export function syncSoon({ db, now }: Turn, node: RemoteNode, delayMs: number): void {
   const at = now + delayMs;
   db.syncSoon.set(node.name, Math.min(at, db.syncSoon.get(node.name) ?? at));
+}
+
+/** How many of these peers sync with a node that joins or returns. Each sync has all entries, so a few of many do. */
+export function syncPartners(peers: number): number {
+  return peers <= eagerPeers ? peers : 4;
+}
+
+/**
+ * Syncs with a node that is new here or back, if this node is among its partners. Otherwise the periodic sync comes
+ * early: the node may have written its entries long ago, so that nobody repeats them, but every other peer has them.
+ */
+export function syncWithNewcomer(turn: Turn, node: RemoteNode, peers: number, delayMs: number): void {
+  const { db, now } = turn;
+  const { random } = db.config;
+  const { earlySyncMs } = dbTiming;
+  if (random.below(peers) < syncPartners(peers)) syncSoon(turn, node, delayMs);
+  else if (db.bulkSyncAt > now + 2 * earlySyncMs) db.bulkSyncAt = now + earlySyncMs + random.below(earlySyncMs);
 }
 
 /** Syncs each of our networks with one random peer. */
