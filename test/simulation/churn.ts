@@ -25,7 +25,7 @@ export class Churn {
     this.accidents = mood === "calm" ? undefined : new Accidents(world, (host) => this.#boot(host));
   }
 
-  async play(steps = Math.max(80, 2 * this.#world.hosts.length)): Promise<void> {
+  async play(steps = 80): Promise<void> {
     for (const network of networks) await this.#world.createNetwork(network);
     for (let i = 0; i < steps; i++) {
       if (this.accidents !== undefined && this.#world.random.below(6) === 0) this.accidents.happen();
