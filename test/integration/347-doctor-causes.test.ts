@@ -124,7 +124,9 @@ async function betweenContainers(t: TestContext, lab: TestLab): Promise<void> {
     const target = await lab.ok(2, "inspect", "-f", "{{.NetworkSettings.Networks.cloth.IPAddress}}", "far");
     const script = `for i in $(seq 80); do sleep 1000 | nc ${target} 80 & done; wait`;
     await lab.ok(1, "exec", "-d", "busy", "sh", "-c", script);
-    const isCrowded = async () => (await between(lab, "busy", "far")).findings.some(({ code }) => code === "WEFT309");
+    // The doctor is not asked before, because its own connection would take one of the ports.
+    const count = "grep -c ':0050 0[1-9] ' /proc/net/tcp || true";
+    const isCrowded = async () => (await lab.ok(1, "exec", "busy", "sh", "-c", count)) === "64";
     await eventually("all ports are in use", 30_000, isCrowded);
     await expect("busy", "far", "WEFT309", /no source port left .*:80\nit has 64 connections there/);
     await lab.ok(1, "rm", "-f", "busy");
