@@ -164,6 +164,9 @@ export function isLinkLocal(ip: IpAddress): boolean {
   return familyOf(ip) === 4 ? ip.startsWith("169.254.") : /^fe[89ab]/.test(ip);
 }
 
+/** The unspecified address of each family. A socket that is bound to it has all addresses. */
+export const anyAddress = { 4: "0.0.0.0" as IpAddress, 6: "::" as IpAddress } as const;
+
 export function isUnspecified(ip: IpAddress): boolean {
   return ip === "0.0.0.0" || ip === "::";
 }

@@ -1,7 +1,7 @@
 import { createSocket, type Socket as DatagramSocket } from "node:dgram";
 import { Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
-import type { IpAddress } from "../base/ip.ts";
+import { anyAddress, type IpAddress } from "../base/ip.ts";
 import type { Kernel, Netns } from "../kernel/mod.ts";
 
 type Sockets = Pick<Kernel, "openSocket" | "openUnbound">;
@@ -65,9 +65,8 @@ export async function sendProbes(
     answered.add(bytes.length + headerBytes);
     if (answered.size === sizes.length) all.resolve();
   });
-  await new Promise<void>((resolve) => {
-    socket.bind({ fd: kernel.openUnbound(ns, "udp4"), exclusive: true }, resolve);
-  });
+  const fd = kernel.openSocket(ns, { type: "udp", address: anyAddress[4], portHostOrder: 0 });
+  await new Promise<void>((resolve) => socket.bind({ fd, exclusive: true }, resolve));
   const over = new AbortController();
   const until = AbortSignal.any([signal, over.signal]);
   const sending = async () => {

@@ -108,8 +108,11 @@ export interface Kernel {
   announce(ns: Netns, link: string, ip: IpAddress, mac: MacAddress): void;
 }
 
-/** A kind of unbound socket. `icmp4` sends echo requests and gets their answers. */
-export type UnboundSocket = "udp4" | "udp6" | "tcp4" | "tcp6" | "icmp4";
+/**
+ * A kind of unbound socket. `icmp4` sends echo requests and gets their answers. UDP is missing on purpose: `dgram` sets
+ * SO_REUSEADDR on a descriptor, and the kernel may then give two open sockets one port. Use `openSocket` with port 0.
+ */
+export type UnboundSocket = "tcp4" | "tcp6" | "icmp4";
 
 /** One direction of the traffic between two encrypted hosts, with its counters. */
 export interface SecurityAssociation {

@@ -37,7 +37,7 @@ export function openBoundSocket(request: SocketRequest): number {
   return fd;
 }
 
-export function openUnboundSocket(type: UnboundSocket): number {
+export function openUnboundSocket(type: UnboundSocket | "udp4" | "udp6"): number {
   const domain = type.endsWith("4") ? AF.inet : AF.inet6;
   const kind = type.startsWith("tcp") ? SOCK.stream : SOCK.datagram;
   const protocol = type === "icmp4" ? IPPROTO_ICMP : 0;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createSocket, type Socket } from "node:dgram";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ipToBytes, macFromIpv4, macToBytes, parseCidr, parseIp } from "../../src/base/ip.ts";
+import { anyAddress, ipToBytes, macFromIpv4, macToBytes, parseCidr, parseIp } from "../../src/base/ip.ts";
 import type { Netns } from "../../src/kernel/mod.ts";
 import type { Network } from "../../src/network/mod.ts";
 import { type Host, MeshWorld, overlay } from "./290-mesh-world.ts";
@@ -143,7 +143,7 @@ inOwnMachine(import.meta.filename, () => {
       // The same packet from the node itself looks like one of its containers'.
       const other = host === one ? two : one;
       const node = createSocket("udp4");
-      const fd = world.kernel.openUnbound(other.ns, "udp4");
+      const fd = world.kernel.openSocket(other.ns, { type: "udp", address: anyAddress[4], portHostOrder: 0 });
       await new Promise<void>((done) => node.bind({ fd }, done));
       const fromNode = (word: string) =>
         new Promise((done) => node.send(tunnelled(blue.vnis[0] ?? 0, victim, word), 4789, host.address, done));

@@ -1,14 +1,14 @@
 import { createSocket } from "node:dgram";
 import { Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
-import { familyOf } from "../../base/ip.ts";
+import { anyAddress, familyOf } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
 import type { Kernel } from "../../kernel/mod.ts";
 import { FrameDecoder, frame, idOf, isAnswerTo, type Query, withId } from "../../wire/dns/mod.ts";
 import type { Upstream } from "./dns.ts";
 
 interface ExchangeDeps {
-  readonly kernel: Pick<Kernel, "openUnbound">;
+  readonly kernel: Pick<Kernel, "openSocket" | "openUnbound">;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -34,7 +34,7 @@ export function askOverUdp(
   if (signal.aborted) return Promise.resolve(undefined);
   const family = familyOf(upstream.address);
   const id = deps.random.below(0x10000);
-  const fd = deps.kernel.openUnbound(upstream.from, family === 4 ? "udp4" : "udp6");
+  const fd = deps.kernel.openSocket(upstream.from, { type: "udp", address: anyAddress[family], portHostOrder: 0 });
   const socket = createSocket({
     type: family === 4 ? "udp4" : "udp6",
     // Addresses need no look-up, and Node's default one would go through the thread pool's queue.

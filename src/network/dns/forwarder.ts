@@ -135,7 +135,7 @@ export class Forwarder {
     upstream: Upstream,
     signal: AbortSignal,
   ): Promise<Uint8Array | undefined> {
-    const answer = await this.#ask(query, upstream, transport, signal).catch(() => undefined);
+    const answer = await Promise.try(this.#ask, query, upstream, transport, signal).catch(() => undefined);
     const key = keyOf(upstream);
     if (answer !== undefined) this.#silent.delete(key);
     else if (!signal.aborted && !this.#silent.has(key)) this.#silent.set(key, { isProbed: false });
