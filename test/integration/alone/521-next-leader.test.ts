@@ -1,14 +1,14 @@
 // Tests how soon there is another leader: after the previous one is demoted, and after three managers had lost each
-// other.
+// other. It runs alone, because only the time tells our own retries from the kernel's.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "../../src/node/testing.ts";
-import type { NodeSpec } from "../../src/wire/gen/swarm_specs_pb.ts";
-import { NodeRole } from "../../src/wire/gen/swarm_types_pb.ts";
+import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "../../../src/node/testing.ts";
+import type { NodeSpec } from "../../../src/wire/gen/swarm_specs_pb.ts";
+import { NodeRole } from "../../../src/wire/gen/swarm_types_pb.ts";
 
 const signal = new AbortController().signal;
 const cutMs = 30_000;
