@@ -1,4 +1,4 @@
-import { familyOf, type HostPort, type IpFamily, parseIp } from "../../base/ip.ts";
+import { anyAddress, familyOf, type HostPort, type IpFamily } from "../../base/ip.ts";
 import { closeFd, receiveFrom, sendBytesTo, setSocketOption, socketName } from "../ffi/libc.ts";
 import { watchReadable } from "../ffi/poll.ts";
 import { KernelError } from "../kernel.ts";
@@ -67,7 +67,7 @@ export function openProbeSocket(onDatagram: (bytes: Uint8Array, from: HostPort) 
 
 function openIfAble(family: IpFamily): number | undefined {
   try {
-    return openBoundSocket({ type: "udp", address: parseIp(family === 4 ? "0.0.0.0" : "::"), portHostOrder: 0 });
+    return openBoundSocket({ type: "udp", address: anyAddress[family], portHostOrder: 0 });
   } catch (error) {
     if (family === 4 || !(error instanceof KernelError)) throw error;
     return undefined;

@@ -1,8 +1,5 @@
-import { familyOf, type IpAddress, isUnspecified } from "../../base/ip.ts";
+import { anyAddress, familyOf, type IpAddress, isUnspecified } from "../../base/ip.ts";
 import type { PortBinding, PortPublish } from "../model.ts";
-
-const anyV4 = "0.0.0.0" as IpAddress;
-const anyV6 = "::" as IpAddress;
 
 /**
  * Host addresses that one publish binds. compat: nothing said means 0.0.0.0 and [::] with the same port, the second
@@ -13,10 +10,10 @@ export function hostAddresses(
   defaults: { readonly address: IpAddress | undefined; readonly hasIpv6: boolean; readonly isIpv6Alone?: boolean },
 ): readonly IpAddress[] {
   if (publish.hostAddress !== undefined) return [publish.hostAddress];
-  const address = defaults.address ?? anyV4;
-  if (address !== anyV4) return [address];
-  if (!defaults.hasIpv6) return [anyV4];
-  return defaults.isIpv6Alone === true ? [anyV6] : [anyV4, anyV6];
+  const address = defaults.address ?? anyAddress[4];
+  if (address !== anyAddress[4]) return [address];
+  if (!defaults.hasIpv6) return [anyAddress[4]];
+  return defaults.isIpv6Alone === true ? [anyAddress[6]] : [anyAddress[4], anyAddress[6]];
 }
 
 /** The first and last host port to try. Without a requested port, any of the system's ephemeral range. */

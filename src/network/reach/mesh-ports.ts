@@ -1,4 +1,4 @@
-import { familyOf, type IpAddress } from "../../base/ip.ts";
+import { anyAddress, familyOf } from "../../base/ip.ts";
 import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
 import type { NodeMesh, PublishedMeshPort } from "../ingress/mod.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
@@ -36,7 +36,7 @@ export function meshPorts(mesh: Pick<NodeMesh, "ports">, stateOf: HostPorts["sta
       protocol,
       containerPort: publishedPort,
       hostPort: publishedPort,
-      hostAddress: "0.0.0.0" as IpAddress,
+      hostAddress: anyAddress[4],
       container: `service ${service.name}`,
       target: sandbox[4],
       isHeld: false,

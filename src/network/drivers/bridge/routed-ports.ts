@@ -1,8 +1,6 @@
-import { familyOf, type IpAddress } from "../../../base/ip.ts";
+import { anyAddress, familyOf } from "../../../base/ip.ts";
 import type { Endpoint, Network, PortBinding, PortPublish } from "../../model.ts";
 import { parseBridgeOptions } from "./options.ts";
-
-const anyAddress = { 4: "0.0.0.0" as IpAddress, 6: "::" as IpAddress } as const;
 
 /**
  * Separates published ports: `translated` ones need a port on the host, `routed` ones are reached at the container's
