@@ -112,6 +112,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/292-mesh-cli": ["network/ingress", "manager/allocator"],
   "integration/293-service-ports": ["network/ingress", "network/dns", "manager/orchestrator"],
   "integration/300-dns": ["network/dns"],
+  "integration/301-dns-source-ports": ["network/dns", "kernel/sockets.ts"],
   "integration/310-overlay-vxlan": ["network/drivers/overlay"],
   "integration/320-security-fault": ["kernel/security"],
   "integration/330-encrypted-fails-closed": ["network/drivers/overlay", "kernel/security"],

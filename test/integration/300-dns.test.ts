@@ -11,7 +11,7 @@ import { systemClock } from "../../src/base/clock.ts";
 import { anyAddress, type IpAddress, parseIp } from "../../src/base/ip.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { seededRandom, systemRandom } from "../../src/base/random.ts";
-import { isBusy, type Kernel, type Netns, nsKey, openKernel } from "../../src/kernel/mod.ts";
+import { isBusy, type Kernel, type Netns, openKernel } from "../../src/kernel/mod.ts";
 import { type DnsServer, openDnsServer, openNameTable, type Upstream } from "../../src/network/dns/mod.ts";
 import { FrameDecoder, frame } from "../../src/wire/dns/mod.ts";
 
@@ -384,49 +384,6 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
     upstreams = [inside.upstream];
     assert.deepEqual(data((await ask("inside.example")).answers), ["192.0.2.11"]);
     assert.deepEqual(data((await ask("inside.example", "A", "tcp")).answers), ["192.0.2.11"]);
-  });
-
-  test("open questions never share a source port, and those that get none go to the next server", async () => {
-    const [ports, questions] = [32, 40];
-    const setRange = (range: string) => {
-      const words = [`--net=${nsKey(namespace)}`, "tee", "/proc/sys/net/ipv4/ip_local_port_range"];
-      assert.equal(spawnSync("nsenter", words, { input: range }).status, 0);
-    };
-    using stack = new DisposableStack();
-    const [client, first] = [createSocket("udp4"), createSocket("udp4")];
-    for (const socket of [client, first]) {
-      stack.defer(() => void socket.close());
-      socket.bind({ fd: kernel.openSocket(namespace, anyPort) });
-    }
-    const next = await openFake("127.0.0.37", (_q, query) => respond(query, "192.0.2.15"));
-    upstreams = [
-      { address: parseIp("127.0.0.1"), portHostOrder: first.address().port, from: namespace },
-      next.upstream,
-    ];
-    setRange(`20000 ${20_000 + ports - 1}`);
-    stack.defer(() => setRange("32768 60999"));
-    // The first server holds its answers back until each question has come to one of the two.
-    const held = new Map<string, { readonly query: Buffer; readonly port: number }>();
-    const answered: Buffer[] = [];
-    const [arrived, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const count = () => {
-      if (held.size + answered.length >= questions) arrived.resolve();
-      if (answered.length === questions) done.resolve();
-    };
-    first.on("message", (query, { port }) => {
-      held.set(query.subarray(12).toString("hex"), { query, port });
-      count();
-    });
-    client.on("message", (answer) => {
-      answered.push(answer);
-      count();
-    });
-    for (let i = 0; i < questions; i++) client.send(packet(`held${i}.example`, "A"), server.udpPort, resolver);
-    await arrived.promise;
-    assert.deepEqual([held.size, new Set(held.values().map(({ port }) => port)).size], [ports, ports]);
-    for (const { query, port } of held.values()) first.send(respond(query, "192.0.2.16"), port, "127.0.0.1");
-    await done.promise;
-    assert.equal(next.asked.length, questions - ports);
   });
 
   test("a server that no route leads to is passed over at once", async () => {
