@@ -1,32 +1,42 @@
 import { spawn } from "node:child_process";
+import { globSync, readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
 
-/**
- * A program that opens connections and holds them as long as it runs. It reports how many it has opened, and how many
- * were closed.
- */
+/** A program that opens connections and holds them as long as it runs. It reports their source ports. */
 const program = `
 const net = require("node:net");
 const [host, port, count, word] = process.argv.slice(1);
-let [opened, closed, trying] = [0, 0, 0];
+const ports = [];
+let [opened, trying] = [0, 0];
 const more = () => {
   for (; trying < 200 && opened + trying < Number(count); trying++) {
     const socket = net.connect(Number(port), host);
     let isOpen = false;
-    socket.on("connect", () => { isOpen = true; trying--; opened++; socket.write(word); });
+    socket.on("connect", () => { isOpen = true; trying--; opened++; ports.push(socket.localPort); socket.write(word); });
     // A server may accept a connection and reset it before this process has heard that it is open.
     socket.on("error", ({ code }) => { if (!isOpen && code === "ECONNRESET") { isOpen = true; trying--; opened++; } });
-    socket.on("close", () => { if (isOpen) closed++; else trying--; });
+    socket.on("close", () => { if (!isOpen) trying--; });
     socket.resume();
   }
   if (opened < Number(count)) setTimeout(more, 1);
-  else settle(-1, 20);
-};
-// A server that is busy accepts the last ones later, and closes others for them then.
-const settle = (before, tries) => {
-  if (closed === before || tries === 0) console.log(JSON.stringify({ opened, closed }));
-  else setTimeout(settle, 500, closed, tries - 1);
+  else console.log(JSON.stringify(ports));
 };
 more();`;
+
+/**
+ * Counts the connections from `sources` for which the server on `port` has a descriptor. The clients can't tell that:
+ * to them a connection is also open while it waits to be accepted.
+ */
+function countHeld(port: number, sources: ReadonlySet<number>): number {
+  const portOf = (address = "") => Number.parseInt(address.slice(-4), 16);
+  const tables = globSync("/proc/net/tcp{,6}").map((path) => readFileSync(path, "utf8"));
+  const inodes = new Set<string | undefined>();
+  for (const line of tables.join("").split("\n")) {
+    const [, local, remote, , , , , , , inode] = line.trim().split(/ +/);
+    if (portOf(local) === port && sources.has(portOf(remote)) && inode !== "0") inodes.add(inode);
+  }
+  return inodes.size;
+}
 
 /** For tests: opens many connections to a port of this host, each of which sends `word` and then nothing. */
 export async function withCrowd(
@@ -42,7 +52,7 @@ export async function withCrowd(
   });
   try {
     const said = new Promise<string>((resolve, reject) => {
-      child.stdout.once("data", (chunk) => resolve(String(chunk)));
+      createInterface(child.stdout).once("line", resolve);
       child.once("exit", () => reject(new Error("the crowd has gone before it was complete")));
     });
     let isComplete = false;
@@ -53,9 +63,12 @@ export async function withCrowd(
       await during();
       await new Promise((done) => setTimeout(done, 50));
     }
-    const { opened, closed } = JSON.parse(await complete) as { readonly opened: number; readonly closed: number };
+    const sources = new Set(JSON.parse(await complete) as readonly number[]);
+    // A server accepts in order, so it has dealt with the crowd when it serves this.
     await during();
-    return { held: opened - closed, grownBytes: process.memoryUsage().rss - before };
+    const held = countHeld(port, sources);
+    if (held === 0) throw new Error("the server holds no connection of the crowd, so its limit was not tested");
+    return { held, grownBytes: process.memoryUsage().rss - before };
   } finally {
     child.kill();
   }
