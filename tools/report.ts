@@ -46,7 +46,7 @@ export async function reportTests(
       print(`not-ok  ${name}${where}`);
       const reason =
         cause?.cause instanceof Error ? (cause.cause.stack ?? cause.cause.message) : String(cause?.cause ?? cause);
-      for (const line of reason.split("\n").slice(0, 40)) print(`      | ${line}`);
+      for (const line of reason.split("\n").slice(0, 80)) print(`      | ${line}`);
       for (const line of (output.get(file ?? "") ?? []).join("").trimEnd().split("\n").slice(-20))
         if (line !== "") print(`      > ${line}`);
     } else {

@@ -87,11 +87,21 @@ export async function withLab(
       if (fault !== undefined)
         throw new Error(`weftd went wrong on ${hostname}: ${fault}\nThe test: ${String(cause)}`, { cause });
     }
-    if (ended.status === "rejected") throw cause;
+    if (ended.status === "rejected") {
+      const reports = await Promise.all(hosts.map(reportOn));
+      throw new Error([cause instanceof Error ? cause.stack : String(cause), ...reports].join("\n"), { cause });
+    }
   } finally {
     up.clear();
     await labDown(lab, () => {});
   }
+}
+
+/** Says whether weftd runs and what it logged last. The log is removed with the lab, so a failure must show it. */
+async function reportOn({ hostname, pidFile, logFile }: LabHost): Promise<string> {
+  const state = weftdIn(pidFile) === undefined ? "has ended" : "runs";
+  const lines = (await readFile(logFile, "utf8").catch(() => "")).trimEnd().split("\n");
+  return [`weftd on ${hostname} ${state}. Its log ends with:`, ...lines.slice(-5)].join("\n  ");
 }
 
 /**
