@@ -2,7 +2,7 @@ import { createSocket, type Socket as DatagramSocket } from "node:dgram";
 import { Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import { anyAddress, type IpAddress } from "../base/ip.ts";
-import type { Kernel, Netns } from "../kernel/mod.ts";
+import { giveToDgram, type Kernel, type Netns } from "../kernel/mod.ts";
 
 type Sockets = Pick<Kernel, "openSocket" | "openUnbound">;
 
@@ -24,10 +24,10 @@ export interface Listener extends Disposable {
 }
 
 /** Listens for probes at one address of a container. Packets that do not begin with `ticket` are ignored. */
-export async function listenForProbes(
+export function listenForProbes(
   kernel: Sockets,
   { ns, address, ticket }: { readonly ns: Netns; readonly address: IpAddress; readonly ticket: string },
-): Promise<Listener> {
+): Listener {
   const fd = kernel.openSocket(ns, { type: "udp", address, portHostOrder: 0 });
   const socket = datagramSocket();
   const sizes = new Set<number>();
@@ -37,7 +37,7 @@ export async function listenForProbes(
     sizes.add(bytes.length + headerBytes);
     socket.send(bytes, from.port, from.address);
   });
-  await new Promise<void>((resolve) => socket.bind({ fd, exclusive: true }, resolve));
+  giveToDgram(socket, fd);
   return { port: socket.address().port, sizes, [Symbol.dispose]: () => socket.close() };
 }
 
@@ -66,7 +66,7 @@ export async function sendProbes(
     if (answered.size === sizes.length) all.resolve();
   });
   const fd = kernel.openSocket(ns, { type: "udp", address: anyAddress[4], portHostOrder: 0 });
-  await new Promise<void>((resolve) => socket.bind({ fd, exclusive: true }, resolve));
+  giveToDgram(socket, fd);
   const over = new AbortController();
   const until = AbortSignal.any([signal, over.signal]);
   const sending = async () => {

@@ -71,7 +71,7 @@ export interface Kernel {
   watchAddresses(ns: Netns, listener: () => void): Disposable;
   /**
    * Opens sockets inside a namespace. UDP and SCTP sockets are bound; TCP sockets are bound and listening. The caller
-   * gives the descriptor to `dgram` or `net`, which then owns it. Non-blocking, close-on-exec.
+   * gives the descriptor to `net` or `giveToDgram`, which then owns it. Non-blocking, close-on-exec.
    * @throws {KernelError} EADDRINUSE, EADDRNOTAVAIL, …
    */
   openSocket(

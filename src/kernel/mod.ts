@@ -19,5 +19,6 @@ export { notifyServiceManager } from "./notify.ts";
 export { type HostKernel, openKernel } from "./open.ts";
 export { type KernelOperations, kernelOperations } from "./operations.ts";
 export { linkOfSysctl } from "./plan.ts";
+export { giveToDgram } from "./sockets.ts";
 export { UnixDatagrams } from "./unix-datagrams.ts";
 export * from "./wireguard/mod.ts";

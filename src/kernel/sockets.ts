@@ -1,3 +1,4 @@
+import type { Socket } from "node:dgram";
 import { familyOf, type HostPort, type IpAddress, ipFromBytes, ipToBytes } from "../base/ip.ts";
 import { raiseDescriptor } from "./ffi/descriptors.ts";
 import { AF, bindSocket, closeFd, listenSocket, openSocketFd, SOCK, setSocketOption } from "./ffi/libc.ts";
@@ -35,6 +36,15 @@ export function openBoundSocket(request: SocketRequest): number {
     throw error;
   }
   return fd;
+}
+
+/**
+ * Gives a bound descriptor to `socket`, which owns it afterwards and listens at once. `dgram` sets SO_REUSEADDR on it.
+ * That is undone, because any local user could otherwise bind the same port and take its datagrams.
+ */
+export function giveToDgram(socket: Socket, fd: number): void {
+  socket.bind({ fd, exclusive: true });
+  setSocketOption("keep a UDP port from other programs", fd, SO_REUSEADDR, 0);
 }
 
 export function openUnboundSocket(type: UnboundSocket | "udp4" | "udp6"): number {

@@ -101,7 +101,7 @@ export class Answers implements AsyncDisposable {
     try {
       if (this.#ears.size >= maxListening)
         throw new EngineError("exhausted", "too many checks at the same time; try again");
-      const listener = await listenForProbes(kernel, { ns, address, ticket });
+      const listener = listenForProbes(kernel, { ns, address, ticket });
       const timer = clock.after(listenForMs, () => void this.#forget(ticket)); // `#forget` logs its own failure
       this.#ears.set(ticket, { ...ear, listener, timer });
       return { ticket, port: listener.port };

@@ -3,7 +3,7 @@ import { Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
 import { anyAddress, familyOf } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
-import type { Kernel } from "../../kernel/mod.ts";
+import { giveToDgram, type Kernel } from "../../kernel/mod.ts";
 import { FrameDecoder, frame, idOf, isAnswerTo, type Query, withId } from "../../wire/dns/mod.ts";
 import type { Upstream } from "./dns.ts";
 
@@ -69,7 +69,7 @@ export function askOverUdp(
     socket.on("message", (bytes) => {
       if (bytes.length >= 2 && idOf(bytes) === id && isAnswerTo(query, bytes)) settle(withId(bytes, query.id));
     });
-    socket.bind({ fd, exclusive: true });
+    giveToDgram(socket, fd);
     socket.connect(upstream.portHostOrder, hostOf(upstream));
   });
 }

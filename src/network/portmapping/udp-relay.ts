@@ -1,6 +1,7 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import type { IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
+import { giveToDgram } from "../../kernel/mod.ts";
 import type { Relay } from "./relay.ts";
 
 /** The time after which connection tracking forgets an answered UDP flow. */
@@ -55,7 +56,7 @@ export function startUdpRelay(options: {
     send(client.socket, message);
   });
   server.on("error", (error) => log.warn("a relay stopped", { to, error: error.message }));
-  server.bind({ fd: options.descriptor });
+  giveToDgram(server, options.descriptor);
   server.unref();
   return {
     [Symbol.dispose]() {

@@ -1,0 +1,30 @@
+// A relayed UDP port, with real sockets.
+import assert from "node:assert/strict";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { test } from "node:test";
+import { parseIp } from "../../base/ip.ts";
+import { silentLog } from "../../base/log.ts";
+import { openKernel } from "../../kernel/mod.ts";
+import { startUdpRelay } from "./udp-relay.ts";
+
+const skip = process.getuid?.() === 0 ? false : "needs root";
+
+test("another program can't bind a relayed port, and its datagrams reach the container", { skip }, async () => {
+  await using stack = new AsyncDisposableStack();
+  const kernel = stack.use(await openKernel({ log: silentLog }, new AbortController().signal));
+  const container = stack.use(createSocket("udp4").bind(0, "127.0.0.1"));
+  await once(container, "listening");
+  container.on("message", (bytes, from) => container.send(bytes, from.port, from.address));
+  // The container's port is free on another address of loopback.
+  const { port } = container.address();
+  const address = parseIp("127.0.0.9");
+  const descriptor = kernel.openSocket("host", { type: "udp", address, portHostOrder: port });
+  stack.use(startUdpRelay({ descriptor, family: 4, to: { host: "127.0.0.1", port }, log: silentLog }));
+
+  const other = stack.use(createSocket({ type: "udp4", reuseAddr: true }).bind(port, address));
+  await assert.rejects(once(other, "listening"), { code: "EADDRINUSE" });
+  const client = stack.use(createSocket("udp4"));
+  client.send("hello", port, address);
+  assert.equal(String((await once(client, "message"))[0]), "hello");
+});
