@@ -107,9 +107,10 @@ function consulHeaders(environment: OpenKvOptions["environment"]): Readonly<Reco
 
 /**
  * With --client-cert-auth, etcd's JSON gateway connects to etcd itself with etcd's own certificate, which may be for
- * servers only. These words are in the error.
+ * servers only. With TLS 1.3 the refusal comes after the gateway's handshake, so its words depend on how far it got.
+ * Other errors are not taken for it, because a wrong choice of the API would split the cluster.
  */
-const isShutInside = /connection closed|handshake failed/;
+const isShutInside = /handshake failed|preface|connection closed|closed network connection|reset by peer|broken pipe/;
 
 /**
  * Chooses the API. dockerd only speaks v2, whose data v3 does not see, so v2 is used if etcd serves it. The choice is

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { test } from "node:test";
+import { systemClock } from "../../base/clock.ts";
+import { parseClusterStore } from "../settings.ts";
+import { openKv } from "./open.ts";
+
+/** Reads a key from an etcd whose gateway answers every call of the API v3 with this error. */
+async function readFrom(etcd: { readonly hasV2: boolean; readonly error: string }) {
+  await using server = createServer(({ url = "" }, response) => {
+    if (url === "/version") response.end('{"etcdserver":"3.5.16"}');
+    else if (url.startsWith("/v3/")) response.writeHead(503).end(JSON.stringify({ error: etcd.error }));
+    else response.writeHead(404).end(etcd.hasV2 ? '{"errorCode":100}' : "404 page not found");
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const store = `etcd://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const settings = parseClusterStore({ store, advertise: "", options: {} }) ?? assert.fail();
+  await using kv = await openKv({ settings, clock: systemClock, environment: {} });
+  return await kv.get("a/", new AbortController().signal);
+}
+
+const transport = (text: string) => `connection error: desc = "${text}"`;
+const write = "write tcp 127.0.0.1:47906->127.0.0.1:2379: write";
+
+for (const error of [
+  "connection closed",
+  "use of closed network connection",
+  transport("transport: authentication handshake failed: remote error: tls: bad certificate"),
+  transport(`transport: failed to write client preface: ${write}: connection reset by peer`),
+  transport("error reading server preface: remote error: tls: bad certificate"),
+  `${write}: connection reset by peer`,
+  `${write}: broken pipe`,
+]) {
+  test(`an etcd that refuses its own gateway is recognised by: ${error}`, async () => {
+    assert.equal(await readFrom({ hasV2: true, error }), undefined);
+    await assert.rejects(readFrom({ hasV2: false, error }), { code: "unsupported", message: /for clients too/ });
+  });
+}
+
+test("no API is chosen while etcd has no leader", async () => {
+  await assert.rejects(readFrom({ hasV2: true, error: "etcdserver: no leader" }), { code: "unavailable" });
+});
