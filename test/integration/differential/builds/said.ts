@@ -23,6 +23,12 @@ export function classicLines(text: string): readonly string[] {
 }
 
 /**
+ * The client repeats the last output of a failed step below its name. If a line was written in parts, as a shell does, it
+ * may repeat only the last part, which can be the line's end. The output itself is compared in the progress.
+ */
+const repeatedOutput = /(?<=^-{6}\n > [^\n]*:\n).*?(?=^-{6}$)/gms;
+
+/**
  * The lines of buildx's plain progress about the Dockerfile: its steps, what its commands said, errors and advice. The
  * list at the end has all advice. Whether it also stands beside the steps depends on the moment.
  * Other work of the engine, such as loading and exporting, is left out.
@@ -30,10 +36,9 @@ export function classicLines(text: string): readonly string[] {
 export function buildxLines(text: string): readonly string[] {
   const steps = new Set<string>();
   const others: string[] = [];
-  for (const line of text.split("\n")) {
+  for (const line of text.replace(repeatedOutput, "").split("\n")) {
     const [, progress] = /^#\d+ (.*)$/.exec(line) ?? [];
-    // A shell may write its message in two parts. Then the summary of an error has the second one alone.
-    if (progress === undefined) others.push(line.replace(/^\d+\.\d+ (\/bin\/sh: )?/, ""));
+    if (progress === undefined) others.push(line);
     // BuildKit shows a step that several stages have only once, with the name of any of them.
     // A `FROM` is only shown if the image's files were not at hand yet.
     else if (/^\[(?!(\S+ )?(internal|auth|context)\b)(?!.*\] (FROM|resolving) )/.test(progress)) {
