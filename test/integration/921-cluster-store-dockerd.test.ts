@@ -7,6 +7,9 @@ import { eventually } from "../support/lab.ts";
 
 // Here hosts with weftd and hosts with dockerd 20.10 share one store and one network, so that users can replace one
 // after another.
+//
+// When its last container has left an overlay, dockerd 20.10 keeps a thread in that network's namespace, from which the
+// store cannot be reached (moby/libnetwork#1838). So its networks only become empty at the end, and then it is restarted.
 
 const pairs = [
   { kind: "consul", version: "20-consul" },
@@ -74,6 +77,7 @@ for (const { kind, version } of pairs) {
         }
 
         await t.test("a container that moves to the other kind of host is found there", async () => {
+          await dockerd.ok("run", "-d", "--name", "d-stays", "--network", "ours", ...serve);
           await dockerd.ok("rm", "-f", "d-ours");
           await weft.ok("run", "-d", "--name", "d-ours", "--hostname", "d-ours", "--network", "ours", ...serve);
           await reaches(weft, "w-ours", "d-ours");
@@ -95,12 +99,11 @@ for (const { kind, version } of pairs) {
         await t.test("either removes what the other has made", async () => {
           assert.match((await dockerd.docker("network", "rm", "ours")).output, /has active endpoints/);
           await weft.ok("rm", "-f", "w-ours", "d-ours");
-          await dockerd.ok("rm", "-f", "d-theirs", "w-theirs");
+          await dockerd.ok("rm", "-f", "d-stays", "d-theirs", "w-theirs");
+          await dockerd.stop();
+          await dockerd.start();
           await dockerd.ok("network", "rm", "ours");
-          // dockerd may answer before its containers' endpoints have left the store.
-          await eventually("weftd removes dockerd's network", 10_000, async () => {
-            return (await weft.docker("network", "rm", "theirs")).code === 0;
-          });
+          await weft.ok("network", "rm", "theirs");
           const left = Object.keys(await store.dump()).filter((key) =>
             /v1\.0\/(network|endpoint|overlay|ipam\/default\/data)/.test(key),
           );
