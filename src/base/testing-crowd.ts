@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
-import { globSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { readSockets } from "./socket-table.ts";
 
 /** A program that opens connections and holds them as long as it runs. It reports their source ports. */
 const program = `
@@ -27,15 +27,12 @@ more();`;
  * Counts the connections from `sources` for which the server on `port` has a descriptor. The clients can't tell that:
  * to them a connection is also open while it waits to be accepted.
  */
-function countHeld(port: number, sources: ReadonlySet<number>): number {
-  const portOf = (address = "") => Number.parseInt(address.slice(-4), 16);
-  const tables = globSync("/proc/net/tcp{,6}").map((path) => readFileSync(path, "utf8"));
-  const inodes = new Set<string | undefined>();
-  for (const line of tables.join("").split("\n")) {
-    const [, local, remote, , , , , , , inode] = line.trim().split(/ +/);
-    if (portOf(local) === port && sources.has(portOf(remote)) && inode !== "0") inodes.add(inode);
-  }
-  return inodes.size;
+async function countHeld(port: number, sources: ReadonlySet<number>): Promise<number> {
+  const sockets = (await readSockets("tcp")).filter(
+    ({ local, remote }) => local.port === port && sources.has(remote.port),
+  );
+  // A table that changes while it is read may show a socket twice.
+  return new Set(sockets.map(({ inode }) => inode).filter((inode) => inode !== 0)).size;
 }
 
 /** For tests: opens many connections to a port of this host, each of which sends `word` and then nothing. */
@@ -66,9 +63,10 @@ export async function withCrowd(
     const sources = new Set(JSON.parse(await complete) as readonly number[]);
     // A server accepts in order, so it has dealt with the crowd when it serves this.
     await during();
-    const held = countHeld(port, sources);
+    const grownBytes = process.memoryUsage().rss - before;
+    const held = await countHeld(port, sources);
     if (held === 0) throw new Error("the server holds no connection of the crowd, so its limit was not tested");
-    return { held, grownBytes: process.memoryUsage().rss - before };
+    return { held, grownBytes };
   } finally {
     child.kill();
   }

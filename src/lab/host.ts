@@ -1,9 +1,9 @@
 import { existsSync, globSync } from "node:fs";
-import { readdir, readFile, readlink } from "node:fs/promises";
 import { cgroupParentOf, removeUnusedCgroups } from "../base/cgroup.ts";
 import { EngineError } from "../base/errors.ts";
 import { launcher } from "../base/installation.ts";
 import { silentLog } from "../base/log.ts";
+import { findHolder, readSockets } from "../base/socket-table.ts";
 import { isWeftd, weftdIn } from "../base/weftd-process.ts";
 import { openKernel } from "../kernel/mod.ts";
 import type { Say } from "./model.ts";
@@ -181,38 +181,16 @@ function inTheWay(what: string, owner: string): EngineError {
 
 /** The process that listens on a TCP port, described for a person. */
 async function tcpListener(port: number): Promise<string | undefined> {
-  for (const table of ["/proc/net/tcp", "/proc/net/tcp6"]) {
-    for (const row of await socketRows(table)) {
-      if (row.port === port && row.state === "0A") return (await ownerOfSocket(row.inode)) ?? "another process";
-    }
-  }
-  return undefined;
+  const sockets = (await readSockets("tcp")).filter(({ local, isWaiting }) => isWaiting && local.port === port);
+  if (sockets.length === 0) return undefined;
+  const pid = await findHolder(sockets);
+  const holder = (await allProcesses()).find((one) => one.pid === pid);
+  return holder === undefined ? "another process" : nameOf(holder);
 }
 
 /** Whether a UDP port is in use. The kernel owns the socket of VXLAN, so it has a port but no process. */
 async function udpSocketExists(port: number): Promise<boolean> {
-  const rows = [...(await socketRows("/proc/net/udp")), ...(await socketRows("/proc/net/udp6"))];
-  return rows.some((row) => row.port === port);
-}
-
-async function socketRows(table: string): Promise<readonly { port: number; state: string; inode: string }[]> {
-  if (!existsSync(table)) return [];
-  const lines = (await readFile(table, "utf8")).trim().split("\n").slice(1);
-  return lines.map((line) => {
-    const fields = line.trim().split(/\s+/);
-    const port = Number.parseInt((fields[1] ?? "").split(":")[1] ?? "0", 16);
-    return { port, state: fields[3] ?? "", inode: fields[9] ?? "" };
-  });
-}
-
-async function ownerOfSocket(inode: string): Promise<string | undefined> {
-  for (const { pid, command } of await allProcesses()) {
-    for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
-      const target = await readlink(`/proc/${pid}/fd/${fd}`).catch(() => "");
-      if (target === `socket:[${inode}]`) return nameOf({ pid, command });
-    }
-  }
-  return undefined;
+  return (await readSockets("udp")).some(({ local }) => local.port === port);
 }
 
 async function engineName(): Promise<string> {

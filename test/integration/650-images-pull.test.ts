@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import { createServer, type IncomingHttpHeaders, request, type Server } from "node:http";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { freePort } from "../../src/base/testing-port.ts";
 import type { Progress } from "../../src/engine/mod.ts";
 import {
-  freePort,
   type ImagesWorld,
   lines,
   makeImage,

@@ -5,9 +5,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { freePort } from "../../src/base/testing-port.ts";
 import type { Progress } from "../../src/engine/mod.ts";
 import {
-  freePort,
   type ImagesWorld,
   lines,
   makeImage,

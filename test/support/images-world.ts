@@ -1,13 +1,13 @@
 import { execFileSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { pack } from "tar-stream";
 import { systemClock } from "../../src/base/clock.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { systemRandom } from "../../src/base/random.ts";
+import { freePort } from "../../src/base/testing-port.ts";
 import { type Containerd, openContainerd, startContainerd } from "../../src/engine/containerd/mod.ts";
 import { type ImagesDeps, openImages } from "../../src/engine/images/mod.ts";
 import type { ContainerRecord, EngineEvent, Images, Progress } from "../../src/engine/mod.ts";
@@ -139,15 +139,6 @@ export async function startRegistry(
 function bcrypt(password: string): string {
   const script = "print crypt($ARGV[0], q{$2b$04$4c8AqPzwQDr6wqQw/xBS.O})";
   return execFileSync("perl", ["-e", script, password], { encoding: "utf8" });
-}
-
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  if (address === null || typeof address === "string") throw new TypeError("no port");
-  return address.port;
 }
 
 /** An image that the test makes. Its layers are tars of the given files. */

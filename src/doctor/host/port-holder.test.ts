@@ -1,11 +1,20 @@
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { test } from "node:test";
-import { socketsOn } from "./port-holder.ts";
+import { findPortHolder } from "./port-holder.ts";
 
-test("finds sockets that wait on a port, and no connections to it", () => {
-  const head = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n";
-  const row = (local: string, state: string, inode: number) =>
-    `   0: ${local} 00000000:0000 ${state} 00000000:00000000 00:00000000 00000000     0        0 ${inode} 1 0\n`;
-  const table = head + row("00000000:1F90", "0A", 71) + row("0100007F:1F90", "01", 72) + row("00000000:0050", "0A", 73);
-  assert.deepEqual(socketsOn(table, 8080), ["71"]);
+const program = `
+process.title = "holder";
+const server = net.createServer().listen(0, "127.0.0.1", () => {
+  const client = net.connect(server.address().port, "127.0.0.1", () => {
+    console.log(server.address().port + " " + client.localPort);
+  });
+});`;
+
+test("finds the program that waits on a port, and none for the port of a connection", async () => {
+  using child = spawn(process.execPath, ["-e", program], { stdio: ["ignore", "pipe", "inherit"] });
+  const [listening, connected] = String(await once(child.stdout, "data")).split(/\s/);
+  assert.equal(await findPortHolder(`0.0.0.0:${listening}/tcp`), `holder (pid ${child.pid})`);
+  assert.equal(await findPortHolder(`0.0.0.0:${connected}/tcp`), undefined);
 });

@@ -3,7 +3,6 @@ import { describe, it } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import type { CauseCode } from "../causes.ts";
 import { judgePath, sharedNetwork } from "./judge.ts";
-import { countConnectionsTo, parseListeners } from "./listeners.ts";
 import type { Heard, LookedAt, Reach } from "./questions.ts";
 import type { End, Path } from "./step.ts";
 
@@ -229,26 +228,5 @@ describe("judgePath()", () => {
   it("says what it did not test", () => {
     const { checks } = judgePath({ ...healthy, shared: undefined, trip: undefined });
     assert.equal(checks.find(({ name }) => name === "packets")?.outcome, "untested");
-  });
-});
-
-describe("countConnectionsTo()", () => {
-  it("counts those of both families, in any state", () => {
-    const head = "  sl  local_address rem_address   st tx_queue rx_queue\n";
-    const four = `${head}   0: 0500000A:9999 0600000A:0050 01 0:0\n   1: 0500000A:9998 0600000A:0050 06 0:0\n`;
-    assert.equal(countConnectionsTo(`${four}   2: 0500000A:9997 0700000A:0050 01 0:0\n`, "10.0.0.6:80"), 2);
-    const own = "0000000000000000FFFF00000500000A:9999";
-    const six = `${head}   0: ${own} 0000000000000000FFFF00000600000A:0050 01 0:0\n`;
-    assert.equal(countConnectionsTo(six, "10.0.0.6:80"), 1);
-  });
-});
-
-describe("parseListeners()", () => {
-  it("reads listening sockets of both families", () => {
-    const head = "  sl  local_address rem_address   st tx_queue rx_queue\n";
-    const four = `${head}   0: 0100007F:1538 00000000:0000 0A 0:0\n   1: 0500000A:1538 0600000A:9999 01 0:0\n`;
-    assert.deepEqual(parseListeners(four), [{ address: "127.0.0.1", port: 5432 }]);
-    const six = `${head}   0: 00000000000000000000000000000000:0050 00000000000000000000000000000000:0000 0A 0:0\n`;
-    assert.deepEqual(parseListeners(six), [{ address: "::", port: 80 }]);
   });
 });

@@ -16,7 +16,7 @@ import {
 } from "../../network/mod.ts";
 import type { Swarm } from "../../swarm/mod.ts";
 import { netstatValue } from "../host/read.ts";
-import { parseListeners } from "./listeners.ts";
+import { readListeners } from "./listeners.ts";
 import type { Look, LookedAt } from "./questions.ts";
 
 export interface LookOptions {
@@ -159,11 +159,6 @@ function servicePorts({ request }: Endpoint): readonly number[] {
 
 async function readOverflows(pid: number): Promise<number> {
   return netstatValue((await readOr(`/proc/${pid}/net/netstat`)) ?? "", "TcpExt", "ListenOverflows");
-}
-
-async function readListeners(pid: number) {
-  const [four = "", six = ""] = await Promise.all(["tcp", "tcp6"].map((file) => readOr(`/proc/${pid}/net/${file}`)));
-  return [...parseListeners(four), ...parseListeners(six)];
 }
 
 async function readResolver(path: string): Promise<LookedAt["resolver"]> {

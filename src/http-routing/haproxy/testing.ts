@@ -2,11 +2,12 @@
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, openSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
+import { freePort } from "../../base/testing-port.ts";
 import { InsideDirectory } from "../../engine/mod.ts";
 import type { CrowdLimits } from "./crowds.ts";
 import { Haproxy } from "./haproxy.ts";
@@ -61,14 +62,6 @@ export async function startTestProxy(): Promise<TestProxy> {
       await rm(directory, { recursive: true, force: true });
     },
   };
-}
-
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 export function isListening(port: number): Promise<boolean> {

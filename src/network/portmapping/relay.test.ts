@@ -1,11 +1,12 @@
 // More connections to a published port than weftd has descriptors for: other containers are still reached.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { test } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import { withCrowd } from "../../base/testing-crowd.ts";
+import { freePort } from "../../base/testing-port.ts";
 import { openKernel } from "../../kernel/mod.ts";
 import { startRelay } from "./relay.ts";
 import { RelayedClients } from "./relayed-clients.ts";
@@ -27,14 +28,6 @@ function talk(port: number): Promise<ReturnType<typeof connect>> {
     socket.on("error", reject);
     socket.on("close", () => reject(new Error("the connection was closed")));
   });
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 const skip = process.getuid?.() === 0 ? false : "needs root";

@@ -1,0 +1,60 @@
+// Reads the kernel's tables of sockets: /proc/net/tcp, udp and their twins for IPv6.
+import { readdir, readFile, readlink } from "node:fs/promises";
+import { type IpAddress, ipFromBytes } from "./ip.ts";
+
+export interface SocketAddress {
+  readonly address: IpAddress;
+  readonly port: number;
+}
+
+export interface SocketRow {
+  readonly local: SocketAddress;
+  readonly remote: SocketAddress;
+  /** It listens (TCP), or has no peer (UDP). */
+  readonly isWaiting: boolean;
+  /** This is 0 if no process has the socket, as for a connection that has ended or is not accepted yet. */
+  readonly inode: number;
+}
+
+/** TCP_LISTEN and TCP_CLOSE of net/tcp_states.h. UDP uses the second for sockets without a peer. */
+const waitingStates = new Set(["0A", "07"]);
+
+/** The sockets of both families in a process's network namespace. A process that has ended has none. */
+export async function readSockets(protocol: string, pid: number | "self" = "self"): Promise<readonly SocketRow[]> {
+  const read = (name: string) => readFile(`/proc/${pid}/net/${name}`, "utf8").catch(() => "");
+  return (await Promise.all([read(protocol), read(`${protocol}6`)])).flatMap(parseSockets);
+}
+
+/** Pure. */
+export function parseSockets(table: string): readonly SocketRow[] {
+  // A table has few different addresses, each many times.
+  const addresses = new Map<string, IpAddress>();
+  const endOf = (text: string): SocketAddress => {
+    const [hex = "", port = ""] = text.split(":");
+    const address = addresses.get(hex) ?? parseAddress(hex);
+    addresses.set(hex, address);
+    return { address, port: Number.parseInt(port, 16) };
+  };
+  const lines = table.trim().split("\n").slice(1);
+  return lines.map((line) => {
+    const [, local = "", remote = "", state = "", , , , , , inode] = line.trim().split(/\s+/);
+    return { local: endOf(local), remote: endOf(remote), isWaiting: waitingStates.has(state), inode: Number(inode) };
+  });
+}
+
+/** An address consists of words of four bytes, which are little-endian on all processors that Weft supports. */
+function parseAddress(hex: string): IpAddress {
+  return ipFromBytes(Buffer.from(hex, "hex").swap32());
+}
+
+/** Finds another process that has one of the sockets. This is slow, because it looks at the files of every process. */
+export async function findHolder(sockets: readonly SocketRow[]): Promise<number | undefined> {
+  const links = new Set(sockets.map(({ inode }) => `socket:[${inode}]`));
+  if (links.size === 0) return undefined;
+  for (const pid of (await readdir("/proc")).map(Number).filter((pid) => pid > 0 && pid !== process.pid)) {
+    for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
+      if (links.has(await readlink(`/proc/${pid}/fd/${fd}`).catch(() => ""))) return pid;
+    }
+  }
+  return undefined;
+}
