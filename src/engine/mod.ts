@@ -76,6 +76,7 @@ export {
 } from "./images/mod.ts";
 export { ensureDataDirectory } from "./lifecycle/data-directory.ts";
 export { lostExit } from "./lifecycle/exit.ts";
+export { withLinkNames } from "./lifecycle/links.ts";
 export { mergeProcess } from "./lifecycle/merge.ts";
 export { pointOf as mountPointOf, refusePrivateDataRoot } from "./lifecycle/mounts.ts";
 export { containerCodec } from "./lifecycle/record.ts";

@@ -13,6 +13,7 @@ import {
   mountPointOf,
   parseContainerName,
   type Volume,
+  withLinkNames,
 } from "../engine/mod.ts";
 import { textSet } from "../wire/json/go-fields.ts";
 import type { DockerContainer } from "./formats/docker-files.ts";
@@ -34,11 +35,16 @@ type File = DockerContainer["file"];
  * parsed like the request of a client. Pure.
  * @throws {EngineError} in the words for that client if the container uses what weftd does not support.
  */
-export function convertContainer(container: DockerContainer, context: ContainerContext): ContainerRecord {
+export function convertContainer(
+  container: DockerContainer,
+  all: readonly DockerContainer[],
+  context: ContainerContext,
+): ContainerRecord {
   const { file } = container;
   const { spec: asked } = parseContainer(requestOf(container), currentVersion, { ...context, ...context.defaults });
   const { ExposedPorts } = file.Config;
-  const spec = { ...asked, rawConfig: { ...asked.rawConfig, ExposedPorts } };
+  const linked = withLinkNames(asked, (term) => nameOf(term, all));
+  const spec = { ...linked, rawConfig: { ...asked.rawConfig, ExposedPorts } };
   const hostname = file.Config.Hostname || shortId(file.ID);
   const image = { ...bareImage, exposedPorts: textSet.parse(ExposedPorts) };
   return {
@@ -56,6 +62,14 @@ export function convertContainer(container: DockerContainer, context: ContainerC
     restartCount: file.RestartCount,
     ...(file.HasBeenManuallyStopped && !context.ran.has(file.ID) ? { stoppedByUser: true } : {}),
   };
+}
+
+/** Docker keeps a link as the user wrote it: with a name, an id or its beginning. */
+function nameOf(term: string, containers: readonly DockerContainer[]): string | undefined {
+  const name = term.startsWith("/") ? term : `/${term}`;
+  const found =
+    containers.find(({ file }) => file.Name === name) ?? containers.find(({ file }) => file.ID.startsWith(term));
+  return found?.file.Name.slice(1);
 }
 
 const bareImage = {

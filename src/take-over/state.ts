@@ -58,7 +58,7 @@ export async function convertAll(root: string, context: Omit<ContainerContext, "
         ({ Type, Driver }) => Type === "volume" && !["", "local"].includes(Driver),
       );
       if (plugin !== undefined) throw new Error(`its volume ${plugin.Name} needs the plugin ${plugin.Driver}`);
-      containers.push({ from, record: convertContainer(from, { ...context, volumes: byName }) });
+      containers.push({ from, record: convertContainer(from, read.containers, { ...context, volumes: byName }) });
     } catch (error) {
       left.push({ what: `container ${from.file.Name.replace(/^\//, "")}`, why: messageOf(error) });
     }

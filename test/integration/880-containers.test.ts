@@ -173,6 +173,17 @@ test("containers and their networks", async (t) => {
       assert.doesNotMatch(unknown.output, /Unable to find image/);
     });
 
+    await t.test("a link to a removed container does not lead to one whose id begins with that name", async () => {
+      const name = (await lab.ok(1, "run", "-d", "-e", "WORD=secret", "toolbox", "sleep", "1000")).slice(0, 6);
+      await lab.ok(1, "create", "--name", name, "toolbox");
+      await lab.ok(1, "create", "--name", "linking", "--link", `${name}:other`, "toolbox", "env");
+      await lab.ok(1, "rm", name);
+      const environment = await lab.ok(1, "start", "-a", "linking");
+      assert.match(environment, /^HOSTNAME=/m);
+      assert.doesNotMatch(environment, /OTHER_/);
+      await lab.ok(1, "rm", "-f", "linking", name);
+    });
+
     await t.test("--link on a user-defined network is an alias for the one who asked", async () => {
       const alone = ["--network", "front", "--link", "server:only-mine"];
       assert.match(await once(lab, alone, "ping -c1 -W2 only-mine"), /1 packets received/);

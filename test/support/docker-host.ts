@@ -14,7 +14,7 @@ export const tenContainers = `set -e
     sh -c 'trap exit TERM; mkdir -p /www; echo hello | tee /www/index.html; httpd -f -p 80 -h /www & wait'
   docker network connect --alias second two web
   docker run -d --name anonymous -v /files toolbox sh -c 'echo here > /files/one; ${waits}'
-  docker run -d --name linked --link anonymous:db toolbox
+  docker run -d --name linked --link "$(docker ps -qf name=anonymous | cut -c1-8):db" toolbox
   docker run -d --name joined --network container:web app:1
   docker run -d --name on-host --network host --pid host --uts host --log-driver gelf --log-opt gelf-address=udp://127.0.0.1:12201 app:1
   docker run -d --name client --restart always -v /var/run/docker.sock:/var/run/docker.sock app:1

@@ -67,7 +67,8 @@ export async function createContainer(
     host: { ...options, pidMode: idOf(options.pidMode), ipcMode: idOf(options.ipcMode) },
   };
   const host = context.host();
-  const spec = checkedForHost(withLinkNames(asked, context.directory), {
+  const nameOf = (term: string) => context.directory.lookUp(term)?.record.name;
+  const spec = checkedForHost(withLinkNames(asked, nameOf), {
     cgroups: cgroupFacts(),
     cgroupDriver: context.cgroupDriverFor(asked.host.cgroupParent),
   });

@@ -46,7 +46,7 @@ export class ContainerDirectory {
     const [, name = "", alias] = /^([^/]+)\/([^/]+)$/.exec(path) ?? [];
     const other = this.#byId.get(this.#names.get(name) ?? "");
     const link = other && linksOf(other.record.spec).find((one) => one.alias === alias);
-    return link && this.lookUp(link.term);
+    return link && this.linked(link.term);
   }
 
   /** The same as `find`, but undefined if the container is missing or the prefix ambiguous. */
@@ -57,6 +57,15 @@ export class ContainerDirectory {
       if (error instanceof EngineError) return undefined;
       throw error;
     }
+  }
+
+  /**
+   * The container that a stored link leads to. The name of a removed one, such as `db`, must not find another whose id
+   * begins so. Links that came from Docker may have an id instead of a name.
+   */
+  linked(term: string): LiveContainer | undefined {
+    const named = this.#byId.get(this.#names.get(term.replace(/^\//, "")) ?? "");
+    return named ?? (/^[0-9a-f]{12,}$/.test(term) ? this.lookUp(term) : undefined);
   }
 
   ownerOf(name: string): string | undefined {

@@ -14,13 +14,13 @@ interface ResolvedLink {
 
 interface LinkContext {
   readonly networks: Pick<ContainerNetworks, "defaultBridgeAddress">;
-  readonly directory: Pick<ContainerDirectory, "lookUp">;
+  readonly directory: Pick<ContainerDirectory, "linked">;
 }
 
 /** @throws {EngineError} `invalid` if a linked container does not exist or has no address of its own. */
-export function checkLinks(spec: ContainerSpec, directory: Pick<ContainerDirectory, "lookUp">): void {
+export function checkLinks(spec: ContainerSpec, directory: Pick<ContainerDirectory, "linked">): void {
   for (const { term } of linksOf(spec)) {
-    const other = directory.lookUp(term)?.record;
+    const other = directory.linked(term)?.record;
     // compat: the code is not `not-found`, because that would make the CLI pull the image.
     if (other === undefined) {
       throw new EngineError("invalid", `could not get container for ${term}: No such container: ${term}`);
@@ -44,7 +44,7 @@ export function refuseStoppedLinks(record: ContainerRecord, context: LinkContext
   if (!isOnDefaultBridge(record.spec)) return;
   const resolved = new Set(resolveLinks(record, context).map(({ alias }) => alias));
   for (const { term, alias } of linksOf(record.spec)) {
-    const other = context.directory.lookUp(term)?.record;
+    const other = context.directory.linked(term)?.record;
     if (other === undefined || resolved.has(alias)) continue;
     if (other.state.kind === "running") {
       // compat:
@@ -90,9 +90,9 @@ function isImplied(variable: string, record: ContainerRecord): boolean {
   return variable === `HOSTNAME=${record.hostname}` || variable === "TERM=xterm";
 }
 
-/** The specification with the names of linked containers, for display. */
-export function withLinkNames(spec: ContainerSpec, directory: Pick<ContainerDirectory, "lookUp">): ContainerSpec {
-  const links = linksOf(spec).map(({ term, alias }) => `${directory.lookUp(term)?.record.name ?? term}:${alias}`);
+/** The specification as it is stored: its links have the containers' names, also where the user gave an id. */
+export function withLinkNames(spec: ContainerSpec, nameOf: (term: string) => string | undefined): ContainerSpec {
+  const links = linksOf(spec).map(({ term, alias }) => `${nameOf(term) ?? term}:${alias}`);
   return links.length === 0 ? spec : { ...spec, host: { ...spec.host, links } };
 }
 
@@ -130,7 +130,7 @@ function isOnDefaultBridge({ endpoints }: ContainerSpec): boolean {
 function resolveLinks(record: ContainerRecord, { networks, directory }: LinkContext): readonly ResolvedLink[] {
   if (!isOnDefaultBridge(record.spec)) return [];
   return linksOf(record.spec).flatMap(({ term, alias }): readonly ResolvedLink[] => {
-    const other = directory.lookUp(term)?.record;
+    const other = directory.linked(term)?.record;
     if (other?.sandboxId === undefined || other.state.kind !== "running") return [];
     const address = networks.defaultBridgeAddress(other.id);
     return address === undefined ? [] : [{ alias, other, address }];

@@ -10,7 +10,7 @@ function containerWith(id: string, networkMode: string, links: readonly string[]
 
 function orderOf(...containers: readonly LiveContainer[]): string {
   const lookUp = (term: string) => containers.find(({ id }) => id === term);
-  return neededFirst(containers, { lookUp })
+  return neededFirst(containers, { lookUp, linked: lookUp })
     .map(({ id }) => id)
     .join(" ");
 }

@@ -8,14 +8,14 @@ const prefix = "container:";
 /** The containers that must run before this one starts: owners of shared namespaces, and linked containers. */
 export function neededBy(
   { spec }: ContainerRecord,
-  directory: Pick<ContainerDirectory, "lookUp">,
+  directory: Pick<ContainerDirectory, "linked" | "lookUp">,
 ): readonly LiveContainer[] {
   const modes = [spec.networkMode, spec.host.ipcMode, spec.host.pidMode];
-  const terms = [
-    ...modes.filter((mode) => mode.startsWith(prefix)).map((mode) => mode.slice(prefix.length)),
-    ...linksOf(spec).map(({ term }) => term),
+  const owners = modes.filter((mode) => mode.startsWith(prefix)).map((mode) => mode.slice(prefix.length));
+  return [
+    ...owners.flatMap((term) => directory.lookUp(term) ?? []),
+    ...linksOf(spec).flatMap(({ term }) => directory.linked(term) ?? []),
   ];
-  return terms.flatMap((term) => directory.lookUp(term) ?? []);
 }
 
 /**
@@ -23,7 +23,7 @@ export function neededBy(
  */
 export function neededFirst(
   containers: readonly LiveContainer[],
-  directory: Pick<ContainerDirectory, "lookUp">,
+  directory: Pick<ContainerDirectory, "linked" | "lookUp">,
 ): readonly LiveContainer[] {
   const left = new Set(containers);
   const ordered: LiveContainer[] = [];

@@ -15,7 +15,7 @@ import { linkedHosts } from "./links.ts";
 export function sandboxRequest(
   container: LiveContainer,
   networks: ContainerNetworks,
-  directory: Pick<ContainerDirectory, "lookUp">,
+  directory: Pick<ContainerDirectory, "linked">,
 ): SandboxRequest {
   const { record } = container;
   const { spec } = record;

@@ -50,7 +50,7 @@ export interface StepContext extends HoldContext {
   /** An empty directory where helpers mount files. These mounts are invisible to other processes. */
   readonly scratchDirectory: string;
   /** The other containers, for shared namespaces. */
-  readonly directory: Pick<ContainerDirectory, "find" | "lookUp" | "writes">;
+  readonly directory: Pick<ContainerDirectory, "find" | "linked" | "writes">;
   readonly sandboxRequest: (container: LiveContainer) => SandboxRequest;
 }
 
