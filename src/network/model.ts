@@ -67,6 +67,8 @@ export interface Network {
 export interface EndpointRequest {
   /** The network's name, id or id prefix, as the user typed it. */
   readonly network: string;
+  /** Set if `network` was a name when the request was stored. */
+  readonly isByName?: true;
   readonly ipv4: IpAddress | undefined;
   readonly ipv6: IpAddress | undefined;
   readonly mac: MacAddress | undefined;
@@ -78,6 +80,11 @@ export interface EndpointRequest {
   readonly linkLocal?: readonly IpAddress[];
   /** Set for a service's task: the manager has assigned its addresses. */
   readonly task?: TaskEndpoint;
+}
+
+/** The name of a removed network, such as `db`, also finds one whose id begins so. The request does not mean that. */
+export function isMeant({ network: term, isByName }: EndpointRequest, found: Network | undefined): found is Network {
+  return found !== undefined && (isByName !== true || found.spec.name === term);
 }
 
 /** A request for an endpoint with default settings. */

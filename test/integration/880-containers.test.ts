@@ -184,6 +184,27 @@ test("containers and their networks", async (t) => {
       await lab.ok(1, "rm", "-f", "linking", name);
     });
 
+    await t.test("a removed network is not replaced by one whose id begins with its name", async () => {
+      const name = (await lab.ok(1, "network", "create", "stranger")).slice(0, 6);
+      await lab.ok(1, "create", "--name", "by-id", "--network", name, "toolbox", "true");
+      await lab.ok(1, "network", "create", name);
+      await lab.ok(1, "create", "--name", "created", "--network", name, "toolbox", "true");
+      await lab.ok(1, "create", "--name", "connected", "--network", "front", "toolbox", "true");
+      await lab.ok(1, "network", "connect", name, "connected");
+      await lab.ok(1, "network", "rm", name);
+      for (const container of ["created", "connected"]) {
+        assert.match((await lab.docker(1, "start", container)).output, new RegExp(`network ${name} not found`));
+        assert.doesNotMatch(await lab.ok(1, "inspect", container), /stranger/);
+      }
+      await lab.ok(1, "start", "-a", "by-id");
+      await lab.ok(1, "network", "disconnect", name, "connected");
+      await lab.ok(1, "start", "-a", "connected");
+      await lab.ok(1, "network", "create", name);
+      await lab.ok(1, "start", "-a", "created");
+      await lab.ok(1, "rm", "by-id", "created", "connected");
+      await lab.ok(1, "network", "rm", name, "stranger");
+    });
+
     await t.test("--link on a user-defined network is an alias for the one who asked", async () => {
       const alone = ["--network", "front", "--link", "server:only-mine"];
       assert.match(await once(lab, alone, "ping -c1 -W2 only-mine"), /1 packets received/);

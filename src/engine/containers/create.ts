@@ -24,6 +24,7 @@ import type { ContainerRecord, ContainerSpec, ImageToRun, MountPoint } from "../
 import type { HostFacts } from "../runtime-spec/spec.ts";
 import { volumesAmong } from "../volumes/model.ts";
 import type { HostVolumes } from "../volumes/open.ts";
+import { withNamesMarked } from "./network-changes.ts";
 import { shownConfig } from "./shown-config.ts";
 import { checkedForHost } from "./validate.ts";
 
@@ -75,7 +76,7 @@ export async function createContainer(
   checkJoined(spec, context.directory);
   checkLinks(spec, context.directory);
   const image = await context.images.toRun(spec.image);
-  const merged = withImage(spec, image);
+  const merged = await withNamesMarked(context.networks, withImage(spec, image));
   await checkNetworks(context.networks, merged);
   const hostname = hostnameOf(context, spec, id, host);
   const process = mergeProcess(spec, image.config, hostname);

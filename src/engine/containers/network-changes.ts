@@ -1,5 +1,5 @@
 import { EngineError } from "../../base/errors.ts";
-import type { ContainerNetworks, EndpointRequest, Network } from "../../network/mod.ts";
+import { type ContainerNetworks, type EndpointRequest, type Network, predefinedNames } from "../../network/mod.ts";
 import { endpointsOf } from "../lifecycle/sandbox-request.ts";
 import type { ContainerRecord, ContainerSpec } from "../model.ts";
 
@@ -35,7 +35,7 @@ export async function connectNetwork(
       `endpoint with name ${container.name} already exists in network ${network?.spec.name ?? request.network}`,
     );
   }
-  const endpoints = [...before, request];
+  const endpoints = [...before, toStore(request, network)];
   // An unknown network may belong to the swarm. `check` accepts it on nodes that do not know all networks.
   if (network === undefined || container.state.kind !== "running" || container.sandboxId === undefined) {
     await networks.check({ mode: "private", endpoints, publish: container.spec.host.publish });
@@ -48,6 +48,20 @@ export async function connectNetwork(
     await save({ endpoints: container.spec.endpoints });
     throw error;
   }
+}
+
+/** The specification of a new container, in which each endpoint tells whether it has its network's name. */
+export async function withNamesMarked(networks: ContainerNetworks, spec: ContainerSpec): Promise<ContainerSpec> {
+  const endpoints = await Promise.all(
+    endpointsOf(spec).map(async (request) => toStore(request, await tryFind(networks, request.network))),
+  );
+  return endpoints.some(({ isByName }) => isByName) ? { ...spec, endpoints } : spec;
+}
+
+/** Predefined networks need no mark, because they cannot be removed. */
+function toStore(request: EndpointRequest, network: Network | undefined): EndpointRequest {
+  const isByName = network?.spec.name === request.network && !predefinedNames.has(request.network);
+  return isByName ? { ...request, isByName } : request;
 }
 
 /** Replaces the settings for a network. It keeps its position, because the first one gives the default route. */

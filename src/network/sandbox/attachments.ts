@@ -2,7 +2,8 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import { type Cidr, familyOf } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
-import type { Endpoint, EndpointRequest, Network } from "../model.ts";
+import { noSuchNetwork } from "../catalogue/lookup.ts";
+import { type Endpoint, type EndpointRequest, isMeant, type Network } from "../model.ts";
 import { isNodePart, isOfSwarm } from "../scope.ts";
 import type { SwarmNetworks } from "../swarm.ts";
 import { checkEndpoint } from "./check-endpoint.ts";
@@ -51,7 +52,8 @@ export class Attachments {
   async resolve(live: Live, request: EndpointRequest, signal: AbortSignal): Promise<Resolved> {
     if (request.task !== undefined) return this.#resolveTask(live, request, request.task.addresses);
     const { catalogue, swarm } = this.#deps;
-    const known = this.#deps.findNetwork(request.network);
+    const found = this.#deps.findNetwork(request.network);
+    const known = isMeant(request, found) ? found : undefined;
     if (known !== undefined) {
       checkEndpoint(known, request);
       const kept = catalogue.endpointsOf(live.id).find((endpoint) => endpoint.networkId === known.id);
@@ -60,7 +62,7 @@ export class Attachments {
         return { request, network: known, kept, attachment: undefined };
       }
     }
-    if (swarm().role === "none") throw new EngineError("not-found", `network ${request.network} not found`); // compat:
+    if (swarm().role === "none") throw noSuchNetwork(request.network);
     const addresses = [request.ipv4, request.ipv6].filter((address) => address !== undefined);
     const target = known?.id ?? request.network;
     const { containerId, containerName: name } = live.request;
@@ -73,6 +75,10 @@ export class Attachments {
     if (network === undefined) {
       await this.detach(live, given.attachmentId);
       throw new EngineError("internal", `network ${request.network} was not installed on this node`);
+    }
+    if (!isMeant(request, network)) {
+      await this.detach(live, given.attachmentId);
+      throw noSuchNetwork(request.network);
     }
     const kept = catalogue
       .endpointsOf(live.id)
@@ -91,7 +97,7 @@ export class Attachments {
     const { catalogue } = this.#deps;
     const id = this.#deps.findNetwork(request.network)?.id;
     const network = id === undefined ? undefined : catalogue.network(id);
-    if (network === undefined) throw new EngineError("not-found", `network ${request.network} not found`); // compat:
+    if (network === undefined) throw noSuchNetwork(request.network);
     if (isNodePart(network)) {
       const kept = catalogue.endpointsOf(live.id).find(({ networkId }) => networkId === network.id);
       return { request, network, kept, attachment: undefined };
