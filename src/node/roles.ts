@@ -105,11 +105,13 @@ export async function becomeManager(
   const { program } = etcdOf(options);
   const { etcd } = await abilityToManage(program);
   const asking = { ...options, address: addressOf(member), etcd, managers: member.managers, credentials };
-  const { ring, token } = await askToEnlist(asking, signal);
+  const { ring, token, leader } = await askToEnlist(asking, signal);
   // If the swarm is dockerd's, askToEnlist fails. That error matters more than a missing etcd, so etcd is checked after
   // it.
   if (etcd === "") await checkEtcd(program);
-  await own.copy(member, { credentials, ring, token }, signal);
+  // The managers that this node knows may stand by, and then serve no records.
+  const managers = leader === "" ? member.managers : [...member.managers, { nodeId: "", address: leader }];
+  await own.copy({ ...member, managers }, { credentials, ring, token }, signal);
 }
 
 /** Whether the error means that the managers run dockerd, not Weft. */

@@ -16,6 +16,7 @@ import type { InitRequest, JoinRequest } from "../swarm/swarm.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine } from "./mod.ts";
 
 const forever = new AbortController().signal;
+export const realEtcd = fileURLToPath(new URL("../../.weft/tools/etcd/usr/bin/etcd", import.meta.url));
 
 /** A daemon's swarm on a loopback address. Its network room and gossip only record calls. */
 export interface TestNode extends AsyncDisposable {
@@ -47,6 +48,8 @@ export interface TestNode extends AsyncDisposable {
 export interface TestNodeOptions {
   /** The engine that runs tasks; without it they wait for one. */
   readonly engine?: TaskEngine;
+  /** A program to run instead of etcd. */
+  readonly etcd?: string;
   /** Labels of the engine, which the node reports of itself. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
@@ -110,7 +113,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
           gossipOptions.push(options);
           return recordedGossip(gossipJoins);
         },
-        etcd: fileURLToPath(new URL("../../.weft/tools/etcd/usr/bin/etcd", import.meta.url)),
+        etcd: options.etcd ?? realEtcd,
         hostname: `host-${ip}`,
         engineVersion: "0.1.0",
         labels: options.labels ?? { test: "yes" },

@@ -1,9 +1,19 @@
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Secret } from "../../src/base/secret.ts";
-import { eventually, initRequest, joinRequest, openTestNode, overlay, type TestNode } from "../../src/node/testing.ts";
+import {
+  eventually,
+  initRequest,
+  joinRequest,
+  openTestNode,
+  overlay,
+  realEtcd,
+  type TestNode,
+} from "../../src/node/testing.ts";
 import { type ClusterSpec, type NodeSpec, ServiceSpecSchema } from "../../src/wire/gen/swarm_specs_pb.ts";
 import {
   type CAConfig,
@@ -229,4 +239,21 @@ it("a standby goes on alone when told to, after the only voter was lost", async 
     const { status } = await standby.swarm.findNode(`host-${lost.ip}`);
     return status?.state === NodeStatus_State.READY;
   });
+});
+
+it("a manager that joins through a standby does not wait until that one votes", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "weft-idle-etcd-"));
+  const etcd = join(directory.path, "etcd");
+  await writeFile(etcd, `#!/bin/sh\n[ "$1" = --version ] && exec '${realEtcd}' "$1"\nexec sleep 600\n`, {
+    mode: 0o755,
+  });
+  await using leader = await openTestNode("127.0.35.11");
+  await using standby = await openTestNode("127.0.35.12", { etcd });
+  await using newcomer = await openTestNode("127.0.35.13");
+  await leader.swarm.init(initRequest(leader.ip), signal);
+  await leader.swarm.control().createService(spec("before"));
+  const { tokens } = await leader.swarm.inspect();
+  await standby.swarm.join(joinRequest(standby.ip, `${leader.ip}:2377`, tokens.manager), signal);
+  await newcomer.swarm.join(joinRequest(newcomer.ip, `${standby.ip}:2377`, tokens.manager), signal);
+  assert.equal((await newcomer.swarm.control().services()).length, 1);
 });

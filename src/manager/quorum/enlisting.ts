@@ -37,7 +37,8 @@ export async function enlist(
       if (node !== undefined && node.managerStatus?.addr !== address) draft.put("node", withAddress(node, address));
     }
   });
-  return create(EnlistedSchema, { ring: encodeGift(keys.gift(unlockKeyOf(objects.cluster()))), token: quorum.token });
+  const ring = encodeGift(keys.gift(unlockKeyOf(objects.cluster())));
+  return create(EnlistedSchema, { ring, token: quorum.token, leader: here.address });
 }
 
 /**

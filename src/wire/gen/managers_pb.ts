@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file managers.proto.
  */
 export const file_managers: GenFile = /*@__PURE__*/
-  fileDesc("Cg5tYW5hZ2Vycy5wcm90bxIEd2VmdCIrCghRdWVzdGlvbhIMCgRuYW1lGAEgASgJEhEKCWFyZ3VtZW50cxgCIAEoCSJFCgZBbnN3ZXISDQoFdmFsdWUYASABKAkSDAoEY29kZRgCIAEoCRIPCgdtZXNzYWdlGAMgASgJEg0KBWluZGV4GAQgASgEIisKCkVubGlzdG1lbnQSDwoHYWRkcmVzcxgBIAEoCRIMCgRldGNkGAIgASgJIicKCEVubGlzdGVkEgwKBHJpbmcYASABKAwSDQoFdG9rZW4YAiABKAkiIAoNRXBvY2hRdWVzdGlvbhIPCgdhZGRyZXNzGAEgASgJIl8KBUVwb2NoEg0KBWVwb2NoGAEgASgEEgoKAmJ5GAIgASgJEhIKCmlzX3JlbW92ZWQYAyABKAgSEAoIYWxvbmVfbXMYBCABKAQSFQoNZGVtb3RlZF9pbmRleBgFIAEoBCIJCgdVbmhlYXJkMowBCghNYW5hZ2VycxIlCgNBc2sSDi53ZWZ0LlF1ZXN0aW9uGgwud2VmdC5BbnN3ZXIwARIqCgZFbmxpc3QSEC53ZWZ0LkVubGlzdG1lbnQaDi53ZWZ0LkVubGlzdGVkEi0KCVRlbGxFcG9jaBITLndlZnQuRXBvY2hRdWVzdGlvbhoLLndlZnQuRXBvY2hiBnByb3RvMw");
+  fileDesc("Cg5tYW5hZ2Vycy5wcm90bxIEd2VmdCIrCghRdWVzdGlvbhIMCgRuYW1lGAEgASgJEhEKCWFyZ3VtZW50cxgCIAEoCSJFCgZBbnN3ZXISDQoFdmFsdWUYASABKAkSDAoEY29kZRgCIAEoCRIPCgdtZXNzYWdlGAMgASgJEg0KBWluZGV4GAQgASgEIisKCkVubGlzdG1lbnQSDwoHYWRkcmVzcxgBIAEoCRIMCgRldGNkGAIgASgJIjcKCEVubGlzdGVkEgwKBHJpbmcYASABKAwSDQoFdG9rZW4YAiABKAkSDgoGbGVhZGVyGAMgASgJIiAKDUVwb2NoUXVlc3Rpb24SDwoHYWRkcmVzcxgBIAEoCSJfCgVFcG9jaBINCgVlcG9jaBgBIAEoBBIKCgJieRgCIAEoCRISCgppc19yZW1vdmVkGAMgASgIEhAKCGFsb25lX21zGAQgASgEEhUKDWRlbW90ZWRfaW5kZXgYBSABKAQiCQoHVW5oZWFyZDKMAQoITWFuYWdlcnMSJQoDQXNrEg4ud2VmdC5RdWVzdGlvbhoMLndlZnQuQW5zd2VyMAESKgoGRW5saXN0EhAud2VmdC5Fbmxpc3RtZW50Gg4ud2VmdC5Fbmxpc3RlZBItCglUZWxsRXBvY2gSEy53ZWZ0LkVwb2NoUXVlc3Rpb24aCy53ZWZ0LkVwb2NoYgZwcm90bzM");
 
 /**
  * @generated from message weft.Question
@@ -119,6 +119,13 @@ export type Enlisted = Message<"weft.Enlisted"> & {
    * @generated from field: string token = 2;
    */
   token: string;
+
+  /**
+   * host:port of the leader, whose member of etcd serves the records; empty from earlier releases.
+   *
+   * @generated from field: string leader = 3;
+   */
+  leader: string;
 };
 
 /**
