@@ -21,7 +21,7 @@ export { assignPools } from "./ipam/addresses.ts";
 export { globalDefaultPools, ipam } from "./ipam/mod.ts";
 export { predefinedNames } from "./local/check-spec.ts";
 export type * from "./model.ts";
-export { isMeant, plainEndpoint } from "./model.ts";
+export { ifMeant, plainEndpoint } from "./model.ts";
 export type { NetworkMember, Networks } from "./networks.ts";
 export type { NodeNetworks } from "./node.ts";
 export { type NetworkRoom, openNetworks } from "./open.ts";

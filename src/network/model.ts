@@ -83,8 +83,8 @@ export interface EndpointRequest {
 }
 
 /** The name of a removed network, such as `db`, also finds one whose id begins so. The request does not mean that. */
-export function isMeant({ network: term, isByName }: EndpointRequest, found: Network | undefined): found is Network {
-  return found !== undefined && (isByName !== true || found.spec.name === term);
+export function ifMeant({ network, isByName }: EndpointRequest, found: Network | undefined): Network | undefined {
+  return isByName && found?.spec.name !== network ? undefined : found;
 }
 
 /** A request for an endpoint with default settings. */

@@ -245,6 +245,12 @@ test("containers and their networks", async (t) => {
       assert.equal(result.code, 125);
       assert.match(result.output, /network nosuch not found/);
       assert.doesNotMatch(result.output, /Unable to find image|pull/i);
+      const overlay = ["network", "create", "-d", "overlay", "--attachable"];
+      const name = (await lab.ok(1, ...overlay, "stranger")).slice(0, 6);
+      await lab.ok(1, ...overlay, name);
+      await lab.ok(1, "create", "--name", "orphan", "--network", name, "toolbox", "true");
+      await lab.ok(1, "network", "rm", name);
+      assert.match((await lab.docker(1, "start", "orphan")).output, new RegExp(`network ${name} not found`));
       await lab.ok(1, "swarm", "leave", "--force");
     });
   });

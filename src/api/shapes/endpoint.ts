@@ -3,7 +3,7 @@ import {
   type Endpoint,
   type EndpointRequest,
   gatewayBridgeName,
-  isMeant,
+  ifMeant,
   type Network,
   type PortBinding,
   plainEndpoint,
@@ -24,8 +24,7 @@ export function endpointSettings(record: ContainerRecord, facts: NetworkFacts): 
   if (record.spec.networkMode.startsWith("container:")) return out;
   const started = record.state.kind !== "created";
   for (const request of requestsOf(record)) {
-    const found = facts.findNetwork(request.network);
-    const network = isMeant(request, found) ? found : undefined;
+    const network = ifMeant(request, facts.findNetwork(request.network));
     // compat: Docker fills in the network's id at the first start.
     out[network?.spec.name ?? request.network] = settings(record, request, {
       networkId: started || facts.version < 44 ? (network?.id ?? "") : "",

@@ -3,7 +3,7 @@ import { type Cidr, familyOf } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import { noSuchNetwork } from "../catalogue/lookup.ts";
-import { type Endpoint, type EndpointRequest, isMeant, type Network } from "../model.ts";
+import { type Endpoint, type EndpointRequest, ifMeant, type Network } from "../model.ts";
 import { isNodePart, isOfSwarm } from "../scope.ts";
 import type { SwarmNetworks } from "../swarm.ts";
 import { checkEndpoint } from "./check-endpoint.ts";
@@ -52,8 +52,7 @@ export class Attachments {
   async resolve(live: Live, request: EndpointRequest, signal: AbortSignal): Promise<Resolved> {
     if (request.task !== undefined) return this.#resolveTask(live, request, request.task.addresses);
     const { catalogue, swarm } = this.#deps;
-    const found = this.#deps.findNetwork(request.network);
-    const known = isMeant(request, found) ? found : undefined;
+    const known = ifMeant(request, this.#deps.findNetwork(request.network));
     if (known !== undefined) {
       checkEndpoint(known, request);
       const kept = catalogue.endpointsOf(live.id).find((endpoint) => endpoint.networkId === known.id);
@@ -76,7 +75,7 @@ export class Attachments {
       await this.detach(live, given.attachmentId);
       throw new EngineError("internal", `network ${request.network} was not installed on this node`);
     }
-    if (!isMeant(request, network)) {
+    if (ifMeant(request, network) === undefined) {
       await this.detach(live, given.attachmentId);
       throw noSuchNetwork(request.network);
     }
