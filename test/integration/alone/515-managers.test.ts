@@ -1,10 +1,11 @@
+// All managers here share one process, and a leader must renew its lease in time. So this file runs alone.
 import assert from "node:assert/strict";
 import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { Secret } from "../../src/base/secret.ts";
+import { Secret } from "../../../src/base/secret.ts";
 import {
   eventually,
   initRequest,
@@ -13,14 +14,14 @@ import {
   overlay,
   realEtcd,
   type TestNode,
-} from "../../src/node/testing.ts";
-import { type ClusterSpec, type NodeSpec, ServiceSpecSchema } from "../../src/wire/gen/swarm_specs_pb.ts";
+} from "../../../src/node/testing.ts";
+import { type ClusterSpec, type NodeSpec, ServiceSpecSchema } from "../../../src/wire/gen/swarm_specs_pb.ts";
 import {
   type CAConfig,
   EncryptionConfigSchema,
   NodeRole,
   NodeStatus_State,
-} from "../../src/wire/gen/swarm_types_pb.ts";
+} from "../../../src/wire/gen/swarm_types_pb.ts";
 
 const signal = new AbortController().signal;
 const ips = ["127.0.35.1", "127.0.35.2", "127.0.35.3"];
