@@ -15,7 +15,7 @@ function chosen(...words: readonly string[]) {
 
 test("without words the first tier runs, and nothing that needs a virtual machine", () => {
   const { names, files } = chosen();
-  assert.deepEqual(names, ["check", "unit", "simulation", "integration"]);
+  assert.deepEqual(names, ["check", "unit", "simulation", "integration", "alone"]);
   assert.equal(files.filter((file) => file.startsWith("test/integration")).length, firstTier.length - 1);
 });
 
