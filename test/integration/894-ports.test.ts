@@ -144,11 +144,14 @@ test("published ports", async (t) => {
     });
 
     await t.test("a thousand ports by one container: no process each, and all of them answer", async () => {
-      const count = async () => (await lab.inHost(1, "sh", "-c", "ls /proc | grep -c '^[0-9]'")).stdout.trim();
+      // Other tests start processes too, but none in this host's network namespace.
+      const processes = `ip netns pids ${lab.host(1).namespace} | wc -l`;
+      const count = () => Number(execFileSync("sh", ["-c", processes], { encoding: "utf8" }));
       await run(lab, "one", "-p", "18080:80");
-      const before = Number(await count());
+      const before = count();
+      assert.ok(before > 0, "weftd is counted");
       await run(lab, "thousand", "-p", "20000-20999:20000-20999", "-p", "20000-20999:20000-20999/udp");
-      assert.ok(Number(await count()) - before < 20, "processes");
+      assert.ok(count() - before < 20, "processes");
       assert.equal((await ports(lab, "thousand")).length, 4000);
       await lab.ok(1, "exec", "-d", "thousand", "httpd", "-p", "20999", "-h", "/etc");
       await eventually(
