@@ -7,12 +7,23 @@ import { systemClock } from "../../base/clock.ts";
 import { parseClusterStore } from "../settings.ts";
 import { openKv } from "./open.ts";
 
-/** Reads a key from an etcd whose gateway answers every call of the API v3 with this error. */
-async function readFrom(etcd: { readonly hasV2: boolean; readonly error: string }) {
+const onlyV3 = JSON.stringify({
+  header: { revision: "1" },
+  kvs: [{ key: btoa("a/"), value: btoa("v3"), mod_revision: "1" }],
+});
+
+/**
+ * Reads a key from an etcd whose gateway answers the first `failures` calls of the API v3 with this error. In v3 every
+ * key has the value `v3`, and v2 is empty.
+ */
+async function readFrom(etcd: { readonly hasV2: boolean; readonly error: string; readonly failures?: number }) {
+  let { failures = Number.POSITIVE_INFINITY } = etcd;
   await using server = createServer(({ url = "" }, response) => {
     if (url === "/version") response.end('{"etcdserver":"3.5.16"}');
-    else if (url.startsWith("/v3/")) response.writeHead(503).end(JSON.stringify({ error: etcd.error }));
-    else response.writeHead(404).end(etcd.hasV2 ? '{"errorCode":100}' : "404 page not found");
+    else if (!url.startsWith("/v3/"))
+      response.writeHead(404).end(etcd.hasV2 ? '{"errorCode":100}' : "404 page not found");
+    else if (failures-- > 0) response.writeHead(503).end(JSON.stringify({ error: etcd.error }));
+    else response.end(onlyV3);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const store = `etcd://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -38,6 +49,12 @@ for (const error of [
     await assert.rejects(readFrom({ hasV2: false, error }), { code: "unsupported", message: /for clients too/ });
   });
 }
+
+test("the stored choice of the API holds although the gateway loses its connection once", async () => {
+  for (const hasV2 of [true, false]) {
+    assert.equal((await readFrom({ hasV2, error: "connection closed", failures: 1 }))?.value, "v3");
+  }
+});
 
 test("no API is chosen while etcd has no leader", async () => {
   await assert.rejects(readFrom({ hasV2: true, error: "etcdserver: no leader" }), { code: "unavailable" });

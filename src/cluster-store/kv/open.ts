@@ -126,10 +126,14 @@ async function chooseApi(http: StoreHttp, prefix: string, signal: AbortSignal): 
   // etcd 2 has no v3 API, and etcd 3.0 to 3.3 has it at other paths.
   const version = await http.ask({ method: "GET", path: "/version" }, signal);
   if (/"etcdserver":"(2\.|3\.[0-3]\.)/.test(version.body)) return wanted;
+  const agree = async () => {
+    await marks.put({ key, value: wanted, version: 0 }, signal);
+    return (await marks.get(key, signal))?.value;
+  };
   let chosen: string | undefined;
   try {
-    await marks.put({ key, value: wanted, version: 0 }, signal);
-    chosen = (await marks.get(key, signal))?.value;
+    // A gateway that merely lost its connection uses the words of a refusal too, but only a refusal is repeated.
+    chosen = await agree().catch((error) => (isShutInside.test(messageOf(error)) ? agree() : Promise.reject(error)));
   } catch (error) {
     if (!isShutInside.test(messageOf(error))) throw error;
     if (hasV2) return "v2";
