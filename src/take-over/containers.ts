@@ -43,7 +43,7 @@ export function convertContainer(
   const { file } = container;
   const { spec: asked } = parseContainer(requestOf(container), currentVersion, { ...context, ...context.defaults });
   const { ExposedPorts } = file.Config;
-  const linked = withLinkNames(asked, (term) => nameOf(term, all));
+  const linked = withLinkNames(asked, (term) => linkedName(term, all));
   const spec = { ...linked, rawConfig: { ...asked.rawConfig, ExposedPorts } };
   const hostname = file.Config.Hostname || shortId(file.ID);
   const image = { ...bareImage, exposedPorts: textSet.parse(ExposedPorts) };
@@ -64,12 +64,15 @@ export function convertContainer(
   };
 }
 
-/** Docker keeps a link as the user wrote it: with a name, an id or its beginning. */
-function nameOf(term: string, containers: readonly DockerContainer[]): string | undefined {
+/** Docker keeps a link as the user wrote it: with a name, an id or its beginning. An ambiguous one leads nowhere. */
+export function linkedName(
+  term: string,
+  containers: readonly { readonly file: Pick<File, "ID" | "Name"> }[],
+): string | undefined {
   const name = term.startsWith("/") ? term : `/${term}`;
-  const found =
-    containers.find(({ file }) => file.Name === name) ?? containers.find(({ file }) => file.ID.startsWith(term));
-  return found?.file.Name.slice(1);
+  if (containers.some(({ file }) => file.Name === name)) return name.slice(1);
+  const [found, another] = containers.filter(({ file }) => file.ID.startsWith(term));
+  return another === undefined ? found?.file.Name.slice(1) : undefined;
 }
 
 const bareImage = {
