@@ -185,7 +185,8 @@ test("containers and their networks", async (t) => {
     });
 
     await t.test("a removed network is not replaced by one whose id begins with its name", async () => {
-      const name = (await lab.ok(1, "network", "create", "stranger")).slice(0, 6);
+      const id = await lab.ok(1, "network", "create", "stranger");
+      const name = id.slice(0, 6);
       await lab.ok(1, "create", "--name", "by-id", "--network", name, "toolbox", "true");
       await lab.ok(1, "network", "create", name);
       await lab.ok(1, "create", "--name", "created", "--network", name, "toolbox", "true");
@@ -196,13 +197,29 @@ test("containers and their networks", async (t) => {
         assert.match((await lab.docker(1, "start", container)).output, new RegExp(`network ${name} not found`));
         assert.doesNotMatch(await lab.ok(1, "inspect", container), /stranger/);
       }
+      assert.equal(await lab.ok(1, "ps", "-a", "--filter", `network=${id}`, "--format", "{{.Names}}"), "by-id");
+      const refused = await lab.docker(1, "network", "disconnect", "stranger", "connected");
+      assert.match(refused.output, /is not connected to network stranger/);
       await lab.ok(1, "start", "-a", "by-id");
+      await lab.ok(1, "network", "connect", "stranger", "connected");
       await lab.ok(1, "network", "disconnect", name, "connected");
+      assert.match(await lab.ok(1, "inspect", "connected"), /"stranger"/);
       await lab.ok(1, "start", "-a", "connected");
       await lab.ok(1, "network", "create", name);
       await lab.ok(1, "start", "-a", "created");
       await lab.ok(1, "rm", "by-id", "created", "connected");
       await lab.ok(1, "network", "rm", name, "stranger");
+    });
+
+    await t.test("a container whose network was removed can be moved to another one", async () => {
+      await lab.ok(1, "network", "create", "former");
+      await lab.ok(1, "create", "--name", "moved", "--network", "former", "toolbox", "ping", "-c1", "-W2", "again");
+      await lab.ok(1, "network", "rm", "former");
+      await lab.ok(1, "network", "connect", "front", "moved");
+      await lab.ok(1, "network", "connect", "--alias", "again", "front", "moved");
+      await lab.ok(1, "network", "disconnect", "former", "moved");
+      assert.match(await lab.ok(1, "start", "-a", "moved"), /1 packets received/);
+      await lab.ok(1, "rm", "moved");
     });
 
     await t.test("--link on a user-defined network is an alias for the one who asked", async () => {

@@ -116,9 +116,11 @@ function isTask(record: ContainerRecord, wanted: boolean | undefined): boolean {
 
 /** compat: looks at the networks that `ps` shows, by name or the beginning of the id. */
 function isOnNetwork(record: ContainerRecord, term: string, facts: NetworkFacts): boolean {
-  return Object.keys(endpointSettings(record, facts)).some(
-    (name) => name === term || (term !== "" && facts.findNetwork(name)?.id.startsWith(term) === true),
-  );
+  return Object.keys(endpointSettings(record, facts)).some((name) => {
+    // The name of a removed network can find another one, whose id begins with it.
+    const found = facts.findNetwork(name);
+    return name === term || (term !== "" && found?.spec.name === name && found.id.startsWith(term));
+  });
 }
 
 /**

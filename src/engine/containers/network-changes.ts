@@ -1,5 +1,11 @@
 import { EngineError } from "../../base/errors.ts";
-import { type ContainerNetworks, type EndpointRequest, type Network, predefinedNames } from "../../network/mod.ts";
+import {
+  type ContainerNetworks,
+  type EndpointRequest,
+  ifMeant,
+  type Network,
+  predefinedNames,
+} from "../../network/mod.ts";
 import { endpointsOf } from "../lifecycle/sandbox-request.ts";
 import type { ContainerRecord, ContainerSpec } from "../model.ts";
 
@@ -35,12 +41,11 @@ export async function connectNetwork(
       `endpoint with name ${container.name} already exists in network ${network?.spec.name ?? request.network}`,
     );
   }
-  const endpoints = [...before, toStore(request, network)];
   // An unknown network may belong to the swarm. `check` accepts it on nodes that do not know all networks.
   if (network === undefined || container.state.kind !== "running" || container.sandboxId === undefined) {
-    await networks.check({ mode: "private", endpoints, publish: container.spec.host.publish });
+    await checkChanged(networks, container, [request]);
   }
-  await save({ endpoints });
+  await save({ endpoints: [...before, toStore(request, network)] });
   if (container.state.kind !== "running" || container.sandboxId === undefined) return;
   try {
     await networks.connect(container.sandboxId, request, signal);
@@ -83,8 +88,18 @@ async function saveAgain(
       gatewayPriority: request.gatewayPriority === 0 ? endpoint.gatewayPriority : request.gatewayPriority,
     };
   });
-  await networks.check({ mode: "private", endpoints, publish: container.spec.host.publish });
+  const changed = endpoints.filter((endpoint) => !before.includes(endpoint));
+  await checkChanged(networks, container, changed);
   await save({ endpoints });
+}
+
+/** The container's other endpoints are not checked: one whose network was removed must not hinder its replacement. */
+function checkChanged(
+  networks: ContainerNetworks,
+  { spec }: ContainerRecord,
+  endpoints: readonly EndpointRequest[],
+): Promise<void> {
+  return networks.check({ mode: "private", endpoints, publish: spec.host.publish });
 }
 
 /** Removes a network; with `force` also one that no longer exists. */
@@ -95,9 +110,9 @@ export async function disconnectNetwork(
   signal: AbortSignal,
 ): Promise<void> {
   const before = endpointsOf(container.spec);
-  const isAskedFor = before.some(({ network }) => network === options.network);
+  const asked = before.find(({ network }) => network === options.network);
   // For a stopped container the network may be unknown here until it starts.
-  const network = isAskedFor ? await tryFind(networks, options.network) : await networks.find(options.network);
+  const network = asked ? ifMeant(asked, await tryFind(networks, asked.network)) : await networks.find(options.network);
   if (network !== undefined) refuseHost(container, network);
   const endpoints = await withoutNetwork(networks, before, network ?? options.network);
   if (network !== undefined && endpoints.length === before.length && !options.force) {
@@ -165,7 +180,7 @@ async function withoutNetwork(
   const kept: EndpointRequest[] = [];
   for (const endpoint of endpoints) {
     const found = await networks.find(endpoint.network).catch(() => undefined);
-    if (found?.id !== network.id) kept.push(endpoint);
+    if (ifMeant(endpoint, found)?.id !== network.id) kept.push(endpoint);
   }
   return kept;
 }
