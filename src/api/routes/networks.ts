@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { EngineError, hasCode } from "../../base/errors.ts";
+import type { ContainerRecord } from "../../engine/mod.ts";
 import { type Network, predefinedNames } from "../../network/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
@@ -9,6 +10,7 @@ import { decodeBody, flag, text } from "../parse/go-json.ts";
 import { parseNetwork } from "../parse/network.ts";
 import type { Rooms } from "../rooms.ts";
 import { networkEncryption } from "../shapes/encryption.ts";
+import { requestsOf } from "../shapes/endpoint.ts";
 import { type NetworkView, networkJson } from "../shapes/network.ts";
 import { publishPrune } from "./container-event.ts";
 import { pruneBoundary } from "./containers-lifecycle.ts";
@@ -104,14 +106,18 @@ async function connect(call: Call, rooms: Rooms): Promise<Reply> {
   const body = decodeBody(connectBody, await call.json());
   const term = await networkTerm(call.params["id"] ?? "", rooms);
   const request = parseEndpoint(term, body.EndpointConfig);
-  await rooms.containers.connect(findContainer(body.Container, rooms), request, call.signal);
+  await rooms.containers.connect(findContainer(body.Container, rooms).id, request, call.signal);
   return empty(200);
 }
 
 async function disconnect(call: Call, rooms: Rooms): Promise<Reply> {
   const body = decodeBody(disconnectBody, await call.json());
-  const term = await networkTerm(call.params["id"] ?? "", rooms);
-  await rooms.containers.disconnect(findMember(body, rooms), term, body.Force, call.signal);
+  const typed = call.params["id"] ?? "";
+  const member = await findMember(body, typed, rooms);
+  // compat: a container can leave a network that was removed, so its own name for a network is not looked up.
+  const isListed = requestsOf(member).some(({ network }) => network === typed);
+  const term = isListed ? typed : await networkTerm(typed, rooms);
+  await rooms.containers.disconnect(member.id, term, body.Force, call.signal);
   return empty(200);
 }
 
@@ -137,17 +143,22 @@ async function networkTerm(term: string, rooms: Rooms): Promise<string> {
   }
 }
 
-function findContainer(term: string, rooms: Rooms): string {
+function findContainer(term: string, rooms: Rooms): ContainerRecord {
   if (term === "") throw invalid('invalid name or ID supplied: ""');
-  return rooms.containers.find(term).id;
+  return rooms.containers.find(term);
 }
 
-/** compat: with `force` the error names an endpoint instead of a container. */
-function findMember({ Container: term, Force: force }: z.output<typeof disconnectBody>, rooms: Rooms): string {
+/** compat: with `force` the error names an unknown network, or else an endpoint, instead of the container. */
+async function findMember(
+  { Container: term, Force: force }: z.output<typeof disconnectBody>,
+  network: string,
+  rooms: Rooms,
+): Promise<ContainerRecord> {
   try {
     return findContainer(term, rooms);
   } catch (error) {
     if (!force || !hasCode(error, "not-found")) throw error;
+    await networkTerm(network, rooms);
     throw new EngineError("not-found", `endpoint ${term} not found`, { cause: error });
   }
 }

@@ -61,7 +61,7 @@ export function bindingsOf(sandbox: Sandbox | undefined): readonly PortBinding[]
  * The endpoints that the container was created with. Without any it is on the network that the mode names. If the mode
  * is `none`, all networks were disconnected.
  */
-function requestsOf({ spec }: ContainerRecord): readonly EndpointRequest[] {
+export function requestsOf({ spec }: ContainerRecord): readonly EndpointRequest[] {
   if (spec.endpoints.length > 0 || spec.networkMode === "none") return spec.endpoints;
   return [plainEndpoint(spec.networkMode)];
 }
