@@ -5,14 +5,16 @@ import { type Fault, pick, type Victim } from "./fault.ts";
 
 type Script = (victim: Victim) => string;
 
+/** A host without power has no namespace, or only its unmounted file. One that boots has no device yet. */
+const hostIsOff = /^nsenter: (cannot open|reassociate)|Cannot find device|No such file/m;
+
 /** Scripts in a host's namespace that begin and end a fault. */
 const inHost = (name: string, begin: Script, end: Script): Fault => ({
   ...{ name, part: "network" },
   async begin(victim) {
     const { lab, host } = victim;
     const { code, output } = await lab.inHost(host.number, "sh", "-c", begin(victim));
-    // A host without power has no namespace, and one that boots has no device yet.
-    const isUp = existsSync(host.pidFile) && !/Cannot (find device|open|reassociate)|No such file/i.test(output);
+    const isUp = existsSync(host.pidFile) && !hostIsOff.test(output);
     if (code !== 0 && isUp) throw new Error(`${name}: ${output}`);
     return () => lab.inHost(host.number, "sh", "-c", end(victim));
   },
