@@ -6,6 +6,7 @@ import { EngineError, messageOf } from "../base/errors.ts";
 import { findHostGroup } from "../base/host-group.ts";
 import { formatHostPort } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
+import { serviceVariables } from "../base/service-variables.ts";
 import { activatedDescriptors, isUnixSocket } from "./socket-activation.ts";
 
 /** The parsed value of one `-H` option. */
@@ -47,7 +48,7 @@ export async function listen(listener: Listener, front: Front, log: Log): Promis
     case "tcp":
       return [await listenTcp(listener, front)];
     case "fd": {
-      const descriptors = activatedDescriptors(listener.wanted, process.env, process.pid);
+      const descriptors = activatedDescriptors(listener.wanted, serviceVariables(), process.pid);
       return Promise.all(descriptors.map((descriptor) => listenHandedOver(descriptor, listener, front)));
     }
   }

@@ -7,6 +7,7 @@ import { packageVersion } from "../base/installation.ts";
 import { type Log, openLog, RecentLines } from "../base/log.ts";
 import { takeTurns } from "../base/priority.ts";
 import { systemRandom } from "../base/random.ts";
+import { serviceVariables, takeServiceVariables } from "../base/service-variables.ts";
 import { endProcess, SpareMemory } from "../kernel/mod.ts";
 import { parseCommandLine } from "./command-line.ts";
 import { buildConfig, type DaemonConfig, reloaded, settingsForRestart } from "./config.ts";
@@ -22,6 +23,7 @@ const releaseEveryMs = 60_000;
 
 /** Runs weftd. The log, or the reason why it could not start, goes to standard error. */
 async function main(args: readonly string[]): Promise<number> {
+  takeServiceVariables();
   let flags: Given;
   let read: ReadConfig;
   try {
@@ -124,7 +126,8 @@ function staySmall(): void {
 
 /** Replaces this process by one with the same program and arguments. To its parent it looks as if it had not ended. */
 function beginAnew(): never {
-  const { execPath, execArgv, argv, env } = process;
+  const { execPath, execArgv, argv } = process;
+  const env = { ...process.env, ...serviceVariables() };
   return process.execve?.(execPath, [execPath, ...execArgv, ...argv.slice(1)], env) as never;
 }
 

@@ -1,5 +1,6 @@
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
+import { serviceVariables } from "../base/service-variables.ts";
 import { notifyServiceManager } from "../kernel/mod.ts";
 
 /** Reports our state to systemd, if it started us. A unit of `Type=notify` waits for `READY=1`. */
@@ -7,7 +8,7 @@ export function tellServiceManager(
   state: "READY=1" | "STOPPING=1" | "RELOADING=1" | `EXTEND_TIMEOUT_USEC=${number}`,
   log: Log,
 ): void {
-  const path = process.env["NOTIFY_SOCKET"];
+  const path = serviceVariables()["NOTIFY_SOCKET"];
   if (path === undefined || path === "") return;
   const monotonicUs = process.hrtime.bigint() / 1000n;
   const message = state === "RELOADING=1" ? `${state}\nMONOTONIC_USEC=${monotonicUs}` : state;

@@ -97,12 +97,16 @@ async function underServiceManager(host: DaemonHost): Promise<void> {
   });
   try {
     await eventually("the manager listens", 10_000, async () => heard !== "");
-    host.environment = { NOTIFY_SOCKET: at("notify") };
+    host.environment = { NOTIFY_SOCKET: at("notify"), WATCHDOG_USEC: "1000000" };
     host.prefix = ["/usr/bin/python3", "-c", activate, at("activated"), "1"];
     await host.start("-H", "fd://");
     await eventually("READY=1", 10_000, async () => heard.includes("READY=1"));
     const { stdout } = await run("docker", ["-H", `unix://${at("activated")}`, "version", "-f", "{{.Server.Os}}"]);
     assert.equal(stdout, "linux\n");
+    const containerd = (await readFile(at("exec/containerd/containerd.pid"), "utf8")).trim();
+    const inherited = await readFile(`/proc/${containerd}/environ`, "utf8");
+    assert.match(inherited, /PATH=/);
+    assert.doesNotMatch(inherited, /NOTIFY_SOCKET|LISTEN_|WATCHDOG_/);
     host.hangUp();
     await eventually("READY=1 again", 10_000, async () => /RELOADING=1 MONOTONIC_USEC=\d+\nREADY=1/.test(heard));
     assert.equal(await host.signal("SIGTERM"), 0);

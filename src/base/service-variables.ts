@@ -1,0 +1,20 @@
+/** The variables that systemd sets for a unit's main process: sd_notify(3), sd_listen_fds(3), sd_watchdog_enabled(3). */
+const mainProcessOnly = /^(NOTIFY_SOCKET$|LISTEN_|WATCHDOG_)/;
+
+const taken: Record<string, string | undefined> = {};
+
+/**
+ * Moves systemd's variables out of the environment, so that no child inherits them. With NOTIFY_SOCKET, runc and crun
+ * wait for the container to report that it is ready, and containerd and etcd report their state as ours.
+ */
+export function takeServiceVariables(): void {
+  for (const name of Object.keys(process.env).filter((name) => mainProcessOnly.test(name))) {
+    taken[name] = process.env[name];
+    delete process.env[name];
+  }
+}
+
+/** Returns the variables that `takeServiceVariables` has moved out of the environment. */
+export function serviceVariables(): Readonly<Record<string, string | undefined>> {
+  return taken;
+}
