@@ -160,6 +160,7 @@ export class FakeContainers implements Containers {
     if (state.kind === "running")
       this.#update(id, { state: { kind: "running", pid: state.pid, startedAt: state.startedAt } });
   }
+  crunFailure = (): string | undefined => undefined;
   async update(id: string, update: ContainerUpdate) {
     const { spec } = this.find(id);
     this.#update(id, { spec: { ...spec, host: { ...spec.host, resources: update.resources } } });

@@ -215,6 +215,18 @@ test("events: past ones by since, with old fields and nanoseconds", async () => 
   assert.doesNotMatch(other.text, /container/);
 });
 
+test("info does not name crun while runc starts the containers instead", async (t) => {
+  await using api = await openFixture();
+  const settings = { ...api.rooms.settings(), usualRuntime: "crun" };
+  t.mock.method(api.rooms, "settings", () => settings);
+  const info = async () => (await api.request("GET", "/info")).json<{ DefaultRuntime: string; Warnings: unknown }>();
+  assert.equal((await info()).DefaultRuntime, "crun");
+  t.mock.method(api.rooms.containers, "crunFailure", () => "no such rule");
+  const { DefaultRuntime, Warnings } = await info();
+  assert.equal(DefaultRuntime, "runc");
+  assert.deepEqual(Warnings, ['WARNING: runc started the last container, because crun could not: "no such rule"']);
+});
+
 test("events since the time that info tells are those that follow, however close", async (t) => {
   await using api = await openFixture();
   const timeMs = api.rooms.clock.wall().getTime();

@@ -85,6 +85,8 @@ export interface Containers extends TaskContainers, ContainerMoves {
   resize(id: string, size: TerminalSize): Promise<void>;
   /** Live streams of the main process. With `logs` earlier output comes first. Can be called before the start. */
   attach(id: string, options: AttachOptions): Promise<Attached>;
+  /** crun's error, if runc had to start the last container that crun was tried for. */
+  crunFailure(): string | undefined;
   readonly execs: ContainerExecs;
   readonly files: ContainerFiles;
 }

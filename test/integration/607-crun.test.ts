@@ -50,6 +50,10 @@ describe("the daemon's own choice of a runtime", { skip, timeout: 300_000 }, () 
     assert.equal((await output.stdout?.toArray())?.join(""), "one\n");
     assert.equal((await output.stderr?.toArray())?.join(""), "two\n");
     assert.deepEqual(world.warnings, ["crun cannot run a container, runc does"]);
+    assert.match(world.containers.crunFailure() ?? "", /OCI runtime create failed/);
+    install('exec runc "$@"');
+    await runToEnd(world, specOf(["true"]));
+    assert.equal(world.containers.crunFailure(), undefined);
   });
 
   test("what neither can start is refused in runc's words, and leaves nothing", async () => {

@@ -70,6 +70,7 @@ async function info(_call: Call, rooms: Rooms): Promise<Reply> {
       host: rooms.host,
       settings: rooms.settings(),
       containers: rooms.containers.list(),
+      crunFailure: rooms.containers.crunFailure(),
       images: images.length,
       swarm,
       tls: wantedTls(swarm.cluster),

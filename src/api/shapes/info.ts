@@ -12,6 +12,8 @@ interface InfoFacts {
   readonly host: HostFacts;
   readonly settings: ApiSettings;
   readonly containers: readonly ContainerRecord[];
+  /** crun's error, if runc had to start the last container. */
+  readonly crunFailure: string | undefined;
   readonly images: number;
   readonly swarm: SwarmInfo;
   readonly tls: NodeTLSInfo | undefined;
@@ -27,7 +29,8 @@ interface InfoFacts {
 /** The answer of `GET /info`, with everything that `docker info` prints. */
 export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
   const { host, settings } = facts;
-  const warnings = [...settings.warnings, ...managerWarnings(facts.swarm)];
+  const runtime = runtimeInUse(settings.usualRuntime, facts.crunFailure);
+  const warnings = [...settings.warnings, ...runtime.warnings, ...managerWarnings(facts.swarm)];
   const running = facts.containers.filter(({ state }) => state.kind === "running" && state.paused !== true).length;
   return {
     ID: host.id,
@@ -89,7 +92,7 @@ export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
       runc: { path: "runc" },
       ...Object.fromEntries(Object.entries(settings.runtimes).map(([name, path]) => [name, { path }])),
     },
-    DefaultRuntime: settings.usualRuntime,
+    DefaultRuntime: runtime.name,
     Swarm: swarmInfoJson(facts.swarm, facts.tls),
     LiveRestoreEnabled: settings.liveRestore,
     Isolation: "",
@@ -115,6 +118,13 @@ export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
     }),
     Warnings: warnings.length === 0 ? null : warnings,
   };
+}
+
+/** The runtime that containers get if they name none. It is only crun while crun starts them. */
+function runtimeInUse(configured: string, crunFailure: string | undefined) {
+  if (configured !== "crun" || crunFailure === undefined) return { name: configured, warnings: [] };
+  const warning = `WARNING: runc started the last container, because crun could not: ${JSON.stringify(crunFailure)}`;
+  return { name: "runc", warnings: [warning] };
 }
 
 /**

@@ -221,6 +221,10 @@ export class EngineContainers implements HostContainers {
     return this.#parts.events.listen(listener);
   }
 
+  crunFailure(): string | undefined {
+    return this.#parts.steps.tasks.crunFailure;
+  }
+
   stopAll(isKept: (record: ContainerRecord) => boolean, signal: AbortSignal): Promise<void> {
     return this.#parts.lifecycle.stopAll(isKept, signal);
   }

@@ -27,9 +27,15 @@ interface Context {
 /** Runs containers' processes in containerd, where each is a container with a task. */
 export class Tasks {
   readonly #context: Context;
+  #crunFailure: string | undefined;
 
   constructor(context: Context) {
     this.#context = context;
+  }
+
+  /** crun's error, if runc had to start the last container that crun was tried for. */
+  get crunFailure(): string | undefined {
+    return this.#crunFailure;
   }
 
   /** Creates the first process, which waits to be started, and connects its streams. */
@@ -53,6 +59,7 @@ export class Tasks {
       }
     }
     if (refusal !== undefined) log.warn("crun cannot run a container, runc does", { container: id, reason: refusal });
+    if (request.runtimes.length > 1) this.#crunFailure = refusal;
     io.openInput();
   }
 

@@ -48,6 +48,8 @@ export const readonlyPaths: readonly string[] = [
 
 /**
  * The rules deny everything and then allow zero, null, urandom, random, tty and console. runc adds ptmx and the pts.
+ * Docker also denies /dev/fuse, which the first rule already does. With the systemd cgroup driver, crun refuses to start
+ * a container that has such a second deny rule.
  */
 export const deviceRules: readonly OciDeviceRule[] = [
   { allow: false, access: "rwm" },
@@ -57,7 +59,6 @@ export const deviceRules: readonly OciDeviceRule[] = [
   { allow: true, type: "c", major: 1, minor: 8, access: "rwm" },
   { allow: true, type: "c", major: 5, minor: 0, access: "rwm" },
   { allow: true, type: "c", major: 5, minor: 1, access: "rwm" },
-  { allow: false, type: "c", major: 10, minor: 229, access: "rwm" },
 ];
 
 /**

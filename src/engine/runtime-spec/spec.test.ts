@@ -94,8 +94,8 @@ test("buildSpec() gives a plain container what Docker 28 gives it", () => {
   assert.deepEqual(spec.linux.maskedPaths, golden.linux.maskedPaths);
   assert.deepEqual(spec.linux.readonlyPaths, golden.linux.readonlyPaths);
   assert.deepEqual(spec.linux.sysctl, golden.linux.sysctl);
-  // Docker writes the same eight rules twice.
-  assert.deepEqual(spec.linux.resources.devices, golden.linux.resources.devices.slice(0, 8));
+  // Docker writes the same eight rules twice. The eighth denies /dev/fuse again, and crun with systemd refuses that.
+  assert.deepEqual(spec.linux.resources.devices, golden.linux.resources.devices.slice(0, 7));
   assert.equal(spec.linux.cgroupsPath, golden.linux.cgroupsPath);
   assert.deepEqual(
     spec.linux.namespaces.map(({ type }) => type),
