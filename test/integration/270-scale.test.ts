@@ -1,9 +1,9 @@
 // Tests that one more container or network costs the same however many the host has, by counting requests to the
 // kernel. CPU time is only compared roughly (at most twice as much), since it depends on other work on the machine;
-// bench/scale-run.ts measures it.
+// bench/full-host-run.ts measures it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Measure, measureScale } from "../../bench/scale.ts";
+import { type Measure, measureScale } from "../../bench/full-host.ts";
 import { inOwnMachine } from "./network-world.ts";
 
 const few = { endpoints: 10, networks: 2 };

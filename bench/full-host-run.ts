@@ -1,6 +1,6 @@
-// The curve of scale.ts as a table and a picture: ./weft bench scale. Needs root; makes a machine of its own.
+// The curve of full-host.ts as a table and a picture. Needs root; makes a machine of its own.
 import { spawnSync } from "node:child_process";
-import { type Measure, measureScale } from "./scale.ts";
+import { type Measure, measureScale } from "./full-host.ts";
 
 const sizes = [
   { endpoints: 10, networks: 2 },

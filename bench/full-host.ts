@@ -1,5 +1,5 @@
 // Measures what one more container and one more network cost on a host that has many: time, and what was asked of the kernel. Runs in
-// a machine of its own (new network and mount namespaces), with the real kernel and without containers: scale-run.ts shows it.
+// a machine of its own (new network and mount namespaces), with the real kernel and without containers: full-host-run.ts shows it.
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseCidr } from "../src/base/ip.ts";
