@@ -1,11 +1,13 @@
-// The two engines under comparison, each as two hosts on a bridge of its own.
-import { rm } from "node:fs/promises";
+// The two engines under comparison, each as a few hosts on a bridge of its own.
+import { readdir, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { labDown, labUp, openLabPaths } from "../src/lab/mod.ts";
+import { labDown, labUp, openLabPaths, toolboxArchive } from "../src/lab/mod.ts";
 import { command } from "../test/support/lab.ts";
 
 export const home = fileURLToPath(new URL("..", import.meta.url)).replace(/\/$/, "");
+
+const commandTimeoutMs = 300_000;
 
 export interface Engine {
   readonly name: "weft" | "docker";
@@ -17,7 +19,7 @@ export interface Engine {
 }
 
 export async function must(words: readonly string[], options: { readonly input?: string } = {}): Promise<string> {
-  const result = await command(words, { ...options, timeoutMs: 300_000 });
+  const result = await command(words, { ...options, timeoutMs: commandTimeoutMs });
   if (result.code !== 0) throw new Error(`${words.join(" ")} ended with ${result.code}: ${result.output}`);
   return result.stdout.trim();
 }
@@ -25,21 +27,26 @@ export async function must(words: readonly string[], options: { readonly input?:
 export const docker = (engine: Engine, host: number, ...args: readonly string[]) =>
   must(["docker", "-H", `unix://${engine.hosts[host]?.socket}`, ...args]);
 
-export async function openWeft(): Promise<Engine & AsyncDisposable> {
-  const lab = openLabPaths({ ...process.env, WEFT_LAB: "wbench" });
-  await labDown(lab, () => {});
-  const hosts = await labUp(lab, 2, () => {}, new AbortController().signal);
+/** @param flags further flags for each weftd. */
+export async function openWeft(count = 2, flags: readonly string[] = []): Promise<Engine & AsyncDisposable> {
+  const lab = { ...openLabPaths({ ...process.env, WEFT_LAB: "wbench" }), flags };
+  const down = () => labDown(lab, () => {});
+  await down();
+  await using failed = new AsyncDisposableStack();
+  failed.defer(down);
+  const hosts = await labUp(lab, count, () => {}, new AbortController().signal);
+  failed.move();
   return {
     name: "weft",
     hosts,
     switchNamespace: lab.switchNamespace,
     daemonPid: async (index) => Number(await must(["cat", hosts[index]?.pidFile ?? ""])),
-    [Symbol.asyncDispose]: () => labDown(lab, () => {}),
+    [Symbol.asyncDispose]: down,
   };
 }
 
 /** Docker 28 from Debian sid, which the set-up has unpacked. */
-export async function openDocker(): Promise<Engine & AsyncDisposable> {
+export async function openDocker(count = 2): Promise<Engine & AsyncDisposable> {
   const unpacked = `${home}/.weft/tools/docker-28`;
   const lab = `${process.env["WEFT_LAB_DIR"] ?? "/var/lib/weft-lab"}/bench-dockerd`;
   const env = [
@@ -50,10 +57,11 @@ export async function openDocker(): Promise<Engine & AsyncDisposable> {
   ];
   const down = async () => {
     // dockerd leaves its containers to their shims: they are removed first, and what a killed run left is ended by force.
-    for (const host of [1, 2, 3, 4]) {
-      const socket = `unix://${lab}/${host}/sock`;
-      await command(["sh", "-c", `docker -H ${socket} ps -aq | xargs -r docker -H ${socket} rm -f`]);
-    }
+    const empty = (host: string) => {
+      const cli = `docker -H unix://${lab}/${host}/sock`;
+      return command(["sh", "-c", `${cli} swarm leave --force; ${cli} ps -aq | xargs -r ${cli} rm -f`]);
+    };
+    await Promise.all((await readdir(lab).catch(() => [])).map(empty));
     await command([...env, `${home}/tools/dockerd-lab`, "down"]);
     await command(["sh", "-c", `for p in $(pgrep -f '${lab}/[0-9]'); do pkill -9 -P $p; kill -9 $p; done`]);
     await command(["ip", "netns", "del", "dksw"]);
@@ -61,17 +69,22 @@ export async function openDocker(): Promise<Engine & AsyncDisposable> {
     await rm(lab, { recursive: true, force: true });
   };
   await down();
-  await must([...env, `${home}/tools/dockerd-lab`, "up", "2"]);
+  await using failed = new AsyncDisposableStack();
+  failed.defer(down);
+  await must([...env, `${home}/tools/dockerd-lab`, "up", `${count}`]);
+  const numbers = Array.from({ length: count }, (_, index) => index + 1);
   await must(["ip", "-n", "dksw", "addr", "add", "10.30.10.1/24", "dev", "br0"]);
   const engine: Engine = {
     name: "docker",
-    hosts: [1, 2].map((i) => ({ socket: `${lab}/${i}/sock`, namespace: `dk${i}`, address: `10.30.10.${110 + i}` })),
+    hosts: numbers.map((i) => ({ socket: `${lab}/${i}/sock`, namespace: `dk${i}`, address: `10.30.10.${110 + i}` })),
     switchNamespace: "dksw",
     daemonPid: async (index) => Number(await must(["cat", `${lab}/${index + 1}/pid`])),
   };
-  for (const host of [0, 1]) {
-    await docker(engine, host, "import", "--change", 'CMD ["sh"]', `${home}/.weft/toolbox.tar`, "toolbox:latest");
+  const archive = await toolboxArchive();
+  for (const host of engine.hosts.keys()) {
+    await docker(engine, host, "import", "--change", 'CMD ["sh"]', archive, "toolbox:latest");
   }
+  failed.move();
   return { ...engine, [Symbol.asyncDispose]: down };
 }
 
@@ -81,14 +94,19 @@ export async function makeSwarm(engine: Engine): Promise<void> {
   await docker(engine, 0, "network", "create", "-d", "overlay", "--attachable", "bench");
 }
 
-/** The first host is the manager of the second. */
+/** The first host is the manager of the others. */
 export async function joinHosts(engine: Engine): Promise<void> {
   const manager = engine.hosts[0]?.address ?? "";
   await docker(engine, 0, "swarm", "init", "--advertise-addr", manager);
   const token = await docker(engine, 0, "swarm", "join-token", "-q", "worker");
-  // Where all is slow, an engine stops waiting after 20 s and joins in the background.
-  await docker(engine, 1, "swarm", "join", "--token", token, `${manager}:2377`).catch((error: Error) => {
-    if (!error.message.includes("Timeout was reached before node joined")) throw error;
-  });
-  while ((await docker(engine, 1, "info", "-f", "{{.Swarm.LocalNodeState}}")) !== "active") await sleep(200);
+  for (let host = 1; host < engine.hosts.length; host++) {
+    // Where all is slow, an engine stops waiting after 20 s and joins in the background.
+    await docker(engine, host, "swarm", "join", "--token", token, `${manager}:2377`).catch((error: Error) => {
+      if (!error.message.includes("Timeout was reached before node joined")) throw error;
+    });
+    const timeout = AbortSignal.timeout(commandTimeoutMs);
+    while ((await docker(engine, host, "info", "-f", "{{.Swarm.LocalNodeState}}")) !== "active") {
+      await sleep(200, undefined, { signal: timeout });
+    }
+  }
 }

@@ -23,16 +23,19 @@ export function quantile(values: readonly number[], q: number): number {
   return low + (high - low) * (at - Math.floor(at));
 }
 
-const number = (value: number) => (Math.abs(value) >= 100 ? value.toFixed(0) : value.toPrecision(3));
-const figure = (values: readonly number[]) =>
-  values.length === 0
-    ? "-"
-    : `${number(quantile(values, 0.5))} (${number(Math.min(...values))}..${number(Math.max(...values))})`;
+const number = (value: number) =>
+  Math.abs(value) >= 100 || Number.isInteger(value) ? value.toFixed(0) : value.toPrecision(3);
+
+function figure(values: readonly number[]): string {
+  if (values.length === 0) return "-";
+  const spread = ` (${number(Math.min(...values))}..${number(Math.max(...values))})`;
+  return `${number(quantile(values, 0.5))}${values.length > 1 ? spread : ""}`;
+}
 
 const median = (values: readonly number[] = []) => quantile(values, 0.5);
 
 function barOf({ better }: Row, ratio: number, bar: number | undefined, of: string): string {
-  if (bar === undefined) return "";
+  if (bar === undefined || Number.isNaN(ratio)) return "";
   const isHeld = better === "less" ? ratio <= bar : ratio >= bar;
   return `${better === "less" ? "at most" : "at least"} ${bar}${of}: ${isHeld ? "held" : `MISSED, ${ratio.toFixed(2)}`}`;
 }
@@ -47,7 +50,7 @@ export function table(rows: readonly Row[]): string {
       barOf(row, median(row.weft) / median(row.bare), row.bareBar, " of bare"),
     ];
     lines.push(
-      `| ${row.name} | ${row.unit} | ${figure(row.weft)} | ${figure(row.docker)} | ${figure(row.bare ?? [])} | ${ratio.toFixed(2)} | ${bars.join("")} |`,
+      `| ${row.name} | ${row.unit} | ${figure(row.weft)} | ${figure(row.docker)} | ${figure(row.bare ?? [])} | ${Number.isFinite(ratio) ? ratio.toFixed(2) : "-"} | ${bars.join("")} |`,
     );
   }
   return lines.join("\n");

@@ -1,7 +1,6 @@
 // Weft and Docker 28 side by side in one run: ./weft bench [RUNS [PART]]. Runs are interleaved; medians, least and most are shown.
 // Figures of one machine mean little; the ratios are what counts.
 import { spawn } from "node:child_process";
-import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { command } from "../test/support/lab.ts";
 import { builds } from "./builds.ts";
@@ -9,6 +8,7 @@ import { docker, type Engine, home, makeSwarm, must, openDocker, openWeft } from
 import { quantile, type Row, table } from "./figures.ts";
 import { localNetworking } from "./local.ts";
 import { inContainer, interleaved, timed, withServer } from "./measure.ts";
+import { usageOf } from "./process-usage.ts";
 import { benchServices } from "./services-run.ts";
 import { benchTakeOver } from "./take-over.ts";
 
@@ -216,14 +216,9 @@ function nameUsable(engines: readonly Engine[]): Promise<Row> {
   );
 }
 
-async function residentMegabytes(pid: number): Promise<number> {
-  const status = await readFile(`/proc/${pid}/status`, "utf8");
-  return Number(/VmRSS:\s*(\d+)/.exec(status)?.[1]) / 1024;
-}
-
 async function memory(engines: readonly Engine[], name: string, host = 0, bar?: number): Promise<Row> {
   const row: Row = { name, unit: "MiB", better: "less", weft: [], docker: [], ...(bar === undefined ? {} : { bar }) };
-  for (const engine of engines) row[engine.name].push(await residentMegabytes(await engine.daemonPid(host)));
+  for (const engine of engines) row[engine.name].push(usageOf(await engine.daemonPid(host)).residentMiB);
   return row;
 }
 

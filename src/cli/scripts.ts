@@ -3,7 +3,7 @@ import { EngineError } from "../base/errors.ts";
 import { home, isCheckout } from "../base/installation.ts";
 import { demo, demoClusterStore, demoHttp, openLabPaths } from "../lab/mod.ts";
 import type { Command, Given } from "./command.ts";
-import { wholeNumber } from "./option-values.ts";
+import { oneOf, wholeNumber } from "./option-values.ts";
 import { say } from "./output.ts";
 
 const seed = {
@@ -107,6 +107,24 @@ export const scriptCommands: readonly Command[] = [
     ],
     example: "weft bench 3",
     run: ({ words }) => runScript("bench/run.ts", words),
+  },
+  {
+    name: "bench scale",
+    summary: "Start many tasks in a swarm of Weft and then in one of Docker 28, and compare time, CPU and memory",
+    details: "The hosts are namespaces of this machine, with real daemons and containers. Both engines use runc.",
+    options: {
+      hosts: hosts(20),
+      tasks: { about: "the number of tasks, ten to a service (default 400)", value: "COUNT", takes: wholeNumber },
+      engine: { about: "run only this engine", value: "NAME", takes: oneOf("weft", "docker") },
+      mesh: { about: "give each service a virtual IP and a published port; runs Weft alone" },
+      minutes: { about: "how long an engine may take until all tasks run (default 8)", value: "M", takes: wholeNumber },
+      idle: { about: "how long to measure the idle swarm (default 60)", value: "SECONDS", takes: wholeNumber },
+    },
+    example: "weft bench scale --hosts 10 --tasks 200",
+    run: (given) => {
+      const flags = flagsOf(given, "hosts", "tasks", "engine", "minutes", "idle");
+      return runScript("bench/scale-run.ts", given.has("mesh") ? [...flags, "--mesh"] : flags);
+    },
   },
   {
     name: "package",
