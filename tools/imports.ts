@@ -8,6 +8,7 @@ const rooms = [
   "ui",
   "take-over",
   "lab",
+  "host",
   "api",
   "metrics",
   "doctor",
@@ -35,10 +36,11 @@ const open = new Set(["base", "wire"]);
 const openTo: Readonly<Record<string, readonly string[]>> = { swarm: ["node", "manager", "take-over"] };
 /** Rooms that may only import these others. */
 const narrow: Readonly<Record<string, readonly string[]>> = {
-  lab: ["network", "kernel", "base"],
+  lab: ["host", "kernel", "base"],
+  host: ["network", "kernel", "base"],
   ui: ["api", "base"],
   // This needs the API for the types of the daemon's answers.
-  cli: ["ui", "take-over", "lab", "api", "base"],
+  cli: ["ui", "take-over", "lab", "host", "api", "base"],
 };
 
 /**

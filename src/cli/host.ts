@@ -1,4 +1,4 @@
-import { hostDown, hostRestart, hostStatus, hostUp } from "../lab/mod.ts";
+import { hostDown, hostRestart, hostStatus, hostUp } from "../host/mod.ts";
 import type { Command } from "./command.ts";
 import { say } from "./output.ts";
 

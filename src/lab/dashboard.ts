@@ -2,8 +2,8 @@ import { readFile, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EngineError } from "../base/errors.ts";
 import { programPath } from "../base/installation.ts";
+import { startDetached } from "../host/mod.ts";
 import { type Lab, labHost } from "./model.ts";
-import { startDetached } from "./process.ts";
 
 const patienceMs = 60_000;
 

@@ -1,9 +1,9 @@
 import { mkdir } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EngineError } from "../base/errors.ts";
+import { run, type Say, startDetached } from "../host/mod.ts";
 import { freshSwitch, sayHowToGoOn, threeHosts } from "./demo-frame.ts";
-import { type Lab, type LabHost, namespacePath, type Say } from "./model.ts";
-import { run, startDetached } from "./process.ts";
+import { type Lab, type LabHost, namespacePath } from "./model.ts";
 import { type Step, show } from "./shown.ts";
 import { gatewayOf } from "./subnets.ts";
 

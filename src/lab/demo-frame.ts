@@ -2,11 +2,11 @@
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../base/errors.ts";
+import { run, type Say } from "../host/mod.ts";
 import { openDashboard } from "./dashboard.ts";
 import { labDown, labEnv, labHosts, labUp } from "./lab.ts";
-import type { Lab, LabHost, Say } from "./model.ts";
+import type { Lab, LabHost } from "./model.ts";
 import { startNameServer } from "./name-server.ts";
-import { run } from "./process.ts";
 import { openSwitch } from "./switch.ts";
 
 /** Takes down the lab that is up, and makes the switch of a new one, which this machine can reach. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { EngineError } from "../base/errors.ts";
+import { run, type Say } from "../host/mod.ts";
 import { faultOf, freshSwitch, sayHowToGoOn, threeHosts } from "./demo-frame.ts";
-import type { Lab, LabHost, Say } from "./model.ts";
-import { run } from "./process.ts";
+import type { Lab, LabHost } from "./model.ts";
 import { type Step, show } from "./shown.ts";
 
 const page = (text: string) => `echo '${text}' > /tmp/index.html; exec httpd -f -p 80 -h /tmp`;

@@ -1,5 +1,6 @@
+import type { Say } from "../host/mod.ts";
 import type { DemoPage } from "./demo-frame.ts";
-import type { LabHost, Say } from "./model.ts";
+import type { LabHost } from "./model.ts";
 import { type Step, show } from "./shown.ts";
 
 const port = 8080;

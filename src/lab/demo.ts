@@ -1,7 +1,7 @@
+import { run, type Say } from "../host/mod.ts";
 import { freshSwitch, sayHowToGoOn, threeHosts } from "./demo-frame.ts";
 import { demoService, pageOf } from "./demo-service.ts";
-import type { Lab, Say } from "./model.ts";
-import { run } from "./process.ts";
+import type { Lab } from "./model.ts";
 import { show } from "./shown.ts";
 
 /**

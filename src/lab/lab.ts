@@ -4,20 +4,22 @@ import { EngineError, runAll } from "../base/errors.ts";
 import { launcher } from "../base/installation.ts";
 import { silentLog } from "../base/log.ts";
 import { weftdIn } from "../base/weftd-process.ts";
+import {
+  forgetContainers,
+  isAnswering,
+  killContainers,
+  killMentioning,
+  type Say,
+  signalQuietly,
+  startDetached,
+  stopProcess,
+  unmountBelow,
+  waitUntilReady,
+} from "../host/mod.ts";
 import { openKernel } from "../kernel/mod.ts";
 import { removeLeg } from "./leg.ts";
-import {
-  environmentLines,
-  hostState,
-  type Lab,
-  type LabHost,
-  labHost,
-  maxHosts,
-  namespacePath,
-  type Say,
-} from "./model.ts";
-import { isAnswering, signalQuietly, startDetached, stopProcess, waitUntilReady } from "./process.ts";
-import { forgetContainers, killContainers, killMentioning, removeNamespace, unmountBelow } from "./remains.ts";
+import { environmentLines, hostState, type Lab, type LabHost, labHost, maxHosts, namespacePath } from "./model.ts";
+import { removeNamespace } from "./remains.ts";
 import { openSwitch } from "./switch.ts";
 import { loadToolbox } from "./toolbox.ts";
 

@@ -3,9 +3,9 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../base/errors.ts";
 import { type Cidr, contains, familyOf, formatCidr, tryParseCidr, tryParseIp } from "../base/ip.ts";
+import { run } from "../host/mod.ts";
 import type { Kernel } from "../kernel/mod.ts";
 import type { Lab } from "./model.ts";
-import { run } from "./process.ts";
 import { removeLink } from "./remains.ts";
 import { labPrefixLength, machineIn } from "./subnets.ts";
 

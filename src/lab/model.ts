@@ -13,9 +13,6 @@ import {
 import type { KernelObject, Netns } from "../kernel/mod.ts";
 import { gatewayOf, labPrefixLength, usualSubnet } from "./subnets.ts";
 
-/** Prints a line that tells the user what is being done. */
-export type Say = (line: string) => void;
-
 /** The names and directories of a lab. Labs with different names are independent. */
 export interface Lab {
   readonly name: string;

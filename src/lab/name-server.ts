@@ -1,6 +1,6 @@
+import { startDetached } from "../host/mod.ts";
 import type { Lab } from "./model.ts";
 import { namespacePath } from "./model.ts";
-import { startDetached } from "./process.ts";
 import { gatewayOf } from "./subnets.ts";
 
 /** Answers every query with the query itself, marked as an answer (RFC 1035 4.1.1): there is no such name. */

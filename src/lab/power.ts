@@ -1,10 +1,11 @@
 import { rm } from "node:fs/promises";
 import { cgroupParentOf, removeUnusedCgroups } from "../base/cgroup.ts";
 import { silentLog } from "../base/log.ts";
+import { forgetContainers, unmountBelow } from "../host/mod.ts";
 import { openKernel } from "../kernel/mod.ts";
 import { startHost } from "./lab.ts";
 import { hostState, type Lab, type LabHost } from "./model.ts";
-import { forgetContainers, killAllOf, removeLink, removeNamespace, unmountBelow } from "./remains.ts";
+import { killAllOf, removeLink, removeNamespace } from "./remains.ts";
 
 /**
  * Does what a power cut does to a host. All its processes and those of its containers are gone at the same moment, and

@@ -2,7 +2,8 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { EngineError } from "../base/errors.ts";
 import { home } from "../base/installation.ts";
-import type { LabHost, Say } from "./model.ts";
+import type { Say } from "../host/mod.ts";
+import type { LabHost } from "./model.ts";
 
 /** A command to show, with the host on which it runs and its purpose. */
 export interface Step {

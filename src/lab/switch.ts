@@ -3,10 +3,10 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { messageOf } from "../base/errors.ts";
 import { type Cidr, formatCidr } from "../base/ip.ts";
 import { silentLog } from "../base/log.ts";
+import { run, type Say } from "../host/mod.ts";
 import { type Kernel, openKernel } from "../kernel/mod.ts";
 import { addLeg, hasLeg, removeLeg, usedByMachine } from "./leg.ts";
-import { type Lab, type Say, subnetFile, switchState } from "./model.ts";
-import { run } from "./process.ts";
+import { type Lab, subnetFile, switchState } from "./model.ts";
 import { freeSubnets } from "./subnets.ts";
 
 /**

@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { cacheDirectory, home } from "../base/installation.ts";
+import { run } from "../host/mod.ts";
 import type { LabHost } from "./model.ts";
-import { run } from "./process.ts";
 
 const archive = `${cacheDirectory}/toolbox.tar`;
 

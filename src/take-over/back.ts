@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
-import { hostPlaces, isAnswering, type Say } from "../lab/mod.ts";
+import { hostPaths, isAnswering, type Say } from "../host/mod.ts";
 import { integer, text, textMap, texts } from "../wire/json/go-fields.ts";
 import { parts } from "./all-parts.ts";
 import { askDockerd, findDockerd } from "./dockerd.ts";
@@ -10,7 +10,7 @@ import { toldUnlockKey } from "./host.ts";
 import { type Note, readNote, writeNote } from "./note.ts";
 import { dockerService, stopWeftd } from "./service.ts";
 
-const { dataRoot, socket } = hostPlaces;
+const { dataRoot, socket } = hostPaths;
 const dockerPatienceMs = 120_000;
 
 /**

@@ -8,7 +8,7 @@ import { messageOf } from "../base/errors.ts";
 import { launcher } from "../base/installation.ts";
 import { findProgram } from "../base/programs.ts";
 import type { ContainerRecord } from "../engine/mod.ts";
-import { hostPlaces, requirePrograms, run } from "../lab/mod.ts";
+import { hostPaths, requirePrograms, run } from "../host/mod.ts";
 import { findPlugin, pluginDirectories, predefinedNames } from "../network/mod.ts";
 import { text, texts } from "../wire/json/go-fields.ts";
 import { parts } from "./all-parts.ts";
@@ -45,12 +45,12 @@ const stops = (about: string, textOf: string): Finding => ({ kind: "stops", abou
 
 const occupied = stops(
   "weft",
-  `Weft has containers, volumes or a swarm of its own in ${hostPlaces.dataRoot}: move that directory away first`,
+  `Weft has containers, volumes or a swarm of its own in ${hostPaths.dataRoot}: move that directory away first`,
 );
 
 /** Volumes that were made with Weft before the host went back to Docker. Their files are nowhere else. */
 function volumesOfWeft(): readonly Finding[] {
-  const directory = join(hostPlaces.dataRoot, "volumes");
+  const directory = join(hostPaths.dataRoot, "volumes");
   const entries = existsSync(directory) ? readdirSync(directory, { withFileTypes: true }) : [];
   return (
     entries
@@ -77,7 +77,7 @@ async function programs({ dockerd }: Facts): Promise<readonly Finding[]> {
     const path = join(directory.path, "daemon.json");
     const { flags, config } = inherit(dockerd, path);
     if (config !== undefined) writeFileSync(path, JSON.stringify(config), { mode: 0o600 });
-    await promisify(execFile)(launcher, ["--validate", "--data-root", hostPlaces.dataRoot, ...flags]);
+    await promisify(execFile)(launcher, ["--validate", "--data-root", hostPaths.dataRoot, ...flags]);
   } catch (error) {
     const said = (error as { readonly stderr?: string }).stderr ?? messageOf(error);
     found.push(

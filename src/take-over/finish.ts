@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError } from "../base/errors.ts";
 import { noteMovedLinks, openContainerd } from "../engine/mod.ts";
+import { hostPaths, isAnswering, type Say } from "../host/mod.ts";
 import { exchangePaths, syncFileSystem } from "../kernel/files/mod.ts";
-import { hostPlaces, isAnswering, type Say } from "../lab/mod.ts";
 import { type Move, readNote, writeNote } from "./note.ts";
 
-const { dataRoot, execRoot, socket } = hostPlaces;
+const { dataRoot, execRoot, socket } = hostPaths;
 
 /**
  * Makes Weft independent of Docker's directories: what its links lead to changes places with them, while everything

@@ -6,7 +6,7 @@ import { EngineError } from "../base/errors.ts";
 import { silentLog } from "../base/log.ts";
 import { Secret } from "../base/secret.ts";
 import type { ContainerDefaults } from "../engine/mod.ts";
-import { hostPlaces } from "../lab/mod.ts";
+import { hostPaths } from "../host/mod.ts";
 import { openSqliteStore } from "../store/mod.ts";
 import { text } from "../wire/json/go-fields.ts";
 import type { ContainerContext } from "./containers.ts";
@@ -26,7 +26,7 @@ export interface Facts {
   readonly converted: Converted;
 }
 
-const { dataRoot } = hostPlaces;
+const { dataRoot } = hostPaths;
 
 export const remappedUsers =
   "Docker runs with userns-remap, which weftd does not support: move by hand, and run containers with --user";

@@ -4,7 +4,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { findProgram } from "../base/programs.ts";
 import { readOrUndefined } from "../base/read-text.ts";
-import { run, stopProcess, unmountBelow } from "../lab/mod.ts";
+import { run, stopProcess, unmountBelow } from "../host/mod.ts";
 import { gatewayBridgeName } from "../network/mod.ts";
 import { type DockerNetwork, readContainers } from "./formats/docker-files.ts";
 

@@ -4,7 +4,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { systemRandom } from "../base/random.ts";
 import { type Containerd, LinkedImages, openContainerd, startContainerd, WrittenLayers } from "../engine/mod.ts";
-import { hostPlaces, isService } from "../lab/mod.ts";
+import { hostPaths, isService } from "../host/mod.ts";
 import { layerOf, writtenLayerOf } from "./formats/docker-files.ts";
 import type { Converted } from "./state.ts";
 
@@ -31,7 +31,7 @@ export class Links implements AsyncDisposable {
 
   /** Starts weftd's containerd alone, because weftd would be in dockerd's way. */
   static async open(options: LinksOptions, signal: AbortSignal): Promise<Links> {
-    const { dataRoot, execRoot } = hostPlaces;
+    const { dataRoot, execRoot } = hostPaths;
     const places = { root: join(dataRoot, "containerd"), state: join(execRoot, "containerd") };
     const started = await startContainerd({ ...places, log: options.log, clock: systemClock }, signal);
     const client = openContainerd({ socketPath: started.socketPath, namespace: "moby" });

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { EngineError } from "../base/errors.ts";
-import { hostDown, hostUp, isService, run, type Say, startDetached, stopProcess } from "../lab/mod.ts";
+import { hostDown, hostUp, isService, run, type Say, startDetached, stopProcess } from "../host/mod.ts";
 import { type Dockerd, inherit } from "./dockerd.ts";
 
 /** Starts and stops this host's dockerd. */

@@ -6,7 +6,7 @@ import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { type Log, openLog } from "../base/log.ts";
 import type { Secret } from "../base/secret.ts";
-import { hostPlaces, type Say } from "../lab/mod.ts";
+import { hostPaths, type Say } from "../host/mod.ts";
 import { engineId, sealKey } from "../store/mod.ts";
 import { flag } from "../wire/json/go-fields.ts";
 import { checkHost } from "./check.ts";
@@ -19,7 +19,7 @@ import { type Note, writeNote } from "./note.ts";
 import { dockerService, startWeftd } from "./service.ts";
 import { type Converted, convertAll, markContainer, writeState } from "./state.ts";
 
-const { dataRoot } = hostPlaces;
+const { dataRoot } = hostPaths;
 
 export interface TakeOverOptions {
   /** Whether to go on without what cannot come. */

@@ -7,7 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { startDetached, startHost } from "../../src/lab/mod.ts";
+import { startDetached } from "../../src/host/mod.ts";
+import { startHost } from "../../src/lab/mod.ts";
 import { type Dockerd, withDockerd } from "../support/dockerd.ts";
 import { command, eventually, type TestLab, withLab } from "../support/lab.ts";
 

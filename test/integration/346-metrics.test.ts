@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { startDetached } from "../../src/lab/mod.ts";
+import { startDetached } from "../../src/host/mod.ts";
 import { command, eventually, restartWith, withLab } from "../support/lab.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));

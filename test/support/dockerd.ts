@@ -2,7 +2,8 @@
 import { existsSync } from "node:fs";
 import { mkdir, readFile, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
-import { startDetached, toolboxArchive } from "../../src/lab/mod.ts";
+import { startDetached } from "../../src/host/mod.ts";
+import { toolboxArchive } from "../../src/lab/mod.ts";
 import { command, eventually, type Result, succeeds, type TestLab, takeTurn } from "./lab.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url)).replace(/\/$/, "");

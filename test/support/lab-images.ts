@@ -2,7 +2,8 @@
 // begins with a copy of what containerd has stored.
 import { mkdir, rm } from "node:fs/promises";
 import { weftdIn } from "../../src/base/weftd-process.ts";
-import { type Lab, labDown, labHost, labUp, openLabPaths, run, stopProcess } from "../../src/lab/mod.ts";
+import { run, stopProcess } from "../../src/host/mod.ts";
+import { type Lab, labDown, labHost, labUp, openLabPaths } from "../../src/lab/mod.ts";
 import { sealKey } from "../../src/store/mod.ts";
 
 /** This variable names the directory that is copied. Without it, a lab imports the image. */

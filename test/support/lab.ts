@@ -5,8 +5,8 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { weftdIn } from "../../src/base/weftd-process.ts";
+import { isAnswering } from "../../src/host/mod.ts";
 import {
-  isAnswering,
   type Lab,
   type LabHost,
   labDown,

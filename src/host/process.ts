@@ -179,12 +179,12 @@ export async function processesInNamespace(path: string): Promise<readonly numbe
   return found.filter((pid) => pid !== undefined);
 }
 
-/** Finds the mount points at or below a directory, deepest first. */
-export async function mountsBelow(directory: string): Promise<readonly string[]> {
-  const table = await readFile("/proc/self/mounts", "utf8");
-  return table
-    .split("\n")
-    .map((line) => (line.split(" ")[1] ?? "").replaceAll("\\040", " "))
-    .filter((point) => point === directory || point.startsWith(`${directory}/`))
-    .sort((a, b) => b.length - a.length);
+/** Kills the processes that `find` returns, until it returns none. */
+export async function killWhile(find: () => Promise<readonly number[]>): Promise<void> {
+  for (let round = 0; round < 50; round++) {
+    const found = await find();
+    if (found.length === 0) return;
+    for (const pid of found) signalQuietly(pid, "SIGKILL");
+    await sleep(50);
+  }
 }

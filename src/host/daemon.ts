@@ -6,7 +6,8 @@ import { silentLog } from "../base/log.ts";
 import { findHolder, readSockets } from "../base/socket-table.ts";
 import { isWeftd, weftdIn } from "../base/weftd-process.ts";
 import { openKernel } from "../kernel/mod.ts";
-import type { Say } from "./model.ts";
+import { hostPaths, type Say } from "./model.ts";
+import { unmountBelow } from "./mounts.ts";
 import {
   allProcesses,
   isAnswering,
@@ -17,20 +18,10 @@ import {
   untilEnded,
   waitUntilReady,
 } from "./process.ts";
-import { forgetContainers, killContainers, killMentioning, unmountBelow } from "./remains.ts";
-import { isService, startService, stopService } from "./service.ts";
+import { forgetContainers, killContainers, killMentioning } from "./remains.ts";
+import { isService, startService, stopService } from "./systemd.ts";
 
-/** The paths of this host's weftd. They are not Docker's, so both can be installed. */
-export const host = {
-  socket: "/run/weft/docker.sock",
-  pidFile: "/run/weft/weftd.pid",
-  execRoot: "/run/weft/exec",
-  dataRoot: "/var/lib/weft",
-  logFile: "/var/log/weft/weftd.log",
-  bridge: "docker0",
-} as const;
-
-const whereLogIs = () => (isService() ? "by 'journalctl -u weftd'" : host.logFile);
+const whereLogIs = () => (isService() ? "by 'journalctl -u weftd'" : hostPaths.logFile);
 
 /**
  * Starts weftd in the background and creates the docker context `weft`.
@@ -44,9 +35,9 @@ export async function hostUp(extraArguments: readonly string[], say: Say, signal
     );
   }
   // Without a running weftd the socket is not tried: it may be systemd's, and a connection would start weftd.
-  if (weftdIn(host.pidFile) !== undefined && (await isAnswering(host.socket))) {
+  if (weftdIn(hostPaths.pidFile) !== undefined && (await isAnswering(hostPaths.socket))) {
     await makeContext();
-    say(`weftd is already running: ${host.socket}`);
+    say(`weftd is already running: ${hostPaths.socket}`);
     return;
   }
   requirePrograms();
@@ -54,7 +45,7 @@ export async function hostUp(extraArguments: readonly string[], say: Say, signal
   if (isService()) await startService();
   else await startHere([launcher, ...ownArguments, ...extraArguments]);
   await makeContext();
-  say(`weftd is up. Socket ${host.socket}, log ${whereLogIs()}`);
+  say(`weftd is up. Socket ${hostPaths.socket}, log ${whereLogIs()}`);
   say("Use it with:  docker --context weft ps    or    docker context use weft");
 }
 
@@ -72,18 +63,18 @@ export function requirePrograms(): void {
 }
 
 const ownArguments = [
-  ...["--data-root", host.dataRoot, "--exec-root", host.execRoot, "--pidfile", host.pidFile],
-  ...["-H", `unix://${host.socket}`],
+  ...["--data-root", hostPaths.dataRoot, "--exec-root", hostPaths.execRoot, "--pidfile", hostPaths.pidFile],
+  ...["-H", `unix://${hostPaths.socket}`],
 ];
 
 async function startHere(command: readonly string[]): Promise<void> {
-  const process = startDetached(command, host.logFile);
-  await waitUntilReady({ ...host, timeoutMs: 60_000, process });
+  const process = startDetached(command, hostPaths.logFile);
+  await waitUntilReady({ ...hostPaths, timeoutMs: 60_000, process });
 }
 
 /** Replaces the running weftd with a new one with the same flags. Containers keep running. */
 export async function hostRestart(say: Say): Promise<void> {
-  const pid = weftdIn(host.pidFile);
+  const pid = weftdIn(hostPaths.pidFile);
   if (pid === undefined)
     throw new EngineError("not-found", "cannot restart weftd: it is not running; start it with 'weft up'");
   const command = (await allProcesses()).find((process) => process.pid === pid)?.command ?? [];
@@ -102,7 +93,7 @@ export async function hostDown(
   say: Say,
   signal: AbortSignal,
 ): Promise<void> {
-  const pid = weftdIn(host.pidFile);
+  const pid = weftdIn(hostPaths.pidFile);
   if (isService()) await stopService();
   // There is no time limit, because weftd knows how long its containers may take.
   else if (pid !== undefined) await stopProcess(pid, Number.POSITIVE_INFINITY);
@@ -113,18 +104,18 @@ export async function hostDown(
 }
 
 async function removeWhatRuns(signal: AbortSignal): Promise<void> {
-  await killContainers(host);
-  await killMentioning(`${host.execRoot}/`);
-  forgetContainers(host);
-  await unmountBelow(host.execRoot);
+  await killContainers(hostPaths);
+  await killMentioning(`${hostPaths.execRoot}/`);
+  forgetContainers(hostPaths);
+  await unmountBelow(hostPaths.execRoot);
   // This is for volumes that are mounted. The data root itself may be a mounted disk, which stays.
-  for (const place of globSync(`${host.dataRoot}/volumes/*/_data`)) await unmountBelow(place);
-  removeUnusedCgroups(cgroupParentOf(host.execRoot));
+  for (const place of globSync(`${hostPaths.dataRoot}/volumes/*/_data`)) await unmountBelow(place);
+  removeUnusedCgroups(cgroupParentOf(hostPaths.execRoot));
   await using kernel = await openKernel({ log: silentLog }, signal);
-  await kernel.sweep(`${host.execRoot}/netns`, signal);
+  await kernel.sweep(`${hostPaths.execRoot}/netns`, signal);
   // This room is imported only here, because it is large and other commands do not need it.
   const { giveForwardingBack, removeForwardRule } = await import("../network/mod.ts");
-  giveForwardingBack(host.execRoot);
+  giveForwardingBack(hostPaths.execRoot);
   await removeForwardRule({ chains: kernel.foreignChains, log: silentLog }, signal);
   // The administrator's table is removed only if it is empty.
   const userTable = ["table", "inet", "user-weft"];
@@ -133,15 +124,15 @@ async function removeWhatRuns(signal: AbortSignal): Promise<void> {
 }
 
 export async function hostStatus(say: Say): Promise<"answers" | "silent" | "stopped"> {
-  const pid = weftdIn(host.pidFile);
+  const pid = weftdIn(hostPaths.pidFile);
   if (pid === undefined) {
     // The socket is not tried, because it may be systemd's, and a connection would start weftd.
     say("weftd is not running on this host; start it with 'weft up'");
     return "stopped";
   }
-  const isUp = await isAnswering(host.socket);
+  const isUp = await isAnswering(hostPaths.socket);
   const does = isUp ? "answers" : "does not answer";
-  say(`weftd runs as process ${pid}, ${does} on ${host.socket}, log ${whereLogIs()}`);
+  say(`weftd runs as process ${pid}, ${does} on ${hostPaths.socket}, log ${whereLogIs()}`);
   return isUp ? "answers" : "silent";
 }
 
@@ -157,7 +148,7 @@ async function makeContext(): Promise<void> {
     "--description",
     description,
     "--docker",
-    `host=unix://${host.socket}`,
+    `host=unix://${hostPaths.socket}`,
   ]);
 }
 
@@ -168,8 +159,8 @@ async function refuseOtherEngines(signal: AbortSignal): Promise<void> {
   const vxlan = (await udpSocketExists(4789)) ? await engineName() : undefined;
   if (vxlan !== undefined) throw inTheWay("port 4789/udp", vxlan);
   await using kernel = await openKernel({ log: silentLog }, signal);
-  const bridge = kernel.links("host").find((link) => link.name === host.bridge);
-  if (bridge !== undefined && !bridge.isOurs) throw inTheWay(`the bridge ${host.bridge}`, await engineName());
+  const bridge = kernel.links("host").find((link) => link.name === hostPaths.bridge);
+  if (bridge !== undefined && !bridge.isOurs) throw inTheWay(`the bridge ${hostPaths.bridge}`, await engineName());
 }
 
 function inTheWay(what: string, owner: string): EngineError {
