@@ -6,7 +6,7 @@
 export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/settings.ts";
 export { HeardRoutes } from "./heard-routes.ts";
 export { KnownCertificates } from "./known-certificates.ts";
-export { drainMsOf } from "./labels/own.ts";
+export { drainLabel, drainMsOf } from "./labels/own.ts";
 export type { RoutedService } from "./model.ts";
 export {
   type AuthorityChoice,

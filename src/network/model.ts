@@ -120,6 +120,8 @@ export interface TaskEndpoint extends Balancing {
   readonly directIpv6?: true;
   /** How long requests that have begun may go on after the task has left (service label `weft.http.drain`). */
   readonly drainMs?: number;
+  /** The version of the service that these settings are from; undefined for the copy in the task. */
+  readonly settingsVersion?: number;
 }
 
 /** A port that a service's tasks listen at. */

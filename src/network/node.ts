@@ -14,10 +14,12 @@ import type { Networks } from "./networks.ts";
 import { isBalancer } from "./sandbox/balancer-request.ts";
 import type { Sandboxes } from "./sandbox/sandboxes.ts";
 import { asSeen, isNodePart, isOfSwarm } from "./scope.ts";
+import type { SettingsUpdate } from "./service-settings.ts";
 import type { Balancers } from "./services/balancers.ts";
 import type { DrainWord } from "./services/drain-word.ts";
 import type { FollowedServices, ServiceFollower, ServiceFollowers } from "./services/followers.ts";
 import type { ServiceTable } from "./services/service-table.ts";
+import type { SettingsTable } from "./services/settings-table.ts";
 import type { SharedNetworks } from "./shared/shared-networks.ts";
 
 /** The time a client needs to connect after it got a task's address, in milliseconds. */
@@ -38,6 +40,8 @@ export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
    * service has others.
    */
   setUnreachable(nodes: ReadonlySet<IpAddress>): void;
+  /** Puts services' settings into force, also for tasks that run. */
+  updateServiceSettings(update: SettingsUpdate): void;
   /** Sets all keys of encrypted networks, as the manager told them last. They are only kept in memory. */
   setEncryptionKeys(keys: readonly EncryptionKey[]): void;
   /** Called when a task runs but is not healthy yet: only tasks of the same service can find it. Idempotent. */
@@ -61,6 +65,7 @@ interface NodeSideDeps {
   readonly local: LocalNetworks;
   readonly shared: SharedNetworks;
   readonly services: ServiceTable;
+  readonly settings: SettingsTable;
   readonly balancers: Balancers;
   readonly drainWord: DrainWord;
   readonly followers: ServiceFollowers;
@@ -114,6 +119,10 @@ export class NodeSide implements NodeNetworks {
     this.#deps.services.setUnreachable(nodes);
   }
 
+  updateServiceSettings(update: SettingsUpdate): void {
+    this.#deps.settings.update(update);
+  }
+
   setEncryptionKeys(keys: readonly EncryptionKey[]): void {
     this.#deps.overlay.setKeys(keys);
   }
@@ -160,7 +169,8 @@ export class NodeSide implements NodeNetworks {
 
   /** Removes every swarm network and the containers' endpoints on it. docker_gwbridge stays, as with Docker. */
   async leaveNetworks(signal: AbortSignal): Promise<void> {
-    const { catalogue } = this.#deps;
+    const { catalogue, settings } = this.#deps;
+    settings.update({ isComplete: true, changed: [], removed: [] });
     await runAll(
       "leave the swarm's networks",
       catalogue

@@ -41,6 +41,7 @@ import { Discovery } from "./services/discovery.ts";
 import { DrainWord } from "./services/drain-word.ts";
 import { ServiceFollowers } from "./services/followers.ts";
 import { ServiceTable } from "./services/service-table.ts";
+import { SettingsTable } from "./services/settings-table.ts";
 import { SharedNetworks } from "./shared/shared-networks.ts";
 import { TakeOver } from "./take-over.ts";
 
@@ -125,7 +126,8 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   });
   const predefined = new PredefinedNetworks({ kernel, catalogue, config, driver, local, bridgesChanged, log });
   const names = openNameTable();
-  const services = new ServiceTable();
+  const settings = new SettingsTable(options);
+  const services = new ServiceTable(settings);
   const balancers = new Balancers({ kernel, services, peerTable, clock, log });
   const followers = new ServiceFollowers({ services, peerTable, clock });
   const discovery = new Discovery({ names, services, balanced: () => balancers.settled() });
@@ -141,6 +143,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     ...{ kernel, catalogue, remote, hostPorts, names, discovery, balancers, peerTable, swarm, config, clock, log },
     ...{ random, netnsDirectory, hasIpv6 },
     driverOf: (network) => driver(network.spec.driver),
+    settings,
     meshTasks: mesh.tasks,
     openDns: options.openDns ?? ((dnsOptions, signal) => openDnsServer(dnsDeps, dnsOptions, signal)),
     findNetwork: (term) => known.tryFindFor(term),
@@ -165,6 +168,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   const node = new NodeSide({
     ...{ catalogue, known, overlay, local, shared, services, balancers, drainWord, followers, sandboxes, mesh },
     ...{ tunnelGuard, mutex, clock },
+    settings,
   });
   const takeOver = new TakeOver({
     ...{ kernel, catalogue, names, peerTable, sandboxes, node, shared, predefined, remote, overlay, balancers, mesh },
@@ -189,12 +193,14 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   return {
     ...{ networks, containers, node, examiner, options, catalogue, driver, forwarding, forwardRule, hasIpv6 },
     ...{ predefined, remote, shared, takeOver, mesh, drainWord, balancers, sandboxes, hostPorts },
+    settings,
   };
 }
 
 /** Brings everything up: tables and forwarding first, then the predefined networks, then those that the store knows. */
 async function start(parts: Parts, signal: AbortSignal): Promise<void> {
   const { options, catalogue, driver, forwarding, forwardRule, predefined, remote, shared } = parts;
+  await parts.settings.load();
   await options.kernel.reconcile("host", hostObjects(parts), signal);
   crashPoint("host.reconcile");
   await forwarding.ensure(4, signal);
@@ -232,6 +238,7 @@ async function close(parts: Parts): Promise<void> {
   await parts.balancers[Symbol.asyncDispose]();
   await parts.sandboxes[Symbol.asyncDispose]();
   await parts.shared[Symbol.asyncDispose]();
+  await parts.settings[Symbol.asyncDispose]();
   parts.remote[Symbol.dispose]();
   parts.hostPorts[Symbol.dispose]();
 }

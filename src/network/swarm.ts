@@ -74,6 +74,8 @@ export interface RemoteName extends Balancing {
   readonly ingressPorts: readonly ServicePort[];
   /** Ports on all networks except ingress, if there are any. Other engines do not send them. */
   readonly ports?: readonly ServicePort[];
+  /** The version of the service that `Balancing` and `ports` are from, if the task's node knows it. */
+  readonly settingsVersion?: number;
   /** Whether the host that runs the task is a Weft node. */
   readonly isWeft: boolean;
   /** Only set on ingress: the task's other networks, where a client's address may belong to another container. */

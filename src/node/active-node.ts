@@ -31,6 +31,7 @@ import { describeNode, type EngineFacts } from "./agent/description.ts";
 import { EncryptionAbility } from "./agent/encryption-ability.ts";
 import { refusedPromotion } from "./agent/foreign-managers.ts";
 import { confirmNewManagers } from "./agent/new-managers.ts";
+import { SharedAssignments } from "./agent/shared-assignments.ts";
 import { Worker } from "./agent/worker.ts";
 import type { Answerer } from "./questions/answer-questions.ts";
 import { Renewal } from "./renewal.ts";
@@ -106,6 +107,7 @@ export class ActiveNode implements AsyncDisposable {
   readonly dataPathAddress: IpAddress;
   readonly agent: Agent;
   readonly worker: Worker;
+  readonly shared: SharedAssignments;
   readonly tasks: ServiceTasks;
   readonly #options: ActiveNodeOptions;
   readonly #start: ActiveNodeStart;
@@ -151,6 +153,7 @@ export class ActiveNode implements AsyncDisposable {
       fault: () => options.encryptionFault(familyOf(start.dataPathAddress)),
       onChange: () => this.agent.describeAgain(),
     });
+    this.shared = new SharedAssignments(options.networks);
     this.worker = new Worker({
       ...options,
       checkAble: (task) => ability.check(task),
@@ -203,6 +206,7 @@ export class ActiveNode implements AsyncDisposable {
           this.#forgetUnreachableLater();
         },
         onAssignments: (message) => {
+          this.shared.assign(message);
           this.worker.assign(message);
           this.tasks.assign(message);
         },

@@ -76,6 +76,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
     async setIngress(ingress: SwarmNetwork | undefined) {
       node.ingress = ingress;
     },
+    updateServiceSettings() {},
     setEncryptionKeys(keys: readonly { readonly lamportTime: bigint }[]) {
       node.encryptionKeys = keys.map(({ lamportTime }) => lamportTime);
     },

@@ -10,3 +10,5 @@ export const leavingHeader = "weft-leaving";
 export const returningHeader = "weft-returning";
 /** Tells that a Weft agent takes `WeftRoute`. Earlier releases take configs and secrets in its place. */
 export const routesHeader = "weft-routes";
+/** Marks a Weft agent that takes the assignments for every node: settings of services, and attachable networks. */
+export const sharedHeader = "weft-shared";

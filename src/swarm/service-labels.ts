@@ -34,17 +34,6 @@ const names: readonly string[] = Object.values(serviceLabels);
 
 type Labels = Readonly<Record<string, string>>;
 
-/** How connections to a service's tasks are spread, and what the tasks see of clients. */
-export function readAffinity(labels: Labels) {
-  const affinity = labels[serviceLabels.affinity];
-  return {
-    sourceAffinity: affinity === "source",
-    ...(affinity === "node" && { nodeAffinity: true as const }),
-    masquerade: labels[serviceLabels.clientAddress] === "hide",
-    ...(labels[serviceLabels.ipv6] === "direct" && { directIpv6: true as const }),
-  };
-}
-
 /** One warning for each misspelt name or value. Such labels are accepted, because Docker accepts any. */
 export function labelsInVain(labels: Labels): string[] {
   return Object.entries(labels).flatMap(([label, text]) => {

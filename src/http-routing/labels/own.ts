@@ -6,7 +6,7 @@ const stickyLabel = `${prefix}sticky`;
 const tlsLabel = `${prefix}tls`;
 const plainLabel = `${prefix}plain`;
 const protocolLabel = `${prefix}protocol`;
-const drainLabel = `${prefix}drain`;
+export const drainLabel = `${prefix}drain`;
 const known = ["sticky", "tls", "plain", "protocol", "drain"];
 const longestDrainMs = 24 * 3_600_000;
 

@@ -4,7 +4,14 @@ import { Code, ConnectError, type ConnectRouter, type HandlerContext, type Servi
 import { anySignal } from "../../base/async.ts";
 import type { Identity } from "../../swarm/ca/model.ts";
 import { withFormerRoutes } from "../../swarm/former-routes.ts";
-import { advertisedHeader, agentHeader, leavingHeader, returningHeader, routesHeader } from "../../swarm/headers.ts";
+import {
+  advertisedHeader,
+  agentHeader,
+  leavingHeader,
+  returningHeader,
+  routesHeader,
+  sharedHeader,
+} from "../../swarm/headers.ts";
 import { etcdHeader, managerFaultHeader } from "../../swarm/state/manager-ability.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { unlockKeyOf } from "../../swarm/state/unlock-key.ts";
@@ -114,7 +121,8 @@ function dispatcherServices({ dispatcher, underlay }: ManagerParts): Partial<Ser
     assignments: async function* ({ sessionId }, context) {
       const isOurs = context.requestHeader.has(agentHeader);
       const takesRoutes = context.requestHeader.has(routesHeader);
-      const worker = { nodeId: callerOf(context).nodeId, sessionId, isOurs };
+      const takesShared = context.requestHeader.has(sharedHeader);
+      const worker = { nodeId: callerOf(context).nodeId, sessionId, isOurs, takesShared };
       for await (const message of dispatcher.assignments(worker, context.signal)) {
         yield takesRoutes ? message : withFormerRoutes(message);
       }

@@ -10,6 +10,7 @@ import {
   AssignmentsMessageSchema,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import { batchesOf, WorkerAssignments } from "./assignments.ts";
+import { allSharedAssignments, sharedAssignment } from "./shared-assignments.ts";
 
 /**
  * How long changes for a dockerd worker are held back to be sent together. It rejects attachments that arrive before
@@ -17,14 +18,24 @@ import { batchesOf, WorkerAssignments } from "./assignments.ts";
  */
 const foreignBatchMs = 100;
 
+export interface StreamReceiver {
+  readonly nodeId: string;
+  /** Weft's agent orders node addresses before tasks, so nothing is held back. */
+  readonly isOurs: boolean;
+  /** Whether the agent takes the assignments for every node. dockerd and earlier releases do not. */
+  readonly takesShared?: boolean;
+}
+
 interface OpenStream {
+  /** The unsent assignments for every node, by the id of their object; undefined if the agent takes none. */
+  readonly shared: Map<string, AssignmentChange> | undefined;
   readonly dirty: Set<string>;
   /** The objects that HTTP proxies may have to hear about. */
   readonly touched: Set<Touched>;
   readonly wakeup: Wakeup;
 }
 
-/** The assignment streams of all nodes. A change only concerns the streams of its node. */
+/** The assignment streams of all nodes. A change of a task only concerns the streams of its node. */
 export class AssignmentStreams {
   readonly #objects: ClaimsView;
   readonly #clock: Clock;
@@ -38,33 +49,32 @@ export class AssignmentStreams {
   note(change: ObjectChange): void {
     const touched = touchedBy(change);
     if (touched !== undefined) this.#noteTouched(touched);
+    const shared = sharedAssignment(change);
+    if (shared !== undefined) this.#noteShared(change.id, shared);
     if (change.kind !== "task") return;
     const { before, after } = change;
     if (before !== undefined) this.#noteFor(before.nodeId, change.id);
     if (after !== undefined && after.nodeId !== before?.nodeId) this.#noteFor(after.nodeId, change.id);
   }
 
-  /**
-   * The messages for a worker: first a complete one, then changes. Each applies to the one before it (T21).
-   *
-   * @param worker.isOurs Weft's agent orders node addresses before tasks, so nothing is held back.
-   */
-  async *stream(
-    worker: { readonly nodeId: string; readonly isOurs: boolean },
-    until: AbortSignal,
-  ): AsyncGenerator<AssignmentsMessage> {
-    const { nodeId, isOurs } = worker;
-    const stream: OpenStream = { dirty: new Set(), touched: new Set(), wakeup: new Wakeup() };
+  /** The messages for a worker: first a complete one, then changes. Each applies to the one before it (T21). */
+  async *stream(worker: StreamReceiver, until: AbortSignal): AsyncGenerator<AssignmentsMessage> {
+    const { nodeId, isOurs, takesShared = false } = worker;
+    const shared = takesShared ? new Map<string, AssignmentChange>() : undefined;
+    const stream: OpenStream = { shared, dirty: new Set(), touched: new Set(), wakeup: new Wakeup() };
     this.#add(nodeId, stream);
     try {
       const told = new WorkerAssignments(nodeId);
       let sequence = 0;
       const all = this.#objects.tasksOf("node", nodeId).map(({ id }) => id);
-      yield message(sequence++, told.changes(this.#objects, all));
+      const first = takesShared ? allSharedAssignments(this.#objects) : [];
+      yield message(sequence++, [...first, ...told.changes(this.#objects, all)]);
       for (;;) {
         await stream.wakeup.wait(until);
         if (!isOurs) await this.#clock.sleep(foreignBatchMs, until);
-        const changes = told.changes(this.#objects, stream.dirty, stream.touched);
+        // A service's settings come before its tasks.
+        const changes = [...(shared?.values() ?? []), ...told.changes(this.#objects, stream.dirty, stream.touched)];
+        shared?.clear();
         stream.dirty.clear();
         stream.touched.clear();
         for (const batch of batchesOf(changes)) yield message(sequence++, batch);
@@ -77,6 +87,14 @@ export class AssignmentStreams {
   #noteTouched(one: Touched): void {
     for (const { touched, wakeup } of [...this.#open.values()].flatMap((streams) => [...streams])) {
       touched.add(one);
+      wakeup.ring();
+    }
+  }
+
+  #noteShared(id: string, change: AssignmentChange): void {
+    for (const { shared, wakeup } of [...this.#open.values()].flatMap((streams) => [...streams])) {
+      if (shared === undefined) continue;
+      shared.set(id, change);
       wakeup.ring();
     }
   }

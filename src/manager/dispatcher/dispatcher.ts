@@ -24,7 +24,7 @@ import {
   type WeightedPeer,
 } from "../../wire/gen/swarm_types_pb.ts";
 import type { UnderlayDirectory } from "../../wire/gen/underlay_pb.ts";
-import { AssignmentStreams } from "./assignment-streams.ts";
+import { AssignmentStreams, type StreamReceiver } from "./assignment-streams.ts";
 import { acceptedDescription } from "./description.ts";
 import { FailureDetector, type FailureDetectorOptions } from "./failure-detector.ts";
 import { type Period, periodOf, unknownGraceMs } from "./heartbeat-periods.ts";
@@ -183,9 +183,8 @@ export class Dispatcher implements Disposable {
     this.#statuses.take(nodeId, request);
   }
 
-  /** @param worker.isOurs Weft's agent orders node addresses before tasks, so nothing is held back. */
   assignments(
-    worker: { readonly nodeId: string; readonly sessionId: string; readonly isOurs: boolean },
+    worker: StreamReceiver & { readonly sessionId: string },
     signal: AbortSignal,
   ): AsyncGenerator<AssignmentsMessage> {
     const session = this.#find(worker.nodeId, worker.sessionId);

@@ -6,7 +6,7 @@ import type { PublishedPort } from "./explain.ts";
 
 /** Why the label has no effect on a port. */
 const notDirect: Partial<Record<PublishedMeshPort["ipv6"], string>> = {
-  tasks: "weft.ipv6=direct is not in force: some tasks are older than the label, or run where they have no IPv6",
+  tasks: "weft.ipv6=direct is not in force: some tasks run on dockerd or an earlier release, or without IPv6",
   node: "weft.ipv6=direct is not in force: this host does not forward IPv6, or weftd's log has the reason",
 };
 

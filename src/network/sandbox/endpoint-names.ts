@@ -113,6 +113,7 @@ function taskRecord(endpoint: Endpoint, task: TaskEndpoint, address: IpAddress):
     ...(task.ports !== undefined && { ports: task.ports }),
     isWeft: true,
     ...balancingOf(task),
+    ...(task.settingsVersion !== undefined && { settingsVersion: task.settingsVersion }),
     owner: undefined,
   };
 }

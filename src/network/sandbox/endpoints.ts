@@ -1,6 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
-import { familyOf, type MacAddress } from "../../base/ip.ts";
+import { type Cidr, familyOf, type MacAddress } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import { gatewayBridgeName, isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
@@ -11,8 +11,10 @@ import { taskIpv6 } from "../ingress/mod.ts";
 import { assignAddresses, type EndpointAddresses, noAddresses } from "../ipam/addresses.ts";
 import { isRemoteIpam } from "../ipam/remote.ts";
 import type { RemoteNetworks } from "../local/remote-networks.ts";
-import { type Endpoint, type Network, plainEndpoint } from "../model.ts";
+import { type Endpoint, type EndpointRequest, type Network, plainEndpoint } from "../model.ts";
 import { isNodePart } from "../scope.ts";
+import { withSettings } from "../service-settings.ts";
+import type { SettingsTable } from "../services/settings-table.ts";
 import type { Resolved } from "./attachments.ts";
 import { type Attached, gatewayEndpointName, needsGatewayBridge } from "./gateway.ts";
 import { macFor, nextInterface } from "./identity.ts";
@@ -25,6 +27,7 @@ export interface SandboxEndpointsDeps {
   readonly catalogue: Catalogue;
   readonly driverOf: (network: Network) => Driver;
   readonly remote: Pick<RemoteNetworks, "requestAddresses" | "releaseNow">;
+  readonly settings: Pick<SettingsTable, "get">;
   readonly random: Random;
   readonly hasIpv6: boolean;
   readonly isBeingRemoved: (networkId: string) => boolean;
@@ -66,7 +69,7 @@ export class SandboxEndpoints {
       planned.push({ endpoint, network });
     };
     try {
-      for (const item of resolved) await add(item);
+      for (const item of resolved) await add({ ...item, request: this.currentRequest(item) });
       if (this.#wantsWayOut(live, planned)) {
         const bridge = await this.#deps.ensureGatewayBridge(signal);
         const kept = this.#deps.catalogue.endpointsOf(live.id).find((endpoint) => endpoint.networkId === bridge.id);
@@ -80,6 +83,17 @@ export class SandboxEndpoints {
     }
     for (const { endpoint } of fresh) live.fresh.add(endpoint.id);
     return planned;
+  }
+
+  /**
+   * The request with the current settings of a task's service. If this node has none, an endpoint keeps those that it
+   * had last, which may be newer than the copy in its container.
+   */
+  currentRequest({ request, network, kept }: Resolved): EndpointRequest {
+    if (request.task === undefined) return request;
+    const last = kept?.request.task === undefined ? request : kept.request;
+    const settings = this.#deps.settings.get(request.task.serviceId);
+    return settings === undefined ? last : withSettings(last, settings, { isIngress: network.spec.ingress });
   }
 
   /** Whether docker_gwbridge becomes the way to the outside. Driver plugins have answered by now. */
@@ -106,10 +120,13 @@ export class SandboxEndpoints {
     this.#deps.catalogue.forget(endpoint);
   }
 
-  /** Updates an existing endpoint: the request may have changed since, so names are updated. Addresses stay. */
+  /** Updates an existing endpoint: the request may have changed since, so names are updated. Allocated addresses stay. */
   #refresh(live: Live, item: Resolved, endpoint: Endpoint): Endpoint {
+    const isToggled = item.network.spec.ingress && item.request.task?.directIpv6 !== endpoint.request.task?.directIpv6;
+    const hasIpv6 = () => !refusesIpv6(live.request, item.request, endpoint.interfaceName);
     return {
       ...endpoint,
+      ...(isToggled && { ipv6: hasIpv6() ? this.#overlayIpv6(item, endpoint.ipv4) : undefined }),
       request: item.request,
       containerName: nameOf(live, item.network),
       dnsNames: this.#dnsNames(live, item),
@@ -215,9 +232,14 @@ export class SandboxEndpoints {
     // An overlay has no gateway; another endpoint is the way out (reference: network-data-plane 2.5).
     const of = (family: 4 | 6) => attachment.addresses.find((cidr) => familyOf(cidr.address) === family);
     const ipv4 = of(4);
-    const onMesh = network.spec.ingress && this.#deps.hasIpv6 && ipv4 && taskIpv6(network, request, ipv4.address);
-    if (onMesh) return { ...noAddresses, ipv4, ipv6: onMesh };
-    return { ...noAddresses, ipv4, ipv6: of(6) ?? (ipv4 && ipv6For(network, ipv4.address)) };
+    return { ...noAddresses, ipv4, ipv6: of(6) ?? this.#overlayIpv6({ network, request }, ipv4) };
+  }
+
+  /** The IPv6 address that follows from the IPv4 address: the mesh's own, or one of the overlay's subnet. */
+  #overlayIpv6({ network, request }: Pick<Resolved, "network" | "request">, ipv4: Cidr | undefined): Cidr | undefined {
+    if (ipv4 === undefined) return undefined;
+    const onMesh = network.spec.ingress && this.#deps.hasIpv6 ? taskIpv6(network, request, ipv4.address) : undefined;
+    return onMesh ?? ipv6For(network, ipv4.address);
   }
 }
 

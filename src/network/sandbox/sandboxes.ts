@@ -4,10 +4,12 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, runAll } from "../../base/errors.ts";
 import { shortId } from "../../base/ids.ts";
 import type { Cidr } from "../../base/ip.ts";
+import { KeyedLoop } from "../../base/reconcile.ts";
 import { tryFindNetwork } from "../catalogue/lookup.ts";
 import type { RemoteNetworks } from "../local/remote-networks.ts";
 import type { Endpoint, EndpointRequest, Network, Sandbox, SandboxRequest } from "../model.ts";
 import type { Balancers } from "../services/balancers.ts";
+import type { SettingsTable } from "../services/settings-table.ts";
 import { Attachments, type AttachmentsDeps, keep, type Resolved } from "./attachments.ts";
 import { balancerRequest } from "./balancer-request.ts";
 import { unbornObjects } from "./desired.ts";
@@ -21,6 +23,7 @@ import { Settling, type SettlingDeps } from "./settling.ts";
 interface SandboxesDeps extends EndpointNamesDeps, AttachmentsDeps, SandboxEndpointsDeps, SettlingDeps {
   readonly remote: RemoteNetworks;
   readonly balancers: Balancers;
+  readonly settings: Pick<SettingsTable, "get" | "changes">;
   readonly netnsDirectory: string;
 }
 
@@ -36,6 +39,9 @@ export class Sandboxes {
   readonly #settling: Settling;
   readonly #live = new Map<string, Live>();
   readonly #mutex = new KeyedMutex();
+  /** Brings services' settings into the sandboxes of their running tasks. */
+  readonly #reconfiguring: KeyedLoop<string>;
+  readonly #listening = new DisposableStack();
 
   constructor(deps: SandboxesDeps) {
     this.#deps = deps;
@@ -43,6 +49,14 @@ export class Sandboxes {
     this.#attachments = new Attachments(deps);
     this.#endpoints = new SandboxEndpoints(deps);
     this.#settling = new Settling(deps, { attachments: this.#attachments, names: this.#names });
+    this.#reconfiguring = new KeyedLoop({
+      clock: deps.clock,
+      apply: (id, signal) => this.#mutex.run(id, () => this.#reconfigure(id, signal)),
+      onRefused: (sandbox, error) =>
+        deps.log.warn("cannot apply a service's settings, trying again", { sandbox, error }),
+      keysPerTurn: 1,
+    });
+    this.#listening.use(deps.settings.changes.listen((services) => this.#reconfiguring.mark(this.#tasksOf(services))));
   }
 
   has(sandboxId: string): boolean {
@@ -274,9 +288,29 @@ export class Sandboxes {
    * Stops the resolvers; their sockets wait for the next weftd. The kernel keeps everything, so containers continue.
    */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#listening.dispose();
+    await this.#reconfiguring.stop();
     this.#settling[Symbol.dispose]();
     await Promise.all([...this.#live.values()].map((live) => live.dns?.handOver()));
     this.#live.clear();
+  }
+
+  /** The ids of the sandboxes of these services' tasks. */
+  #tasksOf(serviceIds: ReadonlySet<string>): readonly string[] {
+    const isOfThem = ({ task }: EndpointRequest) => task !== undefined && serviceIds.has(task.serviceId);
+    return [...this.#live.values()].filter(({ request }) => request.endpoints.some(isOfThem)).map(({ id }) => id);
+  }
+
+  async #reconfigure(sandboxId: string, signal: AbortSignal): Promise<void> {
+    const live = this.#live.get(sandboxId);
+    if (live === undefined) return;
+    const kept = this.#attached(live)
+      .filter((a) => !isWayOut(a))
+      .map(keep);
+    const isCurrent = kept.every((item) => this.#endpoints.currentRequest(item) === item.request);
+    // A failed attempt may have stored the endpoints without applying them.
+    if (isCurrent && !this.#reconfiguring.refused.has(sandboxId)) return;
+    await this.#settling.settle(live, await this.#endpoints.plan(live, kept, signal), signal);
   }
 
   #enter(request: SandboxRequest, kind: Live["kind"]): Live {

@@ -71,11 +71,12 @@ export function balance(state: ServiceState, before: readonly IpAddress[], famil
   };
   // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
   const verdict = slots.length === 0 ? "drop" : `goto ${sourceAffinity ? "stay" : `spread${slots.length}`}`;
+  const former = (state.formerVirtualIps ?? []).filter((address) => familyOf(address) === family);
   return {
     slots,
-    elements: [
-      ...slots.map((address, slot) => element("slots", `${virtualIp} . ${slot}`, address)),
-      element("services", virtualIp, verdict),
-    ],
+    elements: [virtualIp, ...former].flatMap((called) => [
+      ...slots.map((address, slot) => element("slots", `${called} . ${slot}`, address)),
+      element("services", called, verdict),
+    ]),
   };
 }

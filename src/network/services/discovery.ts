@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { IpAddress } from "../../base/ip.ts";
 import type { NameRecord, NameTable } from "../dns/dns.ts";
+import { withNamedPorts } from "../service-settings.ts";
 import type { RemoteName } from "../swarm.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
@@ -24,8 +25,8 @@ interface Known {
   readonly record: RemoteName;
   /** The names that the table was given last. */
   shown: "yes" | "lost" | "draining" | "no";
-  /** The IPv6 address that these names gave the service. */
-  shownIpv6?: IpAddress | undefined;
+  /** The service's addresses and ports in these names, as JSON. */
+  shownService?: string;
 }
 
 /** Collects the names of all endpoints, local and remote, for the name table and the service table. */
@@ -120,17 +121,24 @@ export class Discovery {
   }
 
   /** Publishes the names of a service's tasks, except those that get no traffic. */
-  #showNow({ networkId, backends, virtualIpv6 }: ServiceState): void {
+  #showNow({ networkId, backends, virtualIp, virtualIpv6, namedPorts }: ServiceState): void {
     const known = this.#networks.get(networkId)?.known;
     // Clients prefer IPv6, so tasks without such an address would get none of their connections.
     const ipv6 = backends.every((one) => one.isDraining || one.ipv6 !== undefined) ? virtualIpv6 : undefined;
+    const service = JSON.stringify([virtualIp, ipv6, namedPorts]);
     for (const { endpointId, isDraining, isUnreachable } of backends) {
       const task = known?.get(endpointId);
       const wanted = isDraining ? "draining" : isUnreachable ? "lost" : "yes";
-      if (task === undefined || (task.shown === wanted && task.shownIpv6 === ipv6)) continue;
+      if (task === undefined || (task.shown === wanted && task.shownService === service)) continue;
       task.shown = wanted;
-      task.shownIpv6 = ipv6;
-      this.#deps.names.set(networkId, endpointId, nameRecord(task.record, wanted, ipv6));
+      task.shownService = service;
+      const { record } = task;
+      const current = {
+        ...record,
+        virtualIp: record.virtualIp && virtualIp,
+        ...(namedPorts !== undefined && { ports: withNamedPorts(record.ports ?? [], namedPorts) }),
+      };
+      this.#deps.names.set(networkId, endpointId, nameRecord(current, wanted, ipv6));
     }
   }
 

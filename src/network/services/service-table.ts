@@ -3,7 +3,9 @@ import { valueFor } from "../../base/groups.ts";
 import type { Cidr, IpAddress } from "../../base/ip.ts";
 import { type Balancing, balancingOf, usualBalancing } from "../balancing.ts";
 import type { ServicePort } from "../model.ts";
+import type { ServiceSettings } from "../service-settings.ts";
 import type { RemoteName } from "../swarm.ts";
+import type { SettingsTable } from "./settings-table.ts";
 
 /** One task of a service on one network. */
 export interface Backend {
@@ -22,7 +24,7 @@ export interface Backend {
   readonly near: readonly Cidr[];
 }
 
-/** A service on one network, combined from the records of its tasks. */
+/** A service on one network, combined from its settings and the records of its tasks. */
 export interface ServiceState extends Balancing {
   readonly networkId: string;
   readonly serviceId: string;
@@ -30,6 +32,10 @@ export interface ServiceState extends Balancing {
   readonly virtualIp: IpAddress | undefined;
   /** The virtual IP for the tasks that have an IPv6 address, if there are any. */
   readonly virtualIpv6?: IpAddress;
+  /** Virtual IPs that the service had when some of its tasks were made. Clients may still use them. */
+  readonly formerVirtualIps?: readonly IpAddress[];
+  /** The ports that replace the named ones of the tasks' records, if the manager's settings are in force. */
+  readonly namedPorts?: readonly ServicePort[];
   /** The tasks in the order of their endpoint ids; empty if the service is gone from the network. */
   readonly backends: readonly Backend[];
 }
@@ -44,6 +50,18 @@ export class ServiceTable {
   readonly #serviceOf = new Map<string, string>();
   readonly #hubs = new Map<string, Hub<ServiceState>>();
   #unreachable: ReadonlySet<IpAddress> = new Set();
+  readonly #settings: Pick<SettingsTable, "get"> | undefined;
+  /** The services whose last state had former virtual IPs. */
+  readonly #moving = new Map<string, Pick<ServiceState, "networkId" | "serviceId">>();
+
+  constructor(settings?: Pick<SettingsTable, "get" | "changes">) {
+    this.#settings = settings;
+    settings?.changes.listen((serviceIds) => {
+      for (const [networkId, services] of this.#networks) {
+        for (const id of serviceIds) if (services.has(id)) this.#emit(networkId, id);
+      }
+    });
+  }
 
   set(networkId: string, endpointId: string, record: RemoteName): void {
     const key = `${networkId} ${endpointId}`;
@@ -112,7 +130,17 @@ export class ServiceTable {
   }
 
   #emit(networkId: string, serviceId: string, last?: RemoteName): void {
-    this.#hubs.get(networkId)?.emit(this.#stateOf(networkId, serviceId, last));
+    const hub = this.#hubs.get(networkId);
+    if (hub === undefined) return;
+    const state = this.#stateOf(networkId, serviceId, last);
+    const key = `${networkId} ${serviceId}`;
+    this.#moving.delete(key);
+    // This service may have got an address that another one has given up.
+    for (const other of this.#moving.values()) {
+      if (other.networkId === networkId) hub.emit(this.#stateOf(networkId, other.serviceId));
+    }
+    if (state.formerVirtualIps !== undefined) this.#moving.set(key, state);
+    hub.emit(state);
   }
 
   #stateOf(networkId: string, serviceId: string, last?: RemoteName): ServiceState {
@@ -122,15 +150,21 @@ export class ServiceTable {
     const isLost = ({ owner }: RemoteName) => owner !== undefined && this.#unreachable.has(owner);
     // Without other tasks, a node that may come back is better than none.
     const sparesLost = records.some(([, record]) => !record.disabled && !isLost(record));
-    const virtualIp = virtualIpOf(records.map(([, record]) => record)) ?? last?.virtualIp;
-    const virtualIpv6 = records.find(([, one]) => one.virtualIp === virtualIp && one.ipv6)?.[1].ipv6?.virtualIp;
+    const tasks = records.map(([, record]) => record);
+    const settings = this.#settingsOf(serviceId, tasks);
+    const virtualIp = this.#virtualIpOf(networkId, serviceId) ?? last?.virtualIp;
+    const withIpv6 = tasks.filter((one) => one.ipv6?.virtualIp !== undefined);
+    const virtualIpv6 = (withIpv6.find((one) => one.virtualIp === virtualIp) ?? withIpv6[0])?.ipv6?.virtualIp;
+    const formerVirtualIps = this.#formerVirtualIps({ networkId, serviceId }, tasks, [virtualIp, virtualIpv6]);
     return {
       networkId,
       serviceId,
       name: speaking?.serviceName ?? "",
       virtualIp,
       ...(virtualIpv6 !== undefined && { virtualIpv6 }),
-      ...balancingOf(speaking ?? usualBalancing),
+      ...(formerVirtualIps.length > 0 && { formerVirtualIps }),
+      ...(settings !== undefined && { namedPorts: settings.namedPorts }),
+      ...balancingOf(settings?.task ?? newestOf(tasks) ?? speaking ?? usualBalancing),
       backends: records.map(([endpointId, record]) => ({
         endpointId,
         address: record.address,
@@ -143,6 +177,45 @@ export class ServiceTable {
       })),
     };
   }
+
+  /** The manager's settings, unless a task's node has newer ones: this node may have no manager at the moment. */
+  #settingsOf(serviceId: string, tasks: readonly RemoteName[]): ServiceSettings | undefined {
+    const settings = this.#settings?.get(serviceId);
+    return settings !== undefined && settings.version >= (newestOf(tasks)?.settingsVersion ?? 0) ? settings : undefined;
+  }
+
+  #virtualIpOf(networkId: string, serviceId: string): IpAddress | undefined {
+    const tasks = [...(this.#networks.get(networkId)?.get(serviceId)?.values() ?? [])];
+    const ofTasks = virtualIpOf(tasks);
+    // Tasks that were made in endpoint mode dnsrr get no virtual IP.
+    return ofTasks && (this.#settingsOf(serviceId, tasks)?.virtualIps[networkId] ?? ofTasks);
+  }
+
+  /** The other virtual IPs in the tasks' records, except those that have become another service's. */
+  #formerVirtualIps(
+    { networkId, serviceId }: Pick<ServiceState, "networkId" | "serviceId">,
+    tasks: readonly RemoteName[],
+    current: readonly (IpAddress | undefined)[],
+  ): readonly IpAddress[] {
+    const older = tasks.filter(({ virtualIp }) => !current.includes(virtualIp) && virtualIp !== undefined);
+    if (older.length === 0) return [];
+    const others = [...(this.#networks.get(networkId) ?? [])].filter(([id]) => id !== serviceId);
+    const taken = new Set(
+      others.flatMap(([id, records]) => [
+        this.#virtualIpOf(networkId, id),
+        ...[...records.values()].map(({ virtualIp }) => virtualIp),
+      ]),
+    );
+    const free = older.filter(({ virtualIp }) => !taken.has(virtualIp));
+    const addresses = free.flatMap(({ virtualIp, ipv6 }) => [virtualIp, ipv6?.virtualIp]);
+    return [...new Set(addresses)].filter((address) => address !== undefined).filter((one) => !current.includes(one));
+  }
+}
+
+/** The record with the highest version of the service's settings; undefined if none has a version. */
+function newestOf(records: readonly RemoteName[]): RemoteName | undefined {
+  const isNewer = (a: RemoteName, b: RemoteName | undefined) => (a.settingsVersion ?? 0) > (b?.settingsVersion ?? 0);
+  return records.reduce<RemoteName | undefined>((newest, one) => (isNewer(one, newest) ? one : newest), undefined);
 }
 
 /** The service's virtual IP. A service that had none for a while gets a new one, so running tasks decide. */

@@ -9,7 +9,7 @@ import type { Random } from "../../base/random.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import type { ManagerConnection } from "../../swarm/connection.ts";
 import { withoutFormerRoutes } from "../../swarm/former-routes.ts";
-import { advertisedHeader, leavingHeader, returningHeader, routesHeader } from "../../swarm/headers.ts";
+import { advertisedHeader, leavingHeader, returningHeader, routesHeader, sharedHeader } from "../../swarm/headers.ts";
 import { hostOf } from "../../swarm/host-of.ts";
 import type { ManagerPeer, Remotes } from "../../swarm/remotes.ts";
 import {
@@ -347,7 +347,7 @@ class SessionLoops {
   async assignments(signal: AbortSignal): Promise<void> {
     const client = createClient(Dispatcher, this.#transport);
     let applied = "";
-    const headers = { [routesHeader]: "1" };
+    const headers = { [routesHeader]: "1", [sharedHeader]: "1" };
     for await (const message of client.assignments({ sessionId: this.#sessionId }, { signal, headers })) {
       // Only a new session can fill a gap, because its first message is complete (T21).
       const isComplete = message.type === AssignmentsMessage_Type.COMPLETE;

@@ -372,6 +372,7 @@ export function encodeName(name: RemoteName): Uint8Array {
       weftSourceAffinity: name.sourceAffinity,
       weftMasquerade: name.masquerade,
       weftPorts: (name.ports ?? []).map(encodePort),
+      weftSettingsVersion: BigInt(name.settingsVersion ?? 0),
       weftNear: nearIn(4).map(formatCidr),
       weftNearIpv6: nearIn(6).map(formatCidr),
       weftEndpointIpv6: name.ipv6?.address ?? "",
@@ -414,6 +415,7 @@ export function decodeName(endpointId: string, record: EndpointRecord, owner?: I
     isWeft: record.weft > 0,
     sourceAffinity: record.weftSourceAffinity,
     masquerade: record.weftMasquerade,
+    ...(record.weftSettingsVersion > 0n && { settingsVersion: Number(record.weftSettingsVersion) }),
     owner,
   };
 }

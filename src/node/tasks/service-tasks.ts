@@ -155,7 +155,7 @@ export class ServiceTasks {
           named.task.add(item.value.id);
           tasks.push(item.value);
         }
-      } else if (item !== undefined) {
+      } else if (item?.case === "secret" || item?.case === "config" || item?.case === "weftRoute") {
         if (isRemoved) dependencies.remove(item);
         else named.other.add(dependencies.put(item));
       }

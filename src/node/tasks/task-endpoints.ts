@@ -1,16 +1,9 @@
 import { EngineError } from "../../base/errors.ts";
 import { parseCidr, tryParseCidr } from "../../base/ip.ts";
-import { drainMsOf } from "../../http-routing/mod.ts";
-import {
-  type EndpointRequest,
-  type PortPublish,
-  plainEndpoint,
-  type ServicePort,
-  type TaskEndpoint,
-} from "../../network/mod.ts";
-import { readAffinity } from "../../swarm/service-labels.ts";
+import { type EndpointRequest, type PortPublish, plainEndpoint, type TaskEndpoint } from "../../network/mod.ts";
 import { namedPorts } from "../../swarm/state/named-ports.ts";
 import { isHostPort, protocolOf } from "../../swarm/state/ports.ts";
+import { readTaskSettings, servicePort } from "../../swarm/state/service-settings.ts";
 import { isIngress, isPredefined } from "../../swarm/state/tasks.ts";
 import type { NetworkAttachment, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { PortConfig } from "../../wire/gen/swarm_types_pb.ts";
@@ -82,7 +75,6 @@ function taskEndpoint(task: Task, attachment: NetworkAttachment): TaskEndpoint {
   const virtualIp = task.endpoint?.virtualIps.find(({ networkId }) => networkId === network?.id);
   const onIngress = network !== undefined && isIngress(network);
   const published = task.endpoint?.ports ?? [];
-  const drainMs = drainMsOf(labels);
   const ports = onIngress ? [] : [...published.map(servicePort), ...namedPorts(task.serviceAnnotations)];
   return {
     addresses: attachment.addresses.map(parseCidr),
@@ -92,14 +84,9 @@ function taskEndpoint(task: Task, attachment: NetworkAttachment): TaskEndpoint {
     aliases: attachment.aliases,
     ingressPorts: onIngress ? published.filter((port) => !isHostPort(port)).map(servicePort) : [],
     ...(ports.length > 0 && { ports }),
-    ...(drainMs !== undefined && { drainMs }),
-    ...readAffinity(labels),
+    // The task's copy counts only while the manager sends no settings: it is dockerd, or of an earlier release.
+    ...readTaskSettings(labels),
   };
-}
-
-function servicePort(port: PortConfig): ServicePort {
-  const { name, targetPort, publishedPort } = port;
-  return { name, protocol: protocolOf(port), targetPort, publishedPort };
 }
 
 function nameOf(attachment: NetworkAttachment | undefined): string {

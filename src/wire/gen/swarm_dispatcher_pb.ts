@@ -6,9 +6,9 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { EncryptionKey, NodeDescription, TaskStatus, VolumeAssignment, WeightedPeer } from "./swarm_types_pb.ts";
+import type { EncryptionKey, NodeDescription, PortConfig, TaskStatus, VolumeAssignment, WeightedPeer } from "./swarm_types_pb.ts";
 import { file_swarm_types } from "./swarm_types_pb.ts";
-import type { Config, Node, Secret, Task } from "./swarm_objects_pb.ts";
+import type { Config, Endpoint_VirtualIP, Network, Node, Secret, Task } from "./swarm_objects_pb.ts";
 import { file_swarm_objects } from "./swarm_objects_pb.ts";
 import type { UnderlayDirectory } from "./underlay_pb.ts";
 import { file_underlay } from "./underlay_pb.ts";
@@ -20,7 +20,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file swarm_dispatcher.proto.
  */
 export const file_swarm_dispatcher: GenFile = /*@__PURE__*/
-  fileDesc("ChZzd2FybV9kaXNwYXRjaGVyLnByb3RvEhJkb2NrZXIuc3dhcm1raXQudjEiXgoOU2Vzc2lvblJlcXVlc3QSOAoLZGVzY3JpcHRpb24YASABKAsyIy5kb2NrZXIuc3dhcm1raXQudjEuTm9kZURlc2NyaXB0aW9uEhIKCnNlc3Npb25faWQYAiABKAkitwIKDlNlc3Npb25NZXNzYWdlEhIKCnNlc3Npb25faWQYASABKAkSJgoEbm9kZRgCIAEoCzIYLmRvY2tlci5zd2FybWtpdC52MS5Ob2RlEjIKCG1hbmFnZXJzGAMgAygLMiAuZG9ja2VyLnN3YXJta2l0LnYxLldlaWdodGVkUGVlchJBChZuZXR3b3JrX2Jvb3RzdHJhcF9rZXlzGAQgAygLMiEuZG9ja2VyLnN3YXJta2l0LnYxLkVuY3J5cHRpb25LZXkSDgoGUm9vdENBGAUgASgMEhkKEHdlZnRfdW5yZWFjaGFibGUY6QcgAygJEhYKDXdlZnRfbWFuYWdlcnMY6gcgASgIEi8KDXdlZnRfdW5kZXJsYXkY6wcgASgLMhcud2VmdC5VbmRlcmxheURpcmVjdG9yeSImChBIZWFydGJlYXRSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkiPgoRSGVhcnRiZWF0UmVzcG9uc2USKQoGcGVyaW9kGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uItEBChdVcGRhdGVUYXNrU3RhdHVzUmVxdWVzdBISCgpzZXNzaW9uX2lkGAEgASgJEk0KB3VwZGF0ZXMYAyADKAsyPC5kb2NrZXIuc3dhcm1raXQudjEuVXBkYXRlVGFza1N0YXR1c1JlcXVlc3QuVGFza1N0YXR1c1VwZGF0ZRpTChBUYXNrU3RhdHVzVXBkYXRlEg8KB3Rhc2tfaWQYASABKAkSLgoGc3RhdHVzGAIgASgLMh4uZG9ja2VyLnN3YXJta2l0LnYxLlRhc2tTdGF0dXMiGgoYVXBkYXRlVGFza1N0YXR1c1Jlc3BvbnNlIrkBChlVcGRhdGVWb2x1bWVTdGF0dXNSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkSUQoHdXBkYXRlcxgCIAMoCzJALmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVWb2x1bWVTdGF0dXNSZXF1ZXN0LlZvbHVtZVN0YXR1c1VwZGF0ZRo1ChJWb2x1bWVTdGF0dXNVcGRhdGUSCgoCaWQYASABKAkSEwoLdW5wdWJsaXNoZWQYAiABKAgiHAoaVXBkYXRlVm9sdW1lU3RhdHVzUmVzcG9uc2UiIgoMVGFza3NSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkiNwoMVGFza3NNZXNzYWdlEicKBXRhc2tzGAEgAygLMhguZG9ja2VyLnN3YXJta2l0LnYxLlRhc2siKAoSQXNzaWdubWVudHNSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkiiAIKCkFzc2lnbm1lbnQSKAoEdGFzaxgBIAEoCzIYLmRvY2tlci5zd2FybWtpdC52MS5UYXNrSAASLAoGc2VjcmV0GAIgASgLMhouZG9ja2VyLnN3YXJta2l0LnYxLlNlY3JldEgAEiwKBmNvbmZpZxgDIAEoCzIaLmRvY2tlci5zd2FybWtpdC52MS5Db25maWdIABI2CgZ2b2x1bWUYBCABKAsyJC5kb2NrZXIuc3dhcm1raXQudjEuVm9sdW1lQXNzaWdubWVudEgAEjQKCndlZnRfcm91dGUY6QcgASgLMh0uZG9ja2VyLnN3YXJta2l0LnYxLldlZnRSb3V0ZUgAQgYKBGl0ZW0ifQoJV2VmdFJvdXRlEjAKBGtpbmQYASABKA4yIi5kb2NrZXIuc3dhcm1raXQudjEuV2VmdFJvdXRlLktpbmQSCgoCaWQYAiABKAkSDAoEZGF0YRgDIAEoDCIkCgRLaW5kEgsKB1NFUlZJQ0UQABIPCgtDRVJUSUZJQ0FURRABIrkBChBBc3NpZ25tZW50Q2hhbmdlEjIKCmFzc2lnbm1lbnQYASABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuQXNzaWdubWVudBJFCgZhY3Rpb24YAiABKA4yNS5kb2NrZXIuc3dhcm1raXQudjEuQXNzaWdubWVudENoYW5nZS5Bc3NpZ25tZW50QWN0aW9uIioKEEFzc2lnbm1lbnRBY3Rpb24SCgoGVVBEQVRFEAASCgoGUkVNT1ZFEAEi1QEKEkFzc2lnbm1lbnRzTWVzc2FnZRI5CgR0eXBlGAEgASgOMisuZG9ja2VyLnN3YXJta2l0LnYxLkFzc2lnbm1lbnRzTWVzc2FnZS5UeXBlEhIKCmFwcGxpZXNfdG8YAiABKAkSEgoKcmVzdWx0c19pbhgDIAEoCRI1CgdjaGFuZ2VzGAQgAygLMiQuZG9ja2VyLnN3YXJta2l0LnYxLkFzc2lnbm1lbnRDaGFuZ2UiJQoEVHlwZRIMCghDT01QTEVURRAAEg8KC0lOQ1JFTUVOVEFMEAEyzwQKCkRpc3BhdGNoZXISUwoHU2Vzc2lvbhIiLmRvY2tlci5zd2FybWtpdC52MS5TZXNzaW9uUmVxdWVzdBoiLmRvY2tlci5zd2FybWtpdC52MS5TZXNzaW9uTWVzc2FnZTABElgKCUhlYXJ0YmVhdBIkLmRvY2tlci5zd2FybWtpdC52MS5IZWFydGJlYXRSZXF1ZXN0GiUuZG9ja2VyLnN3YXJta2l0LnYxLkhlYXJ0YmVhdFJlc3BvbnNlEm0KEFVwZGF0ZVRhc2tTdGF0dXMSKy5kb2NrZXIuc3dhcm1raXQudjEuVXBkYXRlVGFza1N0YXR1c1JlcXVlc3QaLC5kb2NrZXIuc3dhcm1raXQudjEuVXBkYXRlVGFza1N0YXR1c1Jlc3BvbnNlEnMKElVwZGF0ZVZvbHVtZVN0YXR1cxItLmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVWb2x1bWVTdGF0dXNSZXF1ZXN0Gi4uZG9ja2VyLnN3YXJta2l0LnYxLlVwZGF0ZVZvbHVtZVN0YXR1c1Jlc3BvbnNlEk0KBVRhc2tzEiAuZG9ja2VyLnN3YXJta2l0LnYxLlRhc2tzUmVxdWVzdBogLmRvY2tlci5zd2FybWtpdC52MS5UYXNrc01lc3NhZ2UwARJfCgtBc3NpZ25tZW50cxImLmRvY2tlci5zd2FybWtpdC52MS5Bc3NpZ25tZW50c1JlcXVlc3QaJi5kb2NrZXIuc3dhcm1raXQudjEuQXNzaWdubWVudHNNZXNzYWdlMAFiBnByb3RvMw", [file_swarm_types, file_swarm_objects, file_underlay, file_google_protobuf_duration]);
+  fileDesc("ChZzd2FybV9kaXNwYXRjaGVyLnByb3RvEhJkb2NrZXIuc3dhcm1raXQudjEiXgoOU2Vzc2lvblJlcXVlc3QSOAoLZGVzY3JpcHRpb24YASABKAsyIy5kb2NrZXIuc3dhcm1raXQudjEuTm9kZURlc2NyaXB0aW9uEhIKCnNlc3Npb25faWQYAiABKAkitwIKDlNlc3Npb25NZXNzYWdlEhIKCnNlc3Npb25faWQYASABKAkSJgoEbm9kZRgCIAEoCzIYLmRvY2tlci5zd2FybWtpdC52MS5Ob2RlEjIKCG1hbmFnZXJzGAMgAygLMiAuZG9ja2VyLnN3YXJta2l0LnYxLldlaWdodGVkUGVlchJBChZuZXR3b3JrX2Jvb3RzdHJhcF9rZXlzGAQgAygLMiEuZG9ja2VyLnN3YXJta2l0LnYxLkVuY3J5cHRpb25LZXkSDgoGUm9vdENBGAUgASgMEhkKEHdlZnRfdW5yZWFjaGFibGUY6QcgAygJEhYKDXdlZnRfbWFuYWdlcnMY6gcgASgIEi8KDXdlZnRfdW5kZXJsYXkY6wcgASgLMhcud2VmdC5VbmRlcmxheURpcmVjdG9yeSImChBIZWFydGJlYXRSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkiPgoRSGVhcnRiZWF0UmVzcG9uc2USKQoGcGVyaW9kGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uItEBChdVcGRhdGVUYXNrU3RhdHVzUmVxdWVzdBISCgpzZXNzaW9uX2lkGAEgASgJEk0KB3VwZGF0ZXMYAyADKAsyPC5kb2NrZXIuc3dhcm1raXQudjEuVXBkYXRlVGFza1N0YXR1c1JlcXVlc3QuVGFza1N0YXR1c1VwZGF0ZRpTChBUYXNrU3RhdHVzVXBkYXRlEg8KB3Rhc2tfaWQYASABKAkSLgoGc3RhdHVzGAIgASgLMh4uZG9ja2VyLnN3YXJta2l0LnYxLlRhc2tTdGF0dXMiGgoYVXBkYXRlVGFza1N0YXR1c1Jlc3BvbnNlIrkBChlVcGRhdGVWb2x1bWVTdGF0dXNSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkSUQoHdXBkYXRlcxgCIAMoCzJALmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVWb2x1bWVTdGF0dXNSZXF1ZXN0LlZvbHVtZVN0YXR1c1VwZGF0ZRo1ChJWb2x1bWVTdGF0dXNVcGRhdGUSCgoCaWQYASABKAkSEwoLdW5wdWJsaXNoZWQYAiABKAgiHAoaVXBkYXRlVm9sdW1lU3RhdHVzUmVzcG9uc2UiIgoMVGFza3NSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkiNwoMVGFza3NNZXNzYWdlEicKBXRhc2tzGAEgAygLMhguZG9ja2VyLnN3YXJta2l0LnYxLlRhc2siKAoSQXNzaWdubWVudHNSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkigQMKCkFzc2lnbm1lbnQSKAoEdGFzaxgBIAEoCzIYLmRvY2tlci5zd2FybWtpdC52MS5UYXNrSAASLAoGc2VjcmV0GAIgASgLMhouZG9ja2VyLnN3YXJta2l0LnYxLlNlY3JldEgAEiwKBmNvbmZpZxgDIAEoCzIaLmRvY2tlci5zd2FybWtpdC52MS5Db25maWdIABI2CgZ2b2x1bWUYBCABKAsyJC5kb2NrZXIuc3dhcm1raXQudjEuVm9sdW1lQXNzaWdubWVudEgAEjQKCndlZnRfcm91dGUY6QcgASgLMh0uZG9ja2VyLnN3YXJta2l0LnYxLldlZnRSb3V0ZUgAEkEKDXdlZnRfc2V0dGluZ3MY6gcgASgLMicuZG9ja2VyLnN3YXJta2l0LnYxLldlZnRTZXJ2aWNlU2V0dGluZ3NIABI0Cgx3ZWZ0X25ldHdvcmsY6wcgASgLMhsuZG9ja2VyLnN3YXJta2l0LnYxLk5ldHdvcmtIAEIGCgRpdGVtIpICChNXZWZ0U2VydmljZVNldHRpbmdzEgoKAmlkGAEgASgJEg8KB3ZlcnNpb24YAiABKAQSQwoGbGFiZWxzGAMgAygLMjMuZG9ja2VyLnN3YXJta2l0LnYxLldlZnRTZXJ2aWNlU2V0dGluZ3MuTGFiZWxzRW50cnkSOwoLdmlydHVhbF9pcHMYBCADKAsyJi5kb2NrZXIuc3dhcm1raXQudjEuRW5kcG9pbnQuVmlydHVhbElQEi0KBXBvcnRzGAUgAygLMh4uZG9ja2VyLnN3YXJta2l0LnYxLlBvcnRDb25maWcaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ9CglXZWZ0Um91dGUSMAoEa2luZBgBIAEoDjIiLmRvY2tlci5zd2FybWtpdC52MS5XZWZ0Um91dGUuS2luZBIKCgJpZBgCIAEoCRIMCgRkYXRhGAMgASgMIiQKBEtpbmQSCwoHU0VSVklDRRAAEg8KC0NFUlRJRklDQVRFEAEiuQEKEEFzc2lnbm1lbnRDaGFuZ2USMgoKYXNzaWdubWVudBgBIAEoCzIeLmRvY2tlci5zd2FybWtpdC52MS5Bc3NpZ25tZW50EkUKBmFjdGlvbhgCIAEoDjI1LmRvY2tlci5zd2FybWtpdC52MS5Bc3NpZ25tZW50Q2hhbmdlLkFzc2lnbm1lbnRBY3Rpb24iKgoQQXNzaWdubWVudEFjdGlvbhIKCgZVUERBVEUQABIKCgZSRU1PVkUQASLVAQoSQXNzaWdubWVudHNNZXNzYWdlEjkKBHR5cGUYASABKA4yKy5kb2NrZXIuc3dhcm1raXQudjEuQXNzaWdubWVudHNNZXNzYWdlLlR5cGUSEgoKYXBwbGllc190bxgCIAEoCRISCgpyZXN1bHRzX2luGAMgASgJEjUKB2NoYW5nZXMYBCADKAsyJC5kb2NrZXIuc3dhcm1raXQudjEuQXNzaWdubWVudENoYW5nZSIlCgRUeXBlEgwKCENPTVBMRVRFEAASDwoLSU5DUkVNRU5UQUwQATLPBAoKRGlzcGF0Y2hlchJTCgdTZXNzaW9uEiIuZG9ja2VyLnN3YXJta2l0LnYxLlNlc3Npb25SZXF1ZXN0GiIuZG9ja2VyLnN3YXJta2l0LnYxLlNlc3Npb25NZXNzYWdlMAESWAoJSGVhcnRiZWF0EiQuZG9ja2VyLnN3YXJta2l0LnYxLkhlYXJ0YmVhdFJlcXVlc3QaJS5kb2NrZXIuc3dhcm1raXQudjEuSGVhcnRiZWF0UmVzcG9uc2USbQoQVXBkYXRlVGFza1N0YXR1cxIrLmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVUYXNrU3RhdHVzUmVxdWVzdBosLmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVUYXNrU3RhdHVzUmVzcG9uc2UScwoSVXBkYXRlVm9sdW1lU3RhdHVzEi0uZG9ja2VyLnN3YXJta2l0LnYxLlVwZGF0ZVZvbHVtZVN0YXR1c1JlcXVlc3QaLi5kb2NrZXIuc3dhcm1raXQudjEuVXBkYXRlVm9sdW1lU3RhdHVzUmVzcG9uc2USTQoFVGFza3MSIC5kb2NrZXIuc3dhcm1raXQudjEuVGFza3NSZXF1ZXN0GiAuZG9ja2VyLnN3YXJta2l0LnYxLlRhc2tzTWVzc2FnZTABEl8KC0Fzc2lnbm1lbnRzEiYuZG9ja2VyLnN3YXJta2l0LnYxLkFzc2lnbm1lbnRzUmVxdWVzdBomLmRvY2tlci5zd2FybWtpdC52MS5Bc3NpZ25tZW50c01lc3NhZ2UwAWIGcHJvdG8z", [file_swarm_types, file_swarm_objects, file_underlay, file_google_protobuf_duration]);
 
 /**
  * @generated from message docker.swarmkit.v1.SessionRequest
@@ -344,6 +344,22 @@ export type Assignment = Message<"docker.swarmkit.v1.Assignment"> & {
      */
     value: WeftRoute;
     case: "weftRoute";
+  } | {
+    /**
+     * Ours, sent to every Weft agent that asks for them, whatever runs on its node.
+     *
+     * @generated from field: docker.swarmkit.v1.WeftServiceSettings weft_settings = 1002;
+     */
+    value: WeftServiceSettings;
+    case: "weftSettings";
+  } | {
+    /**
+     * an attachable overlay
+     *
+     * @generated from field: docker.swarmkit.v1.Network weft_network = 1003;
+     */
+    value: Network;
+    case: "weftNetwork";
   } | { case: undefined; value?: undefined };
 };
 
@@ -353,6 +369,49 @@ export type Assignment = Message<"docker.swarmkit.v1.Assignment"> & {
  */
 export const AssignmentSchema: GenMessage<Assignment> = /*@__PURE__*/
   messageDesc(file_swarm_dispatcher, 11);
+
+/**
+ * Ours: the network settings of a service. A removal has only the id.
+ *
+ * @generated from message docker.swarmkit.v1.WeftServiceSettings
+ */
+export type WeftServiceSettings = Message<"docker.swarmkit.v1.WeftServiceSettings"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * The service's Meta.version when these settings were read.
+   *
+   * @generated from field: uint64 version = 2;
+   */
+  version: bigint;
+
+  /**
+   * Only those about the network (swarm/state/service-settings.ts).
+   *
+   * @generated from field: map<string, string> labels = 3;
+   */
+  labels: { [key: string]: string };
+
+  /**
+   * @generated from field: repeated docker.swarmkit.v1.Endpoint.VirtualIP virtual_ips = 4;
+   */
+  virtualIps: Endpoint_VirtualIP[];
+
+  /**
+   * @generated from field: repeated docker.swarmkit.v1.PortConfig ports = 5;
+   */
+  ports: PortConfig[];
+};
+
+/**
+ * Describes the message docker.swarmkit.v1.WeftServiceSettings.
+ * Use `create(WeftServiceSettingsSchema)` to create a new message.
+ */
+export const WeftServiceSettingsSchema: GenMessage<WeftServiceSettings> = /*@__PURE__*/
+  messageDesc(file_swarm_dispatcher, 12);
 
 /**
  * Ours, sent to Weft agents that ask for it: what the HTTP proxies on a node must know.
@@ -385,7 +444,7 @@ export type WeftRoute = Message<"docker.swarmkit.v1.WeftRoute"> & {
  * Use `create(WeftRouteSchema)` to create a new message.
  */
 export const WeftRouteSchema: GenMessage<WeftRoute> = /*@__PURE__*/
-  messageDesc(file_swarm_dispatcher, 12);
+  messageDesc(file_swarm_dispatcher, 13);
 
 /**
  * @generated from enum docker.swarmkit.v1.WeftRoute.Kind
@@ -411,7 +470,7 @@ export type WeftRoute_Kind = (typeof WeftRoute_Kind)[keyof typeof WeftRoute_Kind
  * Describes the enum docker.swarmkit.v1.WeftRoute.Kind.
  */
 export const WeftRoute_KindSchema: GenEnum<WeftRoute_Kind> = /*@__PURE__*/
-  enumDesc(file_swarm_dispatcher, 12, 0);
+  enumDesc(file_swarm_dispatcher, 13, 0);
 
 /**
  * @generated from message docker.swarmkit.v1.AssignmentChange
@@ -433,7 +492,7 @@ export type AssignmentChange = Message<"docker.swarmkit.v1.AssignmentChange"> & 
  * Use `create(AssignmentChangeSchema)` to create a new message.
  */
 export const AssignmentChangeSchema: GenMessage<AssignmentChange> = /*@__PURE__*/
-  messageDesc(file_swarm_dispatcher, 13);
+  messageDesc(file_swarm_dispatcher, 14);
 
 /**
  * @generated from enum docker.swarmkit.v1.AssignmentChange.AssignmentAction
@@ -459,7 +518,7 @@ export type AssignmentChange_AssignmentAction = (typeof AssignmentChange_Assignm
  * Describes the enum docker.swarmkit.v1.AssignmentChange.AssignmentAction.
  */
 export const AssignmentChange_AssignmentActionSchema: GenEnum<AssignmentChange_AssignmentAction> = /*@__PURE__*/
-  enumDesc(file_swarm_dispatcher, 13, 0);
+  enumDesc(file_swarm_dispatcher, 14, 0);
 
 /**
  * @generated from message docker.swarmkit.v1.AssignmentsMessage
@@ -491,7 +550,7 @@ export type AssignmentsMessage = Message<"docker.swarmkit.v1.AssignmentsMessage"
  * Use `create(AssignmentsMessageSchema)` to create a new message.
  */
 export const AssignmentsMessageSchema: GenMessage<AssignmentsMessage> = /*@__PURE__*/
-  messageDesc(file_swarm_dispatcher, 14);
+  messageDesc(file_swarm_dispatcher, 15);
 
 /**
  * @generated from enum docker.swarmkit.v1.AssignmentsMessage.Type
@@ -517,7 +576,7 @@ export type AssignmentsMessage_Type = (typeof AssignmentsMessage_Type)[keyof typ
  * Describes the enum docker.swarmkit.v1.AssignmentsMessage.Type.
  */
 export const AssignmentsMessage_TypeSchema: GenEnum<AssignmentsMessage_Type> = /*@__PURE__*/
-  enumDesc(file_swarm_dispatcher, 14, 0);
+  enumDesc(file_swarm_dispatcher, 15, 0);
 
 /**
  * @generated from service docker.swarmkit.v1.Dispatcher

@@ -23,6 +23,7 @@ const networks = {
   setIngress: async (network: SwarmNetwork | undefined) => {
     ingress = network;
   },
+  updateServiceSettings: () => {},
   setEncryptionKeys: () => {},
   setUnreachable: () => {},
   leaveSwarm: async () => installed.clear(),

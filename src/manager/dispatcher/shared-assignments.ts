@@ -1,0 +1,52 @@
+import { create, equals } from "@bufbuild/protobuf";
+import { isOverlay } from "../../swarm/state/network-facts.ts";
+import type { ObjectChange, View } from "../../swarm/state/objects.ts";
+import { encodeServiceSettings } from "../../swarm/state/service-settings.ts";
+import {
+  type Assignment,
+  type AssignmentChange,
+  AssignmentChange_AssignmentAction,
+  AssignmentChangeSchema,
+  WeftServiceSettingsSchema,
+} from "../../wire/gen/swarm_dispatcher_pb.ts";
+import { type Network, NetworkSchema, type Service } from "../../wire/gen/swarm_objects_pb.ts";
+
+// The assignments that every node gets, whatever runs on it: the network settings of services, and attachable
+// overlays. They are the same for all nodes, so a change is computed once.
+
+const { UPDATE, REMOVE } = AssignmentChange_AssignmentAction;
+
+export function allSharedAssignments(view: View): readonly AssignmentChange[] {
+  const settings = view.list("service").map((after) => settingsChange(undefined, after));
+  const networks = view.list("network").map((after) => networkChange(undefined, after));
+  return [...settings, ...networks].filter((one) => one !== undefined);
+}
+
+/** The change that nodes must get after a write; undefined if it changes nothing for them. */
+export function sharedAssignment(written: ObjectChange): AssignmentChange | undefined {
+  if (written.kind === "service") return settingsChange(written.before, written.after);
+  return written.kind === "network" ? networkChange(written.before, written.after) : undefined;
+}
+
+function settingsChange(before: Service | undefined, after: Service | undefined): AssignmentChange | undefined {
+  const [had, value] = [before, after].map((service) => service && encodeServiceSettings(service));
+  if (value === undefined) {
+    return had && change(REMOVE, { case: "weftSettings", value: create(WeftServiceSettingsSchema, { id: had.id }) });
+  }
+  const isSame = had !== undefined && equals(WeftServiceSettingsSchema, { ...had, version: value.version }, value);
+  return isSame ? undefined : change(UPDATE, { case: "weftSettings", value });
+}
+
+function networkChange(before: Network | undefined, after: Network | undefined): AssignmentChange | undefined {
+  if (after !== undefined && isAttachable(after)) return change(UPDATE, { case: "weftNetwork", value: after });
+  if (before === undefined || !isAttachable(before)) return undefined;
+  return change(REMOVE, { case: "weftNetwork", value: create(NetworkSchema, { id: before.id }) });
+}
+
+function isAttachable(network: Network): boolean {
+  return network.spec?.attachable === true && isOverlay(network);
+}
+
+function change(action: AssignmentChange_AssignmentAction, item: Assignment["item"]): AssignmentChange {
+  return create(AssignmentChangeSchema, { action, assignment: { item } });
+}

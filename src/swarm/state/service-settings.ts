@@ -1,0 +1,69 @@
+import { create } from "@bufbuild/protobuf";
+import { tryParseCidr } from "../../base/ip.ts";
+import { drainLabel, drainMsOf } from "../../http-routing/mod.ts";
+import { isNamedOnly, type ServicePort, type ServiceSettings, type TaskSettings } from "../../network/mod.ts";
+import { type WeftServiceSettings, WeftServiceSettingsSchema } from "../../wire/gen/swarm_dispatcher_pb.ts";
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import type { PortConfig } from "../../wire/gen/swarm_types_pb.ts";
+import { labelFamilies, serviceLabels } from "../service-labels.ts";
+import { namedPorts } from "./named-ports.ts";
+import { protocolOf } from "./ports.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+/** The labels that every node gets. A service's other labels reach only the nodes of its tasks. */
+const networkLabels: readonly string[] = [
+  serviceLabels.affinity,
+  serviceLabels.clientAddress,
+  serviceLabels.ipv6,
+  drainLabel,
+];
+
+function isNetworkLabel(label: string): boolean {
+  return networkLabels.includes(label) || label.startsWith(labelFamilies.port);
+}
+
+/** The message for nodes; undefined until the allocator has given the service its endpoint. */
+export function encodeServiceSettings({ id, meta, spec, endpoint }: Service): WeftServiceSettings | undefined {
+  if (endpoint === undefined) return undefined;
+  const labels = Object.entries(spec?.annotations?.labels ?? {}).filter(([label]) => isNetworkLabel(label));
+  return create(WeftServiceSettingsSchema, {
+    id,
+    version: meta?.version?.index ?? 0n,
+    labels: Object.fromEntries(labels),
+    virtualIps: endpoint.virtualIps,
+    ports: endpoint.ports,
+  });
+}
+
+export function decodeServiceSettings(message: WeftServiceSettings): ServiceSettings {
+  const virtualIps = message.virtualIps.flatMap(({ networkId, addr }) => {
+    const cidr = tryParseCidr(addr);
+    return cidr === undefined ? [] : [[networkId, cidr.address] as const];
+  });
+  return {
+    serviceId: message.id,
+    version: Number(message.version),
+    task: readTaskSettings(message.labels),
+    namedPorts: [...message.ports.map(servicePort).filter(isNamedOnly), ...namedPorts(message)],
+    virtualIps: Object.fromEntries(virtualIps),
+  };
+}
+
+/** Values with a mistake count as missing. The user got a warning. */
+export function readTaskSettings(labels: Labels): TaskSettings {
+  const affinity = labels[serviceLabels.affinity];
+  const drainMs = drainMsOf(labels);
+  return {
+    sourceAffinity: affinity === "source",
+    masquerade: labels[serviceLabels.clientAddress] === "hide",
+    ...(affinity === "node" && { nodeAffinity: true }),
+    ...(labels[serviceLabels.ipv6] === "direct" && { directIpv6: true }),
+    ...(drainMs !== undefined && { drainMs }),
+  };
+}
+
+export function servicePort(port: PortConfig): ServicePort {
+  const { name, targetPort, publishedPort } = port;
+  return { name, protocol: protocolOf(port), targetPort, publishedPort };
+}
