@@ -187,13 +187,23 @@ class Line {
   readonly interceptor: Interceptor = (next) => async (request) => {
     const gone = anySignal(this.#ends.broken, request.signal);
     await this.#cross(callTimeoutMs);
-    const response = await withSignal(next({ ...request, signal: this.#closing(request.signal) }), gone);
+    const sent = request.stream ? { ...request, message: this.#requests(request.message, gone) } : request;
+    const response = await withSignal(next({ ...sent, signal: this.#closing(request.signal) }), gone);
     if (!response.stream) {
       await this.#cross(callTimeoutMs);
       return response;
     }
     return { ...response, message: this.#stream(response.message, gone) };
   };
+
+  /** Passes a caller's messages on. The first one has crossed the line with the call. */
+  async *#requests<T>(messages: AsyncIterable<T>, gone: AbortSignal): AsyncGenerator<T> {
+    const iterator = messages[Symbol.asyncIterator]();
+    const first = await iterator.next();
+    if (first.done === true) return;
+    yield first.value;
+    yield* this.#stream({ [Symbol.asyncIterator]: () => iterator }, gone);
+  }
 
   /** Passes messages on like TCP: what is sent into a cut line arrives when it is whole again. */
   async *#stream<T>(messages: AsyncIterable<T>, gone: AbortSignal): AsyncGenerator<T> {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
+import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
 import { Managers } from "../../wire/gen/managers_pb.ts";
 import { Questions } from "../../wire/gen/questions_pb.ts";
 import { CA, NodeCA } from "../../wire/gen/swarm_ca_pb.ts";
@@ -33,7 +34,8 @@ const callers: Readonly<Record<string, Caller>> = {
 describe("authorize()", () => {
   it("every method by every caller", () => {
     const table: string[] = [];
-    for (const service of [CA, NodeCA, Dispatcher, ResourceAllocator, LogBroker, Logs, Health, Questions, Managers]) {
+    const ofSwarmkit = [CA, NodeCA, Dispatcher, ResourceAllocator, LogBroker, Logs, Health];
+    for (const service of [...ofSwarmkit, Heartbeats, Questions, Managers]) {
       for (const method of service.methods) {
         const may = Object.entries(callers).filter(([, who]) => {
           try {
@@ -68,6 +70,7 @@ describe("authorize()", () => {
       "LogBroker.PublishLogs: worker manager demoted-manager",
       "Logs.SubscribeLogs: ",
       "Health.Check: manager",
+      "Heartbeats.Exchange: worker manager demoted-manager",
       "Questions.Listen: worker manager demoted-manager",
       "Questions.Answer: worker manager demoted-manager",
       "Managers.Ask: manager",

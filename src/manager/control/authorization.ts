@@ -49,6 +49,7 @@ const allowed = new Map<string, typeof anyone | readonly Role[]>([
   ["docker.swarmkit.v1.LogBroker/ListenSubscriptions", nodes],
   ["docker.swarmkit.v1.LogBroker/PublishLogs", nodes],
   ["docker.swarmkit.v1.Health/Check", managers],
+  ["weft.Heartbeats/Exchange", nodes],
   ["weft.Managers/Ask", managers],
   ["weft.Managers/Enlist", managers],
   ["weft.Managers/TellEpoch", managers],

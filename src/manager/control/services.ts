@@ -15,6 +15,7 @@ import {
 import { etcdHeader, managerFaultHeader } from "../../swarm/state/manager-ability.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { unlockKeyOf } from "../../swarm/state/unlock-key.ts";
+import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
 import { Questions } from "../../wire/gen/questions_pb.ts";
 import {
   CA,
@@ -76,6 +77,7 @@ export function registerServices(
   });
   router.service(NodeCA, lead.serving(NodeCA, certificateServices));
   router.service(DispatcherRpc, lead.serving(DispatcherRpc, dispatcherServices));
+  router.service(Heartbeats, lead.serving(Heartbeats, heartbeatServices));
   router.service(ResourceAllocator, lead.serving(ResourceAllocator, attachmentServices));
   router.service(LogBroker, lead.serving(LogBroker, logServices));
   router.service(Questions, lead.serving(Questions, questionServices));
@@ -126,6 +128,15 @@ function dispatcherServices({ dispatcher, underlay }: ManagerParts): Partial<Ser
       for await (const message of dispatcher.assignments(worker, context.signal)) {
         yield takesRoutes ? message : withFormerRoutes(message);
       }
+    },
+  };
+}
+
+function heartbeatServices({ dispatcher }: ManagerParts): Partial<ServiceImpl<typeof Heartbeats>> {
+  return {
+    async *exchange(requests, context) {
+      const { nodeId } = callerOf(context);
+      for await (const { sessionId } of requests) yield dispatcher.heartbeat(nodeId, sessionId);
     },
   };
 }

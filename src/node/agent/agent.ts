@@ -28,6 +28,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 import { type Answerer, answerQuestions } from "../questions/answer-questions.ts";
 import type { TaskLogs } from "../tasks/mod.ts";
+import { HeartbeatSender } from "./heartbeat-sender.ts";
 import { ManagerWatch, type ManagerWatchOptions } from "./manager-watch.ts";
 
 // Reference: swarm-control-plane 8.1.
@@ -334,10 +335,10 @@ class SessionLoops {
   }
 
   async heartbeats(onHeartbeat: (periodMs: number) => void, signal: AbortSignal): Promise<void> {
-    const client = createClient(Dispatcher, this.#transport);
     const { clock } = this.#options;
+    const sender = new HeartbeatSender({ transport: this.#transport, sessionId: this.#sessionId, clock }, signal);
     for (;;) {
-      const { period } = await client.heartbeat({ sessionId: this.#sessionId }, { signal, timeoutMs: callTimeoutMs });
+      const { period } = await sender.send(callTimeoutMs);
       const periodMs = Math.max(shortestPeriodMs, period === undefined ? 0 : durationMs(period));
       onHeartbeat(periodMs);
       await clock.sleep(periodMs, signal);
