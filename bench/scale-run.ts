@@ -72,6 +72,8 @@ async function main(signal: AbortSignal): Promise<boolean> {
   return Object.values(results).every(({ startMs }) => startMs !== undefined);
 }
 
+// All daemons start at once, and share the processors.
+process.env["WEFT_LAB_PATIENCE_S"] ??= "180";
 const interrupted = new AbortController();
 for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => interrupted.abort());
 try {
