@@ -22,6 +22,9 @@ const dbBudgetBytes = 1300;
  */
 const introduceMs = 10_000;
 
+/** The metadata of a member that knows Weft's extensions of NetworkDB. dockerd has none, and passes on that of others. */
+const extensionsMeta = Buffer.from("weft1");
+
 interface NodeConfig {
   readonly name: string;
   readonly advertise: Endpoint;
@@ -69,6 +72,7 @@ export function createNode(config: NodeConfig, now: Instant): GossipNode {
       name,
       advertise,
       delegateVersions,
+      meta: extensionsMeta,
       startedMs,
       isNameNew: true,
       random,
@@ -185,12 +189,16 @@ function toSwim(turn: Turn, input: SwimInput): void {
       case "push-pull-reply":
         turn.out.push({ kind: "stream-reply", message: output.message });
         break;
-      case "member-joined":
-      case "member-gone": {
-        const { name, address, portHostOrder } = output.member;
-        toDb(turn, { kind: output.kind, name, address, portHostOrder });
+      case "member-joined": {
+        const { name, address, portHostOrder, meta } = output.member;
+        // Later releases can name further extensions after ours.
+        const hasExtensions = extensionsMeta.equals(meta.subarray(0, extensionsMeta.length));
+        toDb(turn, { kind: output.kind, name, address, portHostOrder, hasExtensions });
         break;
       }
+      case "member-gone":
+        toDb(turn, { kind: output.kind, name: output.member.name });
+        break;
       case "member-confirmed":
       case "member-missed":
       case "user":
@@ -208,7 +216,7 @@ function toDb(turn: Turn, input: DbInput): void {
   for (const output of networkdb.step(node.db, input, now)) {
     switch (output.kind) {
       case "user-packet": {
-        const withAlive = now - node.startedAt < introduceMs;
+        const withAlive = output.withAlive === true || now - node.startedAt < introduceMs;
         toSwim(turn, { kind: "send-user", to: output.to, payload: output.payload, withAlive });
         break;
       }

@@ -311,7 +311,7 @@ test("tombstones and left attachments are forgotten in time", () => {
   world.remove(hosts[0] as Host, "n1", "ep0");
   world.feed(hosts[1] as Host, { kind: "leave-network", networkId: "n1" });
   world.runFor(60_000);
-  const counts = () => hosts.map(({ node }) => node.db.tables.all().filter((e) => e.deletedUntil !== undefined).length);
+  const counts = () => hosts.map(({ node }) => node.db.tables.tombstones().length);
   assert.deepEqual(counts(), [1, 1, 1]);
   world.runFor(1_900_000);
   assert.deepEqual(counts(), [0, 0, 0]);

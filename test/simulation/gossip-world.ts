@@ -5,11 +5,12 @@ import { type Random, seededRandom } from "../../src/base/random.ts";
 import type { GossipKey, TableEvent } from "../../src/gossip/gossip.ts";
 import { type Keyring, keyringOf } from "../../src/gossip/keyring.ts";
 import * as machine from "../../src/gossip/machine.ts";
+import { decodeDbMessage } from "../../src/gossip/networkdb/codec.ts";
 import { entriesOf, isJoined, peersOf } from "../../src/gossip/networkdb/model.ts";
 import type { StreamMessage } from "../../src/gossip/swim/codec.ts";
 import { type Endpoint, formatEndpoint } from "../../src/gossip/swim/model.ts";
 import { decodePacket, encodePackets } from "../../src/gossip/swim/packet.ts";
-import { membersOf } from "../../src/gossip/swim/state.ts";
+import { membersOf, self } from "../../src/gossip/swim/state.ts";
 import { encodeStream, StreamDecoder } from "../../src/gossip/swim/stream.ts";
 
 export const table = "overlay_peer_table";
@@ -19,6 +20,8 @@ export interface WorldOptions {
   /** The share of datagrams that is lost, 0 to 100. */
   readonly lossPercent?: number;
   readonly keys?: readonly GossipKey[];
+  /** Whether to count `tableEventsReceived`, for which all messages are decoded twice. */
+  readonly countsEvents?: boolean;
 }
 
 /** One daemon's gossip at an address. The events for its watchers are collected in a map, as real watchers would do. */
@@ -52,6 +55,9 @@ export class World {
   readonly lossPercent: number;
   now = 0;
   packets = 0;
+  /** How many table events have reached a host in any way, news or not. */
+  tableEventsReceived = 0;
+  readonly #countsEvents: boolean;
   readonly #keys: readonly GossipKey[];
   readonly #atAddress = new Map<string, readonly Host[]>();
   #due: Due[] = [];
@@ -61,10 +67,12 @@ export class World {
   constructor(options: WorldOptions) {
     this.random = seededRandom(options.seed);
     this.lossPercent = options.lossPercent ?? 0;
+    this.#countsEvents = options.countsEvents === true;
     this.#keys = options.keys ?? [1, 2, 3].map((n) => key(n));
   }
 
-  start(address: string): Host {
+  /** @param options.isGossipOnly whether the host stands for dockerd or a release without deliveries. */
+  start(address: string, options: { readonly isGossipOnly?: boolean } = {}): Host {
     const endpoint = { address: parseIp(address), portHostOrder: 7946 };
     const name = Buffer.from(this.random.bytes(6)).toString("hex");
     const node = machine.createNode(
@@ -78,6 +86,10 @@ export class World {
       },
       this.now,
     );
+    if (options.isGossipOnly === true) {
+      node.swim.members.put({ ...self(node.swim), meta: new Uint8Array() });
+      node.db.gossipOnly.add(name);
+    }
     const host: Host = {
       node,
       endpoint,
@@ -146,6 +158,10 @@ export class World {
 
   feed(host: Host, input: machine.NodeInput): StreamMessage | undefined {
     let reply: StreamMessage | undefined;
+    const received = input.kind === "packet" ? input.messages : input.kind === "stream" ? [input.message] : [];
+    for (const message of received) {
+      if (message.kind === "user" && this.#countsEvents) this.tableEventsReceived += tableEventsIn(message.payload);
+    }
     for (const output of machine.step(host.node, input, this.now)) {
       if (output.kind === "stream-reply") reply = output.message;
       else this.#perform(host, output);
@@ -387,6 +403,12 @@ export function withSeeds(seeds: readonly number[], scenario: (seed: number) => 
 
 export function key(n: number): GossipKey {
   return { key: new Uint8Array(16).fill(n), lamportTime: BigInt(n) };
+}
+
+function tableEventsIn(bytes: Uint8Array): number {
+  const message = decodeDbMessage(bytes);
+  if (message.kind === "table") return 1;
+  return "messages" in message ? message.messages.reduce((sum, part) => sum + tableEventsIn(part), 0) : 0;
 }
 
 function isBefore(a: Due, b: Due): boolean {

@@ -1,11 +1,12 @@
 import type { Instant } from "../../base/clock.ts";
 import { encodeDbMessage, type NetworkEvent, type NodeEvent } from "./codec.ts";
-import { dbTiming, type EntryInput, messageOfEntry, type OwnNetwork, type Turn } from "./model.ts";
+import { attachmentKey, deliver, usesDeliveries } from "./delivery.ts";
+import { dbTiming, type EntryInput, isActive, messageOfEntry, type OwnNetwork, peersOf, type Turn } from "./model.ts";
 import { messageOverheadBytes } from "./news.ts";
-import type { Entry } from "./tables.ts";
+import { type Entry, entryId } from "./tables.ts";
 
-// This file makes the messages about this node itself, its networks and its entries. They are sent with the next flush,
-// and again by gossip.
+// This file makes the messages about this node itself, its networks and its entries. They are delivered (delivery.ts), or
+// sent with the next flush and again by gossip.
 
 /**
  * compat: dockerd reads a changed record as the end of a peer, and ignores a changed name. So the old entry ends,
@@ -27,6 +28,10 @@ export function say(
   db.tables.set(entry);
   const said = encodeDbMessage(messageOfEntry(entry, now, isUpdate ? "update" : "create"));
   const bytes = end === undefined ? said : together(encodeDbMessage(messageOfEntry(end, now, "create")), said);
+  if (usesDeliveries(db)) {
+    deliver(turn, peersOf(db, networkId).all(), entryId(entry), bytes);
+    return;
+  }
   // The message is sent directly to peers first. The queue covers losses.
   if (network.own.length + network.relayed.length === 0)
     db.gossipAt = Math.max(db.gossipAt, now + dbTiming.gossipIntervalMs);
@@ -50,8 +55,10 @@ export function announceSelf(turn: Turn, change: NodeEvent["change"]): void {
 }
 
 export function announceNetwork(turn: Turn, networkId: string, change: NetworkEvent["change"], time: bigint): void {
-  const node = turn.db.config.name;
-  announce(turn, networkEventKey(networkId, node), { kind: "network", change, time, node, networkId });
+  const { db } = turn;
+  const event: NetworkEvent = { kind: "network", change, time, node: db.config.name, networkId };
+  if (!usesDeliveries(db)) announce(turn, networkEventKey(networkId, event.node), event);
+  else deliver(turn, [...db.nodes.values()].filter(isActive), attachmentKey(networkId, time), encodeDbMessage(event));
 }
 
 function announce(turn: Turn, key: string | undefined, event: NodeEvent | NetworkEvent): void {

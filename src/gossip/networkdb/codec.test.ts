@@ -18,6 +18,7 @@ const id = fc.string();
 const bytes = fc.uint8Array({ maxLength: 100 });
 const joinOrLeave = fc.constantFrom("join" as const, "leave" as const);
 const parts = fc.array(bytes, { maxLength: 5 });
+const route = { sender: id, receiver: id, relay: id, sequence: time };
 const messages: fc.Arbitrary<DbMessage> = fc.oneof(
   fc.record({ kind: fc.constant("node" as const), change: joinOrLeave, time, node: id }),
   fc.record({ kind: fc.constant("network" as const), change: joinOrLeave, time, node: id, networkId: id }),
@@ -46,7 +47,18 @@ const messages: fc.Arbitrary<DbMessage> = fc.oneof(
     networkIds: fc.array(id),
     messages: parts,
   }),
+  fc.record({
+    kind: fc.constant("bulk-sync" as const),
+    time,
+    isRequest: fc.boolean(),
+    node: id,
+    networkIds: fc.array(id),
+    messages: parts,
+    digests: fc.array(fc.record({ networkId: id, hashes: fc.array(fc.nat(2 ** 32 - 1)) }), { minLength: 1 }),
+  }),
   fc.record({ kind: fc.constant("compound" as const), messages: parts }),
+  fc.record({ kind: fc.constant("delivery" as const), ...route, messages: parts }),
+  fc.record({ kind: fc.constant("delivery-ack" as const), ...route }),
 );
 
 test("messages survive the wire", () => {

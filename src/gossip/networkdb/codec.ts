@@ -12,6 +12,7 @@ import {
   NodeEventSchema,
   TableEvent_Type,
   TableEventSchema,
+  WeftDeliverySchema,
 } from "../../wire/gen/networkdb_pb.ts";
 import { limits } from "../limits.ts";
 import { encodeFlat } from "./flat-message.ts";
@@ -61,6 +62,27 @@ export interface BulkSync {
   readonly networkIds: readonly string[];
   /** The entries as encoded messages. */
   readonly messages: readonly Uint8Array[];
+  /** Weft's own: what the sender has of the networks, so that it only gets what differs (sync.ts). */
+  readonly digests?: readonly Digest[];
+}
+export interface Digest {
+  readonly networkId: string;
+  /** One for each node on the network. */
+  readonly hashes: readonly number[];
+}
+/** Weft's own: the acknowledgement of a delivery (delivery.ts). */
+export interface DeliveryAck {
+  readonly kind: "delivery-ack";
+  readonly sender: string;
+  readonly receiver: string;
+  /** The node that forwards the message; empty if it goes directly. */
+  readonly relay: string;
+  readonly sequence: bigint;
+}
+export interface Delivery extends Omit<DeliveryAck, "kind"> {
+  readonly kind: "delivery";
+  /** The sender's events as encoded messages. */
+  readonly messages: readonly Uint8Array[];
 }
 /** NetworkDB's own compound, which is not memberlist's. It can contain any message. */
 interface Compound {
@@ -68,7 +90,15 @@ interface Compound {
   readonly messages: readonly Uint8Array[];
 }
 
-export type DbMessage = NodeEvent | NetworkEvent | TableMessage | NetworkPushPull | BulkSync | Compound;
+export type DbMessage =
+  | NodeEvent
+  | NetworkEvent
+  | TableMessage
+  | NetworkPushPull
+  | BulkSync
+  | Compound
+  | Delivery
+  | DeliveryAck;
 
 const nodeChanges = { join: NodeEvent_Type.JOIN, leave: NodeEvent_Type.LEAVE } as const;
 const networkChanges = { join: NetworkEvent_Type.JOIN, leave: NetworkEvent_Type.LEAVE } as const;
@@ -118,11 +148,16 @@ export function encodeDbMessage(message: DbMessage): Uint8Array {
         nodeName: message.node,
         networks: [...message.networkIds],
         payload: encodeCompound(message.messages),
+        weftDigests: (message.digests ?? []).map(({ networkId, hashes }) => ({ networkId, hashes: [...hashes] })),
       });
       return wrap(MessageType.BULK_SYNC, BulkSyncMessageSchema, body);
     }
     case "compound":
       return encodeCompound(message.messages);
+    case "delivery":
+      return encodeFlat(MessageType.WEFT_DELIVERY, WeftDeliverySchema, message);
+    case "delivery-ack":
+      return encodeFlat(MessageType.WEFT_ACK, WeftDeliverySchema, { ...message, messages: [] });
   }
 }
 
@@ -184,6 +219,7 @@ export function decodeDbMessage(bytes: Uint8Array): DbMessage {
       if (payload !== undefined && payload.kind !== "compound") {
         throw new DecodeError("BulkSyncMessage payload", 0, `expected a compound, found a ${payload.kind} message`);
       }
+      const digests = body.weftDigests.map(({ networkId, hashes }) => ({ networkId, hashes }));
       return {
         kind: "bulk-sync",
         time: body.lTime,
@@ -191,11 +227,19 @@ export function decodeDbMessage(bytes: Uint8Array): DbMessage {
         node: body.nodeName,
         networkIds: body.networks,
         messages: payload?.messages ?? [],
+        ...(digests.length > 0 && { digests }),
       };
     }
     case MessageType.COMPOUND: {
       const body = parse("CompoundMessage", CompoundMessageSchema, data);
       return { kind: "compound", messages: body.messages.map(({ Payload }) => Payload) };
+    }
+    case MessageType.WEFT_DELIVERY:
+    case MessageType.WEFT_ACK: {
+      const { sender, receiver, relay, sequence, messages } = parse("WeftDelivery", WeftDeliverySchema, data);
+      checkNames("WeftDelivery", sender, receiver, relay);
+      if (type === MessageType.WEFT_ACK) return { kind: "delivery-ack", sender, receiver, relay, sequence };
+      return { kind: "delivery", sender, receiver, relay, sequence, messages };
     }
     default:
       throw new DecodeError("GossipMessage type", 0, `unknown type ${type}`);

@@ -53,9 +53,8 @@ export function comeBack(turn: Turn): void {
     // For a while, our JOIN is sent before the entries.
     network.joinedAt = now;
     announceNetwork(turn, networkId, "join", network.time);
-    for (const entry of db.tables.of(networkId)) {
-      const isOurs = entry.owner === db.config.name && entry.deletedUntil === undefined;
-      if (isOurs) say(turn, network, { ...entry, kind: "put" });
+    for (const entry of db.tables.by(db.config.name, networkId)) {
+      if (entry.deletedUntil === undefined) say(turn, network, { ...entry, kind: "put" });
     }
   }
 }

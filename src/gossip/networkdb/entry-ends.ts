@@ -6,7 +6,7 @@ import { type Entry, entryId } from "./tables.ts";
 /** Forgets a node's attachments and entries. */
 export function dropState(turn: Turn, node: RemoteNode): void {
   const { db } = turn;
-  for (const entry of entriesBy(db, node)) {
+  for (const entry of db.tables.by(node.name)) {
     db.tables.delete(entry);
     reportGone(turn, entry);
   }
@@ -20,7 +20,7 @@ export function reportGone({ out }: Turn, entry: Entry): void {
 
 /** Ends a node's entries, but reports that only if the node does not send them again soon under its new name. */
 export function lingerEntriesOf({ db, now }: Turn, node: RemoteNode): void {
-  for (const entry of entriesBy(db, node)) {
+  for (const entry of db.tables.by(node.name)) {
     if (entry.deletedUntil !== undefined) continue;
     db.tables.delete(entry);
     const lingers = { event: eventOf(entry, "delete"), until: now + dbTiming.replacementMs };
@@ -38,9 +38,5 @@ export function endLingering({ db, now, out }: Turn, networkId?: string): void {
 }
 
 export function visibleEntriesOf(db: NetworkDb, node: RemoteNode): Entry[] {
-  return entriesBy(db, node).filter((entry) => isVisible(db, entry));
-}
-
-function entriesBy({ tables }: NetworkDb, { name }: RemoteNode): Entry[] {
-  return tables.hasAnyOf(name) ? tables.all().filter(({ owner }) => owner === name) : [];
+  return db.tables.by(node.name).filter((entry) => isVisible(db, entry));
 }

@@ -2,8 +2,8 @@ import type { DescMessage } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { GossipMessageSchema, type MessageType } from "../../wire/gen/networkdb_pb.ts";
 
-/** A number is an `int32` or an enum, and a bigint is a `uint64`. */
-type Scalar = number | bigint | string | Uint8Array;
+/** A number is an `int32` or an enum, a bigint is a `uint64`, and a list is `repeated bytes`. */
+type Scalar = number | bigint | string | Uint8Array | readonly Uint8Array[];
 
 const writer = new BinaryWriter();
 
@@ -35,6 +35,8 @@ function write(number: number, value: Scalar): void {
     if (value !== 0) writer.tag(number, WireType.Varint).int32(value);
   } else if (typeof value === "bigint") {
     if (value !== 0n) writer.tag(number, WireType.Varint).uint64(value);
+  } else if (typeof value !== "string" && !(value instanceof Uint8Array)) {
+    for (const item of value) writer.tag(number, WireType.LengthDelimited).bytes(item);
   } else if (value.length > 0) {
     writer.tag(number, WireType.LengthDelimited);
     if (typeof value === "string") writer.string(value);

@@ -217,7 +217,7 @@ test("a node event LEAVE drops entries; a failure hides them and a return shows 
   assert.deepEqual(changes(receive(db, { kind: "node", change: "leave", time: 90n, node: "a" }, 4_000)), [
     "delete k of a",
   ]);
-  assert.equal(db.tables.all().length, 0);
+  assert.equal(db.tables.of("n").length, 0);
   assert.deepEqual(changes(step(db, { kind: "member-gone", name: "a" }, 4_100)), []);
   assert.equal(db.nodes.get("a")?.state.kind, "left");
 });

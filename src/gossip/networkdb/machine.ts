@@ -15,6 +15,7 @@ import {
   type NodeEvent,
 } from "./codec.ts";
 import { comeBack, contradictEnd } from "./contradict.ts";
+import { isRelayed, nextDelivery, receiveDelivery, sendDeliveries, usesDeliveries } from "./delivery.ts";
 import { dropState, endLingering, lingerEntriesOf, reportGone, visibleEntriesOf } from "./entry-ends.ts";
 import { witness } from "./lamport.ts";
 import {
@@ -25,17 +26,19 @@ import {
   eventOf,
   isActive,
   isJoined,
+  type MemberJoined,
   type NetworkDb,
   notePeer,
   ownNetwork,
   peersOf,
   type RemoteNode,
+  type Source,
   type Turn,
 } from "./model.ts";
 import { flush, gossipTables, greet, greetOnAll } from "./news.ts";
 import { joinNetwork, leaveNetwork, sayChangesAgain, writeEntry } from "./own-networks.ts";
 import { decideContests, defended, nextContest } from "./rivals.ts";
-import { peerSynced, periodicSync, requestSync, sendSync, synced, syncSoon, syncWithNewcomer } from "./sync.ts";
+import { peerSynced, periodicSync, requestSync, respondToSync, synced, syncSoon, syncWithNewcomer } from "./sync.ts";
 import { tableEvent } from "./table-event.ts";
 import { entryId } from "./tables.ts";
 
@@ -57,9 +60,11 @@ import { entryId } from "./tables.ts";
 //   that arrives before its owner's JOIN is lost at the receiver.
 // - A peer that attaches to a network gets our entries at once.
 // - We sync with a returning node at once, also after a break that was too short for a failure.
+//
+// Nodes with Weft's extensions send each other much less: see delivery.ts and sync.ts.
 
 export function nextDeadline(db: NetworkDb): Instant {
-  const deadlines = [db.bulkSyncAt, db.reapAt, db.reconnectAt, ...db.syncSoon.values()];
+  const deadlines = [db.bulkSyncAt, db.reapAt, db.reconnectAt, nextDelivery(db.deliveries), ...db.syncSoon.values()];
   for (const at of [db.flushAt, db.returnAt]) if (at !== undefined) deadlines.push(at);
   if (db.missed.size > 0) deadlines.push(db.catchUpAt);
   for (const network of db.own.values()) {
@@ -96,7 +101,7 @@ export function step(db: NetworkDb, input: DbInput, now: Instant): DbOutput[] {
       noteMissed(turn, input.name);
       break;
     case "user":
-      handle(turn, input.payload, false, 0);
+      handle(turn, input.payload, "gossip", 0);
       break;
     case "remote-state":
       remoteState(turn, input);
@@ -168,6 +173,7 @@ function tick(turn: Turn): void {
   if (db.flushAt !== undefined && db.flushAt <= now) flush(turn);
   if (db.gossipAt <= now) gossipTables(turn);
   sayChangesAgain(turn);
+  sendDeliveries(turn);
   endLingering(turn);
   catchUp(turn);
   for (const [name, at] of [...db.syncSoon]) {
@@ -199,7 +205,7 @@ function tick(turn: Turn): void {
 
 function reap(turn: Turn): void {
   const { db, now } = turn;
-  for (const entry of db.tables.all()) {
+  for (const entry of db.tables.tombstones()) {
     if (entry.deletedUntil !== undefined && entry.deletedUntil <= now) db.tables.delete(entry);
   }
   for (const [networkId, { forgetAt }] of [...db.own]) {
@@ -220,7 +226,7 @@ function reap(turn: Turn): void {
   }
 }
 
-function memberJoined(turn: Turn, member: Endpoint & { readonly name: string }): void {
+function memberJoined(turn: Turn, member: MemberJoined): void {
   const { db } = turn;
   if (member.name === db.config.name) return;
   const known = db.nodes.get(member.name);
@@ -232,23 +238,26 @@ function memberJoined(turn: Turn, member: Endpoint & { readonly name: string }):
   // memberlist only accepts another address for a node that has left.
   if (known !== undefined && known.state.kind !== "left") retire(turn, known, false);
   replaceOthersAt(turn, member);
-  db.nodes.set(member.name, {
+  const node: RemoteNode = {
     name: member.name,
     address: member.address,
     portHostOrder: member.portHostOrder,
     state: { kind: "active" },
     time: known?.time ?? 0n,
     isMember: true,
+    hasExtensions: member.hasExtensions === true,
     networks: new Map(),
-  });
+  };
+  db.nodes.set(node.name, node);
+  notePeer(db, node);
   if (isSameEndpoint(member, db.config.advertise)) {
     // The member is this node from before its restart. Much later it is a false message that others believe.
-    retire(turn, db.nodes.get(member.name) as RemoteNode, true);
+    retire(turn, node, true);
     if (turn.now - db.startedAt > dbTiming.joinEchoMs) contradictEnd(turn);
     return;
   }
   // The member may not know our networks yet.
-  greetOnAll(turn, member.name);
+  greetOnAll(turn, node);
 }
 
 /**
@@ -293,7 +302,7 @@ function activate(turn: Turn, node: RemoteNode): void {
   }
   // Both sides missed changes while the member was away.
   syncWithNewcomer(turn, node, db.nodes.size, 0);
-  greetOnAll(turn, node.name);
+  greetOnAll(turn, node);
 }
 
 function retire(turn: Turn, node: RemoteNode, isReplaced: boolean): void {
@@ -314,7 +323,7 @@ function decode({ db }: Turn, bytes: Uint8Array): DbMessage | undefined {
   }
 }
 
-function handle(turn: Turn, bytes: Uint8Array, isBulkSync: boolean, layer: number): void {
+function handle(turn: Turn, bytes: Uint8Array, source: Source, layer: number): void {
   const message = decode(turn, bytes);
   if (message === undefined) return;
   switch (message.kind) {
@@ -322,18 +331,22 @@ function handle(turn: Turn, bytes: Uint8Array, isBulkSync: boolean, layer: numbe
       if (nodeEvent(turn, message)) turn.db.clusterQueue.add(message.node, bytes);
       return;
     case "network":
-      if (networkEvent(turn, message)) {
+      if (networkEvent(turn, message) && isRelayed(turn.db, source)) {
         turn.db.clusterQueue.add(networkEventKey(message.networkId, message.node), bytes);
       }
       return;
     case "table":
-      tableEvent(turn, message, bytes, isBulkSync);
+      tableEvent(turn, message, bytes, source);
       return;
     case "bulk-sync":
       if (layer === 0) bulkSync(turn, message);
       return;
     case "compound":
-      if (layer < 3) for (const part of message.messages) handle(turn, part, isBulkSync, layer + 1);
+      if (layer < 3) for (const part of message.messages) handle(turn, part, source, layer + 1);
+      return;
+    case "delivery":
+    case "delivery-ack":
+      if (layer === 0) for (const part of receiveDelivery(turn, message, bytes)) handle(turn, part, "delivery", 1);
       return;
     case "push-pull":
       // This message is only sent as user state of memberlist's push/pull.
@@ -351,8 +364,9 @@ function remoteState(turn: Turn, { state, isJoin }: Extract<DbInput, { kind: "re
   for (const { networkId, node, time, isLeaving } of message.attachments) {
     const event: NetworkEvent = { kind: "network", change: isLeaving ? "leave" : "join", time, node, networkId };
     // Others have probably missed it too. For a node that joins, everything is news.
-    const isRelayed = networkEvent(turn, event) && (!isJoin || node === message.node);
-    if (isRelayed) turn.db.clusterQueue.add(networkEventKey(networkId, node), encodeDbMessage(event));
+    const isNews = networkEvent(turn, event) && (!isJoin || node === message.node);
+    if (isNews && isRelayed(turn.db, "sync"))
+      turn.db.clusterQueue.add(networkEventKey(networkId, node), encodeDbMessage(event));
   }
 }
 
@@ -397,8 +411,7 @@ function networkEvent(turn: Turn, event: NetworkEvent): boolean {
   if (event.change === "leave") {
     node.networks.set(event.networkId, { time: event.time, forgetAt: now + dbTiming.attachmentTombstoneMs });
     notePeer(db, node, [event.networkId]);
-    for (const entry of db.tables.of(event.networkId)) {
-      if (entry.owner !== node.name) continue;
+    for (const entry of db.tables.by(node.name, event.networkId)) {
       db.tables.delete(entry);
       reportGone(turn, entry);
     }
@@ -407,18 +420,14 @@ function networkEvent(turn: Turn, event: NetworkEvent): boolean {
   node.networks.set(event.networkId, { time: event.time, forgetAt: undefined });
   notePeer(db, node, [event.networkId]);
   const isNew = known === undefined || known.forgetAt !== undefined;
-  if (isNew && isJoined(db, event.networkId)) welcome(turn, node, event.networkId);
+  if (!isNew || !isJoined(db, event.networkId)) return true;
+  greet(turn, node, event.networkId);
+  // A new node syncs with us by itself, so this sync is for two nodes that did not know each other. With deliveries
+  // their greetings do that, but a node that we believed gone may also have missed deletions.
+  if (known !== undefined || !usesDeliveries(db)) {
+    syncWithNewcomer(turn, node, peersOf(db, event.networkId).size, 200 + db.config.random.below(1000));
+  }
   return true;
-}
-
-/**
- * Greets a peer that has joined one of our networks: it gets our entries now, and is asked for its own a little later.
- */
-function welcome(turn: Turn, node: RemoteNode, networkId: string): void {
-  const { db } = turn;
-  greet(turn, node.name, networkId);
-  // A new node syncs with us by itself. This sync is for two nodes that did not know each other.
-  syncWithNewcomer(turn, node, peersOf(db, networkId).size, 200 + db.config.random.below(1000));
 }
 
 function bulkSync(turn: Turn, message: BulkSync): void {
@@ -426,16 +435,10 @@ function bulkSync(turn: Turn, message: BulkSync): void {
   const node = db.nodes.get(message.node);
   if (!witness(turn, db.tableClock, message.time) || node === undefined) return;
   defended(turn, node.name);
-  for (const part of message.messages) handle(turn, part, true, 1);
+  for (const part of message.messages) handle(turn, part, "sync", 1);
   // After this exchange both sides have everything. compat: a dockerd with an open request takes this answer for its
   // own, and then waits 30 s.
   if (commonNetworks(db, node).every((id) => message.networkIds.includes(id))) db.syncSoon.delete(node.name);
-  if (message.isRequest)
-    sendSync(
-      turn,
-      node,
-      message.networkIds.filter((id) => isJoined(db, id)),
-      false,
-    );
-  else peerSynced(turn, node.name);
+  respondToSync(turn, node, message);
+  if (!message.isRequest) peerSynced(turn, node.name);
 }

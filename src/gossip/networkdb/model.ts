@@ -5,6 +5,7 @@ import { BroadcastQueue } from "../broadcast-queue.ts";
 import type { TableEvent } from "../gossip.ts";
 import type { Endpoint } from "../swim/model.ts";
 import type { TableMessage } from "./codec.ts";
+import type { Deliveries } from "./delivery.ts";
 import { LamportClock } from "./lamport.ts";
 import type { Contest } from "./rivals.ts";
 import { type Entry, Tables } from "./tables.ts";
@@ -67,6 +68,8 @@ export interface RemoteNode extends Endpoint {
   time: bigint;
   /** Whether memberlist knows the node. Otherwise its end would never be reported. */
   isMember: boolean;
+  /** Whether the node knows Weft's deliveries and digests. dockerd and early releases do not. */
+  readonly hasExtensions: boolean;
   readonly networks: Map<string, RemoteAttachment>;
 }
 
@@ -99,6 +102,9 @@ export interface NetworkDb {
   readonly nodes: Map<string, RemoteNode>;
   /** Other active nodes, by the networks that they are on. */
   readonly peers: Map<string, Pool<RemoteNode>>;
+  /** The names of active nodes without Weft's extensions. */
+  readonly gossipOnly: Set<string>;
+  readonly deliveries: Deliveries;
   readonly own: Map<string, OwnNetwork>;
   readonly tables: Tables;
   /** Node and network events for the whole cluster. */
@@ -136,7 +142,7 @@ export interface NetworkDb {
 
 export type DbInput =
   | { readonly kind: "tick" }
-  | ({ readonly kind: "member-joined"; readonly name: string } & Endpoint)
+  | MemberJoined
   | { readonly kind: "member-gone"; readonly name: string }
   | { readonly kind: "member-confirmed" | "member-missed"; readonly name: string }
   | { readonly kind: "user"; readonly payload: Uint8Array }
@@ -149,6 +155,12 @@ export type DbInput =
   | EntryInput
   | { readonly kind: "leave" };
 
+export interface MemberJoined extends Endpoint {
+  readonly kind: "member-joined";
+  readonly name: string;
+  readonly hasExtensions?: boolean;
+}
+
 export interface EntryInput {
   /** With `amend` others, dockerd among them, see a change. With `put` they see an end and a beginning. */
   readonly kind: "put" | "amend" | "remove";
@@ -159,8 +171,8 @@ export interface EntryInput {
 }
 
 export type DbOutput =
-  /** A message in one UDP packet, which may get lost. */
-  | { readonly kind: "user-packet"; readonly to: string; readonly payload: Uint8Array }
+  /** A message in one UDP packet, which may get lost. `withAlive` puts our alive message in front of it. */
+  | { readonly kind: "user-packet"; readonly to: string; readonly payload: Uint8Array; readonly withAlive?: boolean }
   | { readonly kind: "user-stream"; readonly to: string; readonly endpoint: Endpoint; readonly payload: Uint8Array }
   /** Asks for a push/pull with join set to a failed node. */
   | { readonly kind: "reconnect"; readonly endpoint: Endpoint }
@@ -183,6 +195,8 @@ export function createNetworkDb(config: NetworkDbConfig, now: Instant): NetworkD
     tableClock: new LamportClock(BigInt(Math.floor(config.startedMs))),
     nodes: new Map(),
     peers: new Map(),
+    gossipOnly: new Set(),
+    deliveries: { outboxes: new Map(), sequence: 0n, sendAt: now, pausedUntil: now },
     own: new Map(),
     tables: new Tables(),
     clusterQueue: new BroadcastQueue(),
@@ -207,6 +221,9 @@ export function createNetworkDb(config: NetworkDbConfig, now: Instant): NetworkD
   };
 }
 
+/** How an event has arrived. */
+export type Source = "gossip" | "sync" | "delivery";
+
 /** A step in progress. */
 export interface Turn {
   readonly db: NetworkDb;
@@ -228,8 +245,13 @@ export function peersOf(db: NetworkDb, networkId: string): Pool<RemoteNode> {
   return db.peers.get(networkId) ?? new Pool();
 }
 
-/** Updates `db.peers`. Must be called after each change of a node's state, or of what it says about a network. */
+/**
+ * Updates `db.peers` and `db.gossipOnly`. Must be called after each change of a node's state, or of what it says about a
+ * network.
+ */
 export function notePeer(db: NetworkDb, node: RemoteNode, networkIds: Iterable<string> = node.networks.keys()): void {
+  if (isActive(node) && !node.hasExtensions) db.gossipOnly.add(node.name);
+  else db.gossipOnly.delete(node.name);
   for (const networkId of networkIds) {
     const peers = peersOf(db, networkId);
     if (isAttached(node, networkId)) peers.put(node);

@@ -1,16 +1,20 @@
 import type { Instant } from "../../base/clock.ts";
 import { shuffled } from "../../base/random.ts";
 import { encodeDbMessage } from "./codec.ts";
+import { attachmentKey, deliver, usesDeliveries } from "./delivery.ts";
 import {
   dbTiming,
   isActive,
+  isAttached,
   messageOfEntry,
   type NetworkDb,
   type OwnNetwork,
   ownNetwork,
   peersOf,
+  type RemoteNode,
   type Turn,
 } from "./model.ts";
+import { type Entry, entryId } from "./tables.ts";
 
 /** Cost of a message in a compound in addition to its length. */
 export const messageOverheadBytes = 4;
@@ -56,11 +60,16 @@ function joinEcho(db: NetworkDb, networkId: string, now: Instant): Uint8Array[] 
 function greeting(db: NetworkDb, networkId: string, now: Instant): Uint8Array[] {
   const network = ownNetwork(db, networkId);
   if (network === undefined) return [];
-  const entries = db.tables.of(networkId).filter((e) => e.owner === db.config.name && e.deletedUntil === undefined);
-  return [
-    ownJoin(db, networkId, network),
-    ...entries.map((entry) => encodeDbMessage(messageOfEntry(entry, now, "create"))),
-  ];
+  return [ownJoin(db, networkId, network), ...ownEntries(db, networkId).map((entry) => creation(entry, now))];
+}
+
+function ownEntries(db: NetworkDb, networkId: string): Entry[] {
+  return db.tables.by(db.config.name, networkId).filter(({ deletedUntil }) => deletedUntil === undefined);
+}
+
+/** The message that tells a node of an entry or a tombstone that it may not have. */
+export function creation(entry: Entry, now: Instant): Uint8Array {
+  return encodeDbMessage(messageOfEntry(entry, now, "create"));
 }
 
 export function ownJoin(db: NetworkDb, networkId: string, { time }: OwnNetwork): Uint8Array {
@@ -128,17 +137,24 @@ export function gossipTables(turn: Turn): void {
 }
 
 /** Tells a peer soon that we are on this network, with our entries. */
-export function greet(turn: Turn, name: string, networkId: string): void {
+export function greet(turn: Turn, node: RemoteNode, networkId: string): void {
   const { db, now } = turn;
-  const networkIds = db.pending.greetings.get(name) ?? new Set();
+  const network = ownNetwork(db, networkId);
+  if (network === undefined) return;
+  if (usesDeliveries(db)) {
+    deliver(turn, [node], attachmentKey(networkId, network.time), ownJoin(db, networkId, network));
+    // A node that is not on the network is greeted again when it joins.
+    if (!isAttached(node, networkId)) return;
+    for (const entry of ownEntries(db, networkId)) deliver(turn, [node], entryId(entry), creation(entry, now));
+    return;
+  }
+  const networkIds = db.pending.greetings.get(node.name) ?? new Set();
   networkIds.add(networkId);
-  db.pending.greetings.set(name, networkIds);
+  db.pending.greetings.set(node.name, networkIds);
   db.flushAt ??= now;
 }
 
 /** Does the same for each of our networks. */
-export function greetOnAll(turn: Turn, name: string): void {
-  for (const [networkId, network] of turn.db.own) {
-    if (network.forgetAt === undefined) greet(turn, name, networkId);
-  }
+export function greetOnAll(turn: Turn, node: RemoteNode): void {
+  for (const networkId of turn.db.own.keys()) greet(turn, node, networkId);
 }

@@ -1,6 +1,7 @@
 import { EngineError } from "../../base/errors.ts";
 import { BroadcastQueue } from "../broadcast-queue.ts";
 import { announceNetwork, say } from "./announce.ts";
+import { usesDeliveries } from "./delivery.ts";
 import { endLingering, reportGone } from "./entry-ends.ts";
 import { dbTiming, type EntryInput, isJoined, ownNetwork, peersOf, type Turn } from "./model.ts";
 import { flush } from "./news.ts";
@@ -9,6 +10,9 @@ import { entryId } from "./tables.ts";
 
 // This node's own part: it joins and leaves networks, and writes entries.
 
+/** With deliveries each peer sends its own entries to a node that joins, so few have to send those of all. */
+const joinPartners = 2;
+
 export function joinNetwork(turn: Turn, networkId: string): void {
   const { db, now, out } = turn;
   if (isJoined(db, networkId)) {
@@ -16,7 +20,7 @@ export function joinNetwork(turn: Turn, networkId: string): void {
   }
   const time = db.networkClock.increment();
   const attached = peersOf(db, networkId);
-  const peers = attached.draw(syncPartners(attached.size), db.config.random);
+  const peers = attached.draw(usesDeliveries(db) ? joinPartners : syncPartners(attached.size), db.config.random);
   db.own.set(networkId, {
     time,
     joinedAt: now,
@@ -75,7 +79,7 @@ export function writeEntry(turn: Turn, input: EntryInput): void {
   else if (known === undefined || isSame) say(turn, network, input);
   else {
     say(turn, network, input, { former: known.value });
-    db.changed.set(id, { input, former: known.value, again: now + dbTiming.repeatMs });
+    if (!usesDeliveries(db)) db.changed.set(id, { input, former: known.value, again: now + dbTiming.repeatMs });
   }
 }
 

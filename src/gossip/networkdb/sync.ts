@@ -1,58 +1,93 @@
-import type { Endpoint } from "../swim/model.ts";
-import { encodeDbMessage } from "./codec.ts";
+import { type BulkSync, type Digest, encodeDbMessage } from "./codec.ts";
 import {
   commonNetworks,
   type DbOutput,
   dbTiming,
   isActive,
-  isVisible,
-  messageOfEntry,
+  isJoined,
   type NetworkDb,
   ownNetwork,
   peersOf,
   type RemoteNode,
   type Turn,
 } from "./model.ts";
-import { eagerPeers, ownJoin } from "./news.ts";
+import { creation, eagerPeers, ownJoin } from "./news.ts";
 
-// A bulk sync exchanges all entries of some networks with one peer, over TCP.
+// A bulk sync gives two nodes the same entries of some networks, over TCP. With dockerd each side sends all that it has.
+// Between nodes with Weft's extensions only the entries of those owners are sent about which the two differ:
+//
+//    request:  digests
+//    response: entries that differ, and digests if the request had a hash that is unknown here
+//    then:     entries that differ from the response's digests
 
-export function requestSync(turn: Turn, to: Endpoint & { readonly name: string }, networkIds: readonly string[]): void {
-  if (networkIds.length > 0) sendSync(turn, to, networkIds, true);
+export function requestSync(turn: Turn, to: RemoteNode, networkIds: readonly string[]): void {
+  if (networkIds.length === 0) return;
+  const { db } = turn;
+  if (!to.hasExtensions) {
+    send(turn, to, { isRequest: true, networkIds, messages: networkIds.flatMap((id) => contents(turn, to, id)) });
+    return;
+  }
+  // Our JOIN may not have arrived yet, and the peer needs it to accept our entries.
+  const messages = networkIds.flatMap((id) => attachmentOf(db, db.config.name, id));
+  send(turn, to, { isRequest: true, networkIds, messages, digests: networkIds.map((id) => digestOf(db, id)) });
+}
+
+/** Responds to a peer's bulk sync if it asks for that. Its messages must have been handled before. */
+export function respondToSync(turn: Turn, to: RemoteNode, { isRequest, networkIds: asked, digests }: BulkSync): void {
+  if (!isRequest && digests === undefined) return;
+  const { db } = turn;
+  const theirs = new Map(digests?.map(({ networkId, hashes }) => [networkId, new Set(hashes)]));
+  const networkIds = [...new Set(isRequest ? asked : theirs.keys())].filter((id) => isJoined(db, id));
+  const messages = networkIds.flatMap((id) => contents(turn, to, id, theirs.get(id)));
+  const lacks = ({ networkId, hashes }: Digest) => theirs.get(networkId)?.isSubsetOf(new Set(hashes)) === false;
+  const ours = isRequest && digests !== undefined ? networkIds.map((id) => digestOf(db, id)).filter(lacks) : [];
+  send(turn, to, { isRequest: false, networkIds, messages, digests: ours });
+}
+
+function digestOf(db: NetworkDb, networkId: string): Digest {
+  return { networkId, hashes: ownersOn(db, networkId).map((owner) => db.tables.hashOf(owner, networkId)) };
+}
+
+function ownersOn(db: NetworkDb, networkId: string): string[] {
+  const peers = peersOf(db, networkId).all();
+  return [db.config.name, ...peers.map(({ name }) => name)];
 }
 
 /**
- * Sends all entries of some networks. The attachments come first, because a receiver without them refuses the entries.
+ * The messages about a network, without the owners whose hash the receiver has. The attachments come first, because a
+ * receiver without them refuses the entries.
  */
-export function sendSync(
-  turn: Turn,
-  to: Endpoint & { readonly name: string },
-  networkIds: readonly string[],
-  isRequest: boolean,
-): void {
-  const { db, now } = turn;
-  const messages: Uint8Array[] = [];
-  for (const networkId of networkIds) {
-    const network = ownNetwork(db, networkId);
-    if (network !== undefined) messages.push(ownJoin(db, networkId, network));
-    for (const node of db.nodes.values()) {
-      const attachment = node.networks.get(networkId);
-      if (attachment === undefined || !isActive(node) || node.name === to.name) continue;
-      const change = attachment.forgetAt === undefined ? "join" : "leave";
-      messages.push(encodeDbMessage({ kind: "network", change, time: attachment.time, node: node.name, networkId }));
-    }
-    for (const entry of db.tables.of(networkId)) {
-      if (entry.deletedUntil !== undefined ? entry.deletedUntil > now : isVisible(db, entry)) {
-        messages.push(encodeDbMessage(messageOfEntry(entry, now, "create")));
-      }
-    }
-  }
-  const { name } = db.config;
+function contents({ db, now }: Turn, to: RemoteNode, networkId: string, known?: ReadonlySet<number>): Uint8Array[] {
+  const all = ownersOn(db, networkId);
+  const owners = all.filter((owner) => known?.has(db.tables.hashOf(owner, networkId)) !== true);
+  if (owners.length === 0 && known?.size === all.length) return [];
+  const left = [...db.nodes.values()].filter((node) => {
+    return isActive(node) && node.networks.get(networkId)?.forgetAt !== undefined;
+  });
+  const attached = [...owners, ...left.map(({ name }) => name)].filter((name) => name !== to.name);
+  const entries = owners.flatMap((owner) => db.tables.by(owner, networkId));
+  return [
+    ...attached.flatMap((name) => attachmentOf(db, name, networkId)),
+    ...entries.filter(({ deletedUntil = Infinity }) => deletedUntil > now).map((entry) => creation(entry, now)),
+  ];
+}
+
+/** The last JOIN or LEAVE of a node, if there is one. */
+function attachmentOf(db: NetworkDb, node: string, networkId: string): Uint8Array[] {
+  const own = node === db.config.name ? ownNetwork(db, networkId) : undefined;
+  if (own !== undefined) return [ownJoin(db, networkId, own)];
+  const attachment = db.nodes.get(node)?.networks.get(networkId);
+  if (attachment === undefined) return [];
+  const change = attachment.forgetAt === undefined ? "join" : "leave";
+  return [encodeDbMessage({ kind: "network", change, time: attachment.time, node, networkId })];
+}
+
+function send({ db, out }: Turn, to: RemoteNode, sync: Omit<BulkSync, "kind" | "time" | "node">): void {
   // Since version 29 engines expect the answer's time to be above the request's.
   const time = db.tableClock.increment();
-  const payload = encodeDbMessage({ kind: "bulk-sync", time, isRequest, node: name, networkIds, messages });
+  const payload = encodeDbMessage({ kind: "bulk-sync", time, node: db.config.name, ...sync });
   const endpoint = { address: to.address, portHostOrder: to.portHostOrder };
-  turn.out.push({ kind: "user-stream", to: to.name, endpoint, payload });
+  out.push({ kind: "user-stream", to: to.name, endpoint, payload });
 }
 
 /** Syncs all common networks with a node after this time, or earlier if that was planned. */

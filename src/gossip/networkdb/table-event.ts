@@ -1,8 +1,18 @@
 import { together } from "./announce.ts";
 import type { TableMessage } from "./codec.ts";
 import { contradictEntry } from "./contradict.ts";
+import { isRelayed } from "./delivery.ts";
 import { witness } from "./lamport.ts";
-import { type DbOutput, dbTiming, eventOf, isAttached, isVisible, ownNetwork, type Turn } from "./model.ts";
+import {
+  type DbOutput,
+  dbTiming,
+  eventOf,
+  isAttached,
+  isVisible,
+  ownNetwork,
+  type Source,
+  type Turn,
+} from "./model.ts";
 import { isRefused } from "./rivals.ts";
 import { requestSync } from "./sync.ts";
 import { type Entry, entryId } from "./tables.ts";
@@ -12,7 +22,7 @@ const relayQueueLimit = 500;
 const minResidualMs = 300_000;
 
 /** Handles a received entry. The rules are in the order of reference 4.8. */
-export function tableEvent(turn: Turn, event: TableMessage, bytes: Uint8Array, isBulkSync: boolean): void {
+export function tableEvent(turn: Turn, event: TableMessage, bytes: Uint8Array, source: Source): void {
   const { db, now } = turn;
   const network = ownNetwork(db, event.networkId);
   if (!witness(turn, db.tableClock, event.time) || network === undefined) return;
@@ -62,6 +72,8 @@ export function tableEvent(turn: Turn, event: TableMessage, bytes: Uint8Array, i
     turn.ended.set(id, { bytes, report });
   }
 
+  if (!isRelayed(db, source)) return;
+  const isBulkSync = source === "sync";
   const isInSync = network.awaiting === undefined;
   const isUnknownDelete = isDelete && known === undefined;
   if (!isInSync || (isUnknownDelete && !(isBulkSync && residualMs > minResidualMs))) return;

@@ -1,3 +1,4 @@
+import { crc32 } from "node:zlib";
 import type { Instant } from "../../base/clock.ts";
 import { limits } from "../limits.ts";
 
@@ -17,10 +18,18 @@ export interface Entry {
 /** The memory that an entry takes beside its value. */
 const overheadBytes = 512;
 
+/** The entries of one node. */
+interface Owned {
+  bytes: number;
+  /** The entries by network, with the sum of their hashes. */
+  readonly networks: Map<string, { readonly entries: Set<Entry>; hash: number }>;
+}
+
 /** The entries of all networks. This class only stores them. */
 export class Tables {
   readonly #networks = new Map<string, Map<string, Entry>>();
-  readonly #bytes = new Map<string, number>();
+  readonly #owners = new Map<string, Owned>();
+  readonly #tombstones = new Set<Entry>();
   #allBytes = 0;
 
   /** Whether there is room for one more entry of this owner. Entries that are already known may change. */
@@ -28,12 +37,8 @@ export class Tables {
     const known = this.get(entry.networkId, entry.table, entry.key);
     if (known !== undefined && sizeOf(known) >= sizeOf(entry)) return true;
     const bytes = sizeOf(entry);
-    return (this.#bytes.get(entry.owner) ?? 0) + bytes <= limits.nodeBytes && this.#allBytes + bytes <= limits.allBytes;
-  }
-
-  /** Whether the owner has any entries. This does not look at all of them. */
-  hasAnyOf(owner: string): boolean {
-    return this.#bytes.has(owner);
+    const ownedBytes = this.#owners.get(entry.owner)?.bytes ?? 0;
+    return ownedBytes + bytes <= limits.nodeBytes && this.#allBytes + bytes <= limits.allBytes;
   }
 
   get(networkId: string, table: string, key: string): Entry | undefined {
@@ -47,36 +52,70 @@ export class Tables {
       this.#networks.set(entry.networkId, entries);
     }
     const at = path(entry.table, entry.key);
-    this.#count(entries.get(at), -1);
-    this.#count(entry, 1);
+    this.#unindex(entries.get(at));
+    this.#index(entry);
     entries.set(at, entry);
   }
 
   delete(entry: Entry): void {
     const entries = this.#networks.get(entry.networkId);
     const at = path(entry.table, entry.key);
-    this.#count(entries?.get(at), -1);
+    this.#unindex(entries?.get(at));
     entries?.delete(at);
     if (entries?.size === 0) this.#networks.delete(entry.networkId);
   }
 
-  /** The entries of a network, as a copy, so that changes during iteration are safe. */
+  /** The entries of a network. Like the lists below it is a copy, so that changes during iteration are safe. */
   of(networkId: string): Entry[] {
     return [...(this.#networks.get(networkId)?.values() ?? [])];
   }
 
-  all(): Entry[] {
-    return [...this.#networks.values()].flatMap((entries) => [...entries.values()]);
+  /** The entries of an owner in one network, or in all. */
+  by(owner: string, networkId?: string): Entry[] {
+    const networks = this.#owners.get(owner)?.networks;
+    if (networkId !== undefined) return [...(networks?.get(networkId)?.entries ?? [])];
+    return [...(networks?.values() ?? [])].flatMap(({ entries }) => [...entries]);
   }
 
-  #count(entry: Entry | undefined, sign: 1 | -1): void {
-    if (entry === undefined) return;
-    const bytes = sign * sizeOf(entry);
-    const left = (this.#bytes.get(entry.owner) ?? 0) + bytes;
-    if (left > 0) this.#bytes.set(entry.owner, left);
-    else this.#bytes.delete(entry.owner);
-    this.#allBytes += bytes;
+  tombstones(): Entry[] {
+    return [...this.#tombstones];
   }
+
+  /** A 32-bit hash of an owner's name and its entries in a network, tombstones included (docs/protocols/gossip.md). */
+  hashOf(owner: string, networkId: string): number {
+    return (crc32(owner) + (this.#owners.get(owner)?.networks.get(networkId)?.hash ?? 0)) >>> 0;
+  }
+
+  #index(entry: Entry): void {
+    const owned: Owned = this.#owners.get(entry.owner) ?? { bytes: 0, networks: new Map() };
+    const network = owned.networks.get(entry.networkId) ?? { entries: new Set(), hash: 0 };
+    this.#owners.set(entry.owner, owned);
+    owned.networks.set(entry.networkId, network);
+    network.entries.add(entry);
+    network.hash = (network.hash + hashOfEntry(entry)) >>> 0;
+    owned.bytes += sizeOf(entry);
+    this.#allBytes += sizeOf(entry);
+    if (entry.deletedUntil !== undefined) this.#tombstones.add(entry);
+  }
+
+  #unindex(entry: Entry | undefined): void {
+    if (entry === undefined) return;
+    const owned = this.#owners.get(entry.owner);
+    const network = owned?.networks.get(entry.networkId);
+    if (owned === undefined || network === undefined) return;
+    network.entries.delete(entry);
+    network.hash = (network.hash - hashOfEntry(entry)) >>> 0;
+    owned.bytes -= sizeOf(entry);
+    this.#allBytes -= sizeOf(entry);
+    this.#tombstones.delete(entry);
+    if (network.entries.size === 0) owned.networks.delete(entry.networkId);
+    if (owned.networks.size === 0) this.#owners.delete(entry.owner);
+  }
+}
+
+/** The value is left out, because an owner gives each change a new time. */
+function hashOfEntry({ table, key, time }: Entry): number {
+  return crc32(`${table}/${key}/${time}`);
 }
 
 function sizeOf({ value }: Entry): number {

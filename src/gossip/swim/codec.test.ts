@@ -224,8 +224,9 @@ test("with a keyring clear packets and streams are refused", () => {
 
 test("packets too small to gain from it are not compressed, larger ones only when they do", () => {
   const packetOf = (bytes: Uint8Array) => encodePackets([bytes], { keyring: [], random, withCrc: false })[0];
-  for (const small of [encodeMessage(ack), random.bytes(1000)]) assert.equal(packetOf(small), small);
-  assert.equal(packetOf(Buffer.concat([encodeMessage(ack), Buffer.alloc(1000)]))?.[0], 9);
+  for (const small of [encodeMessage(ack), Buffer.alloc(1000), random.bytes(1300)])
+    assert.equal(packetOf(small), small);
+  assert.equal(packetOf(Buffer.concat([encodeMessage(ack), Buffer.alloc(1200)]))?.[0], 9);
 });
 
 test("a compound cut off keeps its whole parts", () => {

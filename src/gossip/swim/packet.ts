@@ -16,10 +16,10 @@ const maxPacketBytes = 65_507;
 const maxInflatedBytes = 1 << 20;
 const maxLayers = 4;
 /**
- * Packets below this size would grow by compression. Its frame takes about 20 bytes, and a code for each new pair of
- * bytes at least 9 bits.
+ * Smaller packets are not compressed: that would cost more than all other work on them, and save no packet. A large one
+ * may then pass a tunnel without being fragmented.
  */
-const leastCompressibleBytes = 64;
+const leastCompressibleBytes = 1100;
 const noAad = new Uint8Array();
 
 interface PacketOptions {

@@ -31,6 +31,8 @@ interface SwimConfig {
   readonly name: string;
   readonly advertise: Endpoint;
   readonly delegateVersions: DelegateVersions;
+  /** The application's metadata of this member; none if undefined. */
+  readonly meta?: Uint8Array;
   /** Civil time in milliseconds. */
   readonly startedMs: number;
   /** Whether each run of a daemon has a name of its own, as in a swarm. With serf it is the host's. */
@@ -147,7 +149,7 @@ export function createSwim(config: SwimConfig, now: Instant): Swim {
   const self: MemberRecord = {
     ...config.advertise,
     name: config.name,
-    meta: new Uint8Array(),
+    meta: config.meta ?? new Uint8Array(),
     versions: ownVersions(config.delegateVersions),
     incarnation: 1,
     state: { kind: "alive", since: now },

@@ -19,7 +19,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file networkdb.proto.
  */
 export const file_networkdb: GenFile = /*@__PURE__*/
-  fileDesc("Cg9uZXR3b3JrZGIucHJvdG8SCW5ldHdvcmtkYiJDCg1Hb3NzaXBNZXNzYWdlEiQKBHR5cGUYASABKA4yFi5uZXR3b3JrZGIuTWVzc2FnZVR5cGUSDAoEZGF0YRgCIAEoDCKBAQoJTm9kZUV2ZW50EicKBHR5cGUYASABKA4yGS5uZXR3b3JrZGIuTm9kZUV2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCSIoCgRUeXBlEgsKB0lOVkFMSUQQABIICgRKT0lOEAESCQoFTEVBVkUQAiKbAQoMTmV0d29ya0V2ZW50EioKBHR5cGUYASABKA4yHC5uZXR3b3JrZGIuTmV0d29ya0V2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCRISCgpuZXR3b3JrX2lkGAQgASgJIigKBFR5cGUSCwoHSU5WQUxJRBAAEggKBEpPSU4QARIJCgVMRUFWRRACIlYKDE5ldHdvcmtFbnRyeRISCgpuZXR3b3JrX2lkGAEgASgJEg4KBmxfdGltZRgCIAEoBBIRCglub2RlX25hbWUYAyABKAkSDwoHbGVhdmluZxgEIAEoCCJfCg9OZXR3b3JrUHVzaFB1bGwSDgoGbF90aW1lGAEgASgEEikKCG5ldHdvcmtzGAIgAygLMhcubmV0d29ya2RiLk5ldHdvcmtFbnRyeRIRCglub2RlX25hbWUYAyABKAki8gEKClRhYmxlRXZlbnQSKAoEdHlwZRgBIAEoDjIaLm5ldHdvcmtkYi5UYWJsZUV2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCRISCgpuZXR3b3JrX2lkGAQgASgJEhIKCnRhYmxlX25hbWUYBSABKAkSCwoDa2V5GAYgASgJEg0KBXZhbHVlGAcgASgMEhoKEnJlc2lkdWFsX3JlYXBfdGltZRgIIAEoBSI3CgRUeXBlEgsKB0lOVkFMSUQQABIKCgZDUkVBVEUQARIKCgZVUERBVEUQAhIKCgZERUxFVEUQAyJsCg9CdWxrU3luY01lc3NhZ2USDgoGbF90aW1lGAEgASgEEhMKC3Vuc29saWNpdGVkGAIgASgIEhEKCW5vZGVfbmFtZRgDIAEoCRIQCghuZXR3b3JrcxgEIAMoCRIPCgdwYXlsb2FkGAUgASgMIm8KD0NvbXBvdW5kTWVzc2FnZRI6CghtZXNzYWdlcxgBIAMoCzIoLm5ldHdvcmtkYi5Db21wb3VuZE1lc3NhZ2UuU2ltcGxlTWVzc2FnZRogCg1TaW1wbGVNZXNzYWdlEg8KB1BheWxvYWQYASABKAwqegoLTWVzc2FnZVR5cGUSCwoHSU5WQUxJRBAAEhEKDU5FVFdPUktfRVZFTlQQARIPCgtUQUJMRV9FVkVOVBACEg0KCVBVU0hfUFVMTBADEg0KCUJVTEtfU1lOQxAEEgwKCENPTVBPVU5EEAUSDgoKTk9ERV9FVkVOVBAGYgZwcm90bzM");
+  fileDesc("Cg9uZXR3b3JrZGIucHJvdG8SCW5ldHdvcmtkYiJDCg1Hb3NzaXBNZXNzYWdlEiQKBHR5cGUYASABKA4yFi5uZXR3b3JrZGIuTWVzc2FnZVR5cGUSDAoEZGF0YRgCIAEoDCKBAQoJTm9kZUV2ZW50EicKBHR5cGUYASABKA4yGS5uZXR3b3JrZGIuTm9kZUV2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCSIoCgRUeXBlEgsKB0lOVkFMSUQQABIICgRKT0lOEAESCQoFTEVBVkUQAiKbAQoMTmV0d29ya0V2ZW50EioKBHR5cGUYASABKA4yHC5uZXR3b3JrZGIuTmV0d29ya0V2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCRISCgpuZXR3b3JrX2lkGAQgASgJIigKBFR5cGUSCwoHSU5WQUxJRBAAEggKBEpPSU4QARIJCgVMRUFWRRACIlYKDE5ldHdvcmtFbnRyeRISCgpuZXR3b3JrX2lkGAEgASgJEg4KBmxfdGltZRgCIAEoBBIRCglub2RlX25hbWUYAyABKAkSDwoHbGVhdmluZxgEIAEoCCJfCg9OZXR3b3JrUHVzaFB1bGwSDgoGbF90aW1lGAEgASgEEikKCG5ldHdvcmtzGAIgAygLMhcubmV0d29ya2RiLk5ldHdvcmtFbnRyeRIRCglub2RlX25hbWUYAyABKAki8gEKClRhYmxlRXZlbnQSKAoEdHlwZRgBIAEoDjIaLm5ldHdvcmtkYi5UYWJsZUV2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCRISCgpuZXR3b3JrX2lkGAQgASgJEhIKCnRhYmxlX25hbWUYBSABKAkSCwoDa2V5GAYgASgJEg0KBXZhbHVlGAcgASgMEhoKEnJlc2lkdWFsX3JlYXBfdGltZRgIIAEoBSI3CgRUeXBlEgsKB0lOVkFMSUQQABIKCgZDUkVBVEUQARIKCgZVUERBVEUQAhIKCgZERUxFVEUQAyKaAQoPQnVsa1N5bmNNZXNzYWdlEg4KBmxfdGltZRgBIAEoBBITCgt1bnNvbGljaXRlZBgCIAEoCBIRCglub2RlX25hbWUYAyABKAkSEAoIbmV0d29ya3MYBCADKAkSDwoHcGF5bG9hZBgFIAEoDBIsCgx3ZWZ0X2RpZ2VzdHMY6QcgAygLMhUubmV0d29ya2RiLldlZnREaWdlc3QiMAoKV2VmdERpZ2VzdBISCgpuZXR3b3JrX2lkGAEgASgJEg4KBmhhc2hlcxgCIAMoByJjCgxXZWZ0RGVsaXZlcnkSDgoGc2VuZGVyGAEgASgJEhAKCHJlY2VpdmVyGAIgASgJEg0KBXJlbGF5GAMgASgJEhAKCHNlcXVlbmNlGAQgASgEEhAKCG1lc3NhZ2VzGAUgAygMIm8KD0NvbXBvdW5kTWVzc2FnZRI6CghtZXNzYWdlcxgBIAMoCzIoLm5ldHdvcmtkYi5Db21wb3VuZE1lc3NhZ2UuU2ltcGxlTWVzc2FnZRogCg1TaW1wbGVNZXNzYWdlEg8KB1BheWxvYWQYASABKAwqnQEKC01lc3NhZ2VUeXBlEgsKB0lOVkFMSUQQABIRCg1ORVRXT1JLX0VWRU5UEAESDwoLVEFCTEVfRVZFTlQQAhINCglQVVNIX1BVTEwQAxINCglCVUxLX1NZTkMQBBIMCghDT01QT1VORBAFEg4KCk5PREVfRVZFTlQQBhISCg1XRUZUX0RFTElWRVJZEOkHEg0KCFdFRlRfQUNLEOoHYgZwcm90bzM");
 
 /**
  * Outer wrapper of every NetworkDB message, nested messages included.
@@ -379,6 +379,13 @@ export type BulkSyncMessage = Message<"networkdb.BulkSyncMessage"> & {
    * @generated from field: bytes payload = 5;
    */
   payload: Uint8Array;
+
+  /**
+   * Weft's own: what the sender has. The receiver answers with what differs.
+   *
+   * @generated from field: repeated networkdb.WeftDigest weft_digests = 1001;
+   */
+  weftDigests: WeftDigest[];
 };
 
 /**
@@ -387,6 +394,77 @@ export type BulkSyncMessage = Message<"networkdb.BulkSyncMessage"> & {
  */
 export const BulkSyncMessageSchema: GenMessage<BulkSyncMessage> = /*@__PURE__*/
   messageDesc(file_networkdb, 6);
+
+/**
+ * What a node has of one network.
+ *
+ * @generated from message networkdb.WeftDigest
+ */
+export type WeftDigest = Message<"networkdb.WeftDigest"> & {
+  /**
+   * @generated from field: string network_id = 1;
+   */
+  networkId: string;
+
+  /**
+   * one for each node on the network, over its name and entries
+   *
+   * @generated from field: repeated fixed32 hashes = 2;
+   */
+  hashes: number[];
+};
+
+/**
+ * Describes the message networkdb.WeftDigest.
+ * Use `create(WeftDigestSchema)` to create a new message.
+ */
+export const WeftDigestSchema: GenMessage<WeftDigest> = /*@__PURE__*/
+  messageDesc(file_networkdb, 7);
+
+/**
+ * A node's own events for one other node, or the acknowledgement of them.
+ *
+ * @generated from message networkdb.WeftDelivery
+ */
+export type WeftDelivery = Message<"networkdb.WeftDelivery"> & {
+  /**
+   * @generated from field: string sender = 1;
+   */
+  sender: string;
+
+  /**
+   * @generated from field: string receiver = 2;
+   */
+  receiver: string;
+
+  /**
+   * the node that forwards this message, if any
+   *
+   * @generated from field: string relay = 3;
+   */
+  relay: string;
+
+  /**
+   * the sender's number for the last of the messages
+   *
+   * @generated from field: uint64 sequence = 4;
+   */
+  sequence: bigint;
+
+  /**
+   * serialised GossipMessages
+   *
+   * @generated from field: repeated bytes messages = 5;
+   */
+  messages: Uint8Array[];
+};
+
+/**
+ * Describes the message networkdb.WeftDelivery.
+ * Use `create(WeftDeliverySchema)` to create a new message.
+ */
+export const WeftDeliverySchema: GenMessage<WeftDelivery> = /*@__PURE__*/
+  messageDesc(file_networkdb, 8);
 
 /**
  * Several GossipMessages packed together.
@@ -405,7 +483,7 @@ export type CompoundMessage = Message<"networkdb.CompoundMessage"> & {
  * Use `create(CompoundMessageSchema)` to create a new message.
  */
 export const CompoundMessageSchema: GenMessage<CompoundMessage> = /*@__PURE__*/
-  messageDesc(file_networkdb, 7);
+  messageDesc(file_networkdb, 9);
 
 /**
  * @generated from message networkdb.CompoundMessage.SimpleMessage
@@ -424,7 +502,7 @@ export type CompoundMessage_SimpleMessage = Message<"networkdb.CompoundMessage.S
  * Use `create(CompoundMessage_SimpleMessageSchema)` to create a new message.
  */
 export const CompoundMessage_SimpleMessageSchema: GenMessage<CompoundMessage_SimpleMessage> = /*@__PURE__*/
-  messageDesc(file_networkdb, 7, 0);
+  messageDesc(file_networkdb, 9, 0);
 
 /**
  * Kind of the payload in a GossipMessage.
@@ -478,6 +556,22 @@ export const MessageType = {
    * @generated from enum value: NODE_EVENT = 6;
    */
   NODE_EVENT: 6,
+
+  /**
+   * Weft's own. They are only sent to members whose metadata says that they know them.
+   *
+   * payload WeftDelivery
+   *
+   * @generated from enum value: WEFT_DELIVERY = 1001;
+   */
+  WEFT_DELIVERY: 1001,
+
+  /**
+   * payload WeftDelivery without messages
+   *
+   * @generated from enum value: WEFT_ACK = 1002;
+   */
+  WEFT_ACK: 1002,
 } as const;
 
 /**
