@@ -9,6 +9,7 @@ import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { auditAddresses } from "./addresses.ts";
 import { type Arrivals, allocateNodes, networksOn, nodesTouched } from "./attachments.ts";
 import { allocateService, type Pointers } from "./services.ts";
+import { isOnItsWay, successorsIn } from "./successors.ts";
 import { allocateTask, isUnallocated, unallocatable } from "./tasks.ts";
 
 interface AllocatorOptions {
@@ -34,6 +35,8 @@ export class Allocator implements Disposable {
   #tasks = new Set<string>();
   /** Nodes to look at, each with its new networks. */
   readonly #nodes = new Map<string, Map<string, Network>>();
+  /** Tasks that come before all others that wait, until they have a node or are refused. */
+  readonly #successors = new Set<string>();
   /** Failed assignments, with the reason. */
   readonly #waiting = {
     services: new Map<string, string>(),
@@ -65,13 +68,16 @@ export class Allocator implements Disposable {
   #note(changes: readonly ObjectChange[]): void {
     const { objects } = this.#options;
     for (const [id, networks] of nodesTouched(objects, changes)) this.#noteNode(id, networks);
+    let isReleased = changes.some(isFreeing);
     for (const change of changes) {
+      for (const id of successorsIn(change, objects, this.#waiting.tasks)) this.#successors.add(id);
       if (change.kind === "service") this.#services.add(change.id);
       if (change.kind === "task") {
         if (change.after !== undefined && isUnallocated(change.after)) this.#tasks.add(change.id);
+        if (!isOnItsWay(change.after) && this.#successors.delete(change.id)) isReleased = true;
       }
     }
-    if (changes.some(isFreeing)) this.#retryWaiting();
+    if (isReleased) this.#retryWaiting();
     if (this.#services.size + this.#tasks.size + this.#nodes.size > 0) this.#rounds.ring();
   }
 
@@ -97,8 +103,11 @@ export class Allocator implements Disposable {
     for (const id of waiting.slice(maxTasksPerRound)) this.#tasks.add(id);
     try {
       await this.#options.objects.write((draft) => {
-        for (const id of services) this.#allocateService(draft, id);
-        for (const id of tasks) this.#allocateTask(draft, id);
+        for (const id of this.#successors) this.#allocateTask(draft, id);
+        const mayTry = (id: string) =>
+          this.#successors.size === 0 || !(this.#waiting.services.has(id) || this.#waiting.tasks.has(id));
+        for (const id of services.filter(mayTry)) this.#allocateService(draft, id);
+        for (const id of tasks.filter(mayTry)) this.#allocateTask(draft, id);
         this.#allocateNodes(draft, nodes);
       });
     } catch (error) {
@@ -151,6 +160,7 @@ export class Allocator implements Disposable {
       });
     if (failure === undefined) return;
     this.#waiting.tasks.add(id);
+    if (this.#successors.delete(id)) this.#retryWaiting();
     const told = unallocatable(task, failure, now);
     if (told !== undefined) draft.put("task", told);
   }

@@ -4,7 +4,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { fixedAddressesIndex } from "../../swarm/state/fixed-addresses.ts";
-import type { ObjectStore } from "../../swarm/state/objects.ts";
+import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { NetworkSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { EndpointSpec_ResolutionMode, EndpointSpecSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -19,6 +19,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 import { AddressPointers } from "../allocator/addresses.ts";
 import { Allocator } from "../allocator/allocator.ts";
+import { allocateNodes, nodesTouched } from "../allocator/attachments.ts";
 import { allocateNetwork } from "../allocator/networks.ts";
 import { PortPointers } from "../allocator/ports.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
@@ -36,7 +37,9 @@ async function worldOf(nodes: number): Promise<ServiceWorld> {
     const loops = new DisposableStack();
     const pointers = { addresses: new AddressPointers(), ports: new PortPointers() };
     loops.use(new Allocator({ objects, clock, log: silentLog, pointers })).start();
-    loops.use(new Scheduler({ objects, clock, log: silentLog, reallocate: () => {} })).start();
+    const reallocate = (draft: Draft) =>
+      void allocateNodes(draft, nodesTouched(draft, draft.edited()), pointers.addresses);
+    loops.use(new Scheduler({ objects, clock, log: silentLog, reallocate })).start();
     return loops;
   };
   const world = await ServiceWorld.open({ nodes, place });
@@ -149,4 +152,45 @@ test("a network's last address is given on; fixed addresses always are", async (
   await plain.run(20_000);
   assert.deepEqual(images(plain, fixed), ["v3"]);
   assert.equal(Math.max(...together), 1);
+});
+
+test("a start-first update leaves the tasks spread as they were", async () => {
+  for (const parallelism of [1, 2, 0]) {
+    for (const replicas of [3, 6]) {
+      const world = await worldOf(3);
+      const update = updateConfig({ order: UpdateConfig_UpdateOrder.START_FIRST, monitorMs: 1, parallelism });
+      const id = await serviceOn(world, { replicas, update });
+      for (const image of ["v2", "v3"]) {
+        const { fewest } = await updated(world, id, withImage(image));
+        assert.deepEqual(new Set(images(world, id)), new Set([image]));
+        const counts = [...Map.groupBy(world.running(id), ({ nodeId }) => nodeId).values()].map(({ length }) => length);
+        assert.deepEqual(counts, Array(3).fill(replicas / 3), `${replicas} replicas, ${parallelism} at a time`);
+        assert.equal(fewest, replicas);
+      }
+    }
+  }
+});
+
+test("on a full network, a task's addresses go to its successor and not to another service that waits", async () => {
+  for (const order of [UpdateConfig_UpdateOrder.START_FIRST, UpdateConfig_UpdateOrder.STOP_FIRST]) {
+    const world = await worldOf(1);
+    // Two addresses are left: one for the task, and one for its node.
+    const reserved = { a: "10.1.0.2", b: "10.1.0.3", c: "10.1.0.4" };
+    const spec = { annotations: { name: "net" }, ipam: { configs: [{ subnet: "10.1.0.0/29", reserved }] } };
+    const network = allocateNetwork(create(NetworkSchema, { id: "net", spec }), { others: [], pools: [] });
+    await world.objects.write((draft) => draft.put("network", network));
+    const task = { networks: [create(NetworkAttachmentConfigSchema, { target: "net" })] };
+    const endpoint = create(EndpointSpecSchema, { mode: EndpointSpec_ResolutionMode.DNSRR });
+    const id = await serviceOn(world, { task, update: updateConfig({ order, monitorMs: 1 }) }, endpoint);
+    const other = await world.createService("other", { task });
+    await world.updateService(other, (before) => ({ ...before, endpoint }));
+    await world.run(20_000);
+    assert.deepEqual([images(world, id), images(world, other)], [["v1"], []]);
+    await updated(world, id);
+    assert.deepEqual([images(world, id), images(world, other)], [["v2"], []]);
+    assert.equal(world.objects.list("node")[0]?.attachments.length, 1, "the node has its address too");
+    await world.objects.write((draft) => draft.delete("service", id));
+    await world.run(20_000);
+    assert.deepEqual(images(world, other), ["v1"]);
+  }
 });

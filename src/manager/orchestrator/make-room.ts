@@ -67,7 +67,7 @@ function areInTheWay(loads: NodeLoads, refused: Task, holders: readonly Task[]):
 }
 
 function hasNode(loads: NodeLoads, task: Task): boolean {
-  if (task.nodeId === "") return new Placement(task, loads.all(), 0).next(task) !== undefined;
+  if (task.nodeId === "") return new Placement(task, loads.all()).next(task) !== undefined;
   const load = loads.get(task.nodeId);
   return load !== undefined && new Filters(task).fits(load);
 }

@@ -65,7 +65,7 @@ export function nextMove(loads: NodeLoads, tasks: readonly Task[]): Move | undef
     if (from === undefined || (spreads.length === 0 && from.activeOf(serviceId) < 2)) continue;
     const before = evenness(loads, task);
     loads.setTask(task.id, undefined);
-    const to = new Placement(task, loads.all(), 0).next(task)?.load;
+    const to = new Placement(task, loads.all()).next(task)?.load;
     if (to === undefined || to === from) {
       loads.setTask(task.id, task);
       continue;

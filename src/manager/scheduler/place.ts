@@ -20,24 +20,31 @@ export function groupOf(task: Task): string {
 /**
  * Picks nodes for equal tasks, one after another: for each preference the branch with the fewest tasks of the
  * service, there the node with the fewest of them, then with the fewest tasks, then with the smallest reserved share.
+ * Tasks that are being replaced do not count for that, but still use their resources and ports.
  * Each node is checked once for the group, and again when it got a task.
  */
 export class Placement {
   readonly #tree: Branch;
 
-  constructor(task: Task, loads: Iterable<NodeLoad>, nowMs: number) {
+  constructor(
+    task: Task,
+    loads: Iterable<NodeLoad>,
+    { nowMs = 0, replaced = [] }: { readonly nowMs?: number; readonly replaced?: readonly Task[] } = {},
+  ) {
+    const replacedOn = Map.groupBy(replaced, ({ nodeId }) => nodeId);
     const group = groupOf(task);
     const filters = new Filters(task);
     const preferences = spreadsOf(task);
     this.#tree = new Branch();
     for (const load of loads) {
-      const tasks = load.activeOf(task.serviceId);
+      const leaving = replacedOn.get(load.node.id)?.length ?? 0;
+      const tasks = load.activeOf(task.serviceId) - leaving;
       let branch = this.#tree;
       for (const { labelOf } of preferences) {
         branch = branch.under(labelOf(load));
         branch.tasks += tasks;
       }
-      if (filters.fits(load)) branch.candidates.push({ load, failures: load.recentFailures(group, nowMs) });
+      if (filters.fits(load)) branch.candidates.push({ load, leaving, failures: load.recentFailures(group, nowMs) });
     }
   }
 
@@ -70,6 +77,8 @@ export function explain(task: Task, loads: Iterable<NodeLoad>): string {
 
 interface Candidate {
   readonly load: NodeLoad;
+  /** The number of the service's tasks on the node that are being replaced. */
+  readonly leaving: number;
   readonly failures: number;
 }
 
@@ -114,9 +123,11 @@ function isBetter(a: Candidate, b: Candidate, serviceId: string): boolean {
   if ((a.failures >= maxFailures || b.failures >= maxFailures) && a.failures !== b.failures) {
     return a.failures < b.failures;
   }
-  const ofService = a.load.activeOf(serviceId) - b.load.activeOf(serviceId);
+  const leaving = a.leaving - b.leaving;
+  const ofService = a.load.activeOf(serviceId) - b.load.activeOf(serviceId) - leaving;
   if (ofService !== 0) return ofService < 0;
-  if (a.load.activeTasks !== b.load.activeTasks) return a.load.activeTasks < b.load.activeTasks;
+  const ofAll = a.load.activeTasks - b.load.activeTasks - leaving;
+  if (ofAll !== 0) return ofAll < 0;
   const reserved = a.load.reservedShare() - b.load.reservedShare();
   return reserved !== 0 ? reserved < 0 : a.load.node.id < b.load.node.id;
 }

@@ -5,12 +5,13 @@ import type { Log } from "../../base/log.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { Rounds } from "../../swarm/state/rounds.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
-import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { TaskState, TaskStatusSchema } from "../../wire/gen/swarm_types_pb.ts";
+import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { TaskState, TaskStatusSchema, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import { Filters } from "./filters.ts";
 import { genericResourcesFor } from "./generic-resources.ts";
 import { NodeLoads } from "./node-loads.ts";
 import { type Choice, explain, groupOf, Placement } from "./place.ts";
+import { replacedTasks } from "./replaced-tasks.ts";
 
 interface SchedulerOptions {
   readonly objects: ObjectStore;
@@ -112,7 +113,10 @@ export class Scheduler implements Disposable {
       this.#confirm(draft, first, tried);
       return;
     }
-    const placement = new Placement(first, this.#loads.all(), this.#options.clock.now());
+    const replaced = mayStartFirst(draft.get("service", first.serviceId))
+      ? replacedTasks(draft.tasksOf("service", first.serviceId))
+      : [];
+    const placement = new Placement(first, this.#loads.all(), { nowMs: this.#options.clock.now(), replaced });
     for (const [at, task] of group.entries()) {
       const choice = placement.next(task);
       if (choice === undefined || draft.get("node", choice.load.node.id) === undefined) {
@@ -165,6 +169,11 @@ export class Scheduler implements Disposable {
     const timestamp = timestampFromDate(this.#options.clock.wall());
     draft.put("task", { ...task, status: { ...before, err: reason, timestamp } });
   }
+}
+
+function mayStartFirst(service: Service | undefined): boolean {
+  const { update, rollback } = service?.spec ?? {};
+  return [update?.order, rollback?.order].includes(UpdateConfig_UpdateOrder.START_FIRST);
 }
 
 function isPlaceable(task: Task): boolean {

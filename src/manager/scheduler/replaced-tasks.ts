@@ -1,0 +1,20 @@
+import { specIndexOf } from "../../swarm/state/objects.ts";
+import { isLive } from "../../swarm/state/tasks.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { takesRoom } from "./nodes.ts";
+
+/** The tasks of a service that run only until a newer task in their slot does, as in a start-first update. Pure. */
+export function replacedTasks(tasks: readonly Task[]): readonly Task[] {
+  const wanted = tasks.filter((task) => task.slot !== 0n && task.desiredState <= TaskState.COMPLETE && isLive(task));
+  return [...Map.groupBy(wanted, ({ slot }) => slot).values()].flatMap((inSlot) =>
+    inSlot
+      .sort((a, b) => Number(createdIn(b) - createdIn(a)))
+      .slice(1)
+      .filter(takesRoom),
+  );
+}
+
+function createdIn({ meta }: Task): bigint {
+  return meta === undefined ? 0n : specIndexOf(meta);
+}
