@@ -112,7 +112,7 @@ async function ask(kernel: Kernel, names: NameTable, at: { readonly directory: s
   const stack = new AsyncDisposableStack();
   const view = names.view(() => [{ id: networkId, name: "bench", links: new Map() }]);
   const deps = { kernel, clock: systemClock, random: systemRandom, log: silentLog };
-  const options = { namespace: { path: at.sandbox }, names: view, upstreams: () => [], ndotsConfigured: false };
+  const options = { namespace: { path: at.sandbox }, names: view, upstreams: () => [], searchesFirst: () => false };
   const { udpPort } = stack.use(await openDnsServer(deps, options, signal));
   const path = join(at.directory, "api.sock");
   const listeners = [{ kind: "unix", path, group: "" }] as const;

@@ -143,6 +143,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/557-renewed-secrets": ["manager", "node/agent", "swarm", "cli"],
   "integration/558-service-odds": ["manager/scheduler", "manager/allocator", "network/ingress"],
   "integration/live-service-settings": ["network/services", "network/sandbox", "manager/dispatcher", "node/agent"],
+  "integration/host-resolv-conf": ["network/dns", "network/sandbox"],
   "integration/559-dns-answers": ["network/dns"],
   "integration/560-power-off": ["manager/dispatcher", "node/agent", "swarm", "gossip"],
   "integration/561-reboot": ["engine/lifecycle", "engine/containers", "node/tasks", "lab"],

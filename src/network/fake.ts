@@ -63,6 +63,7 @@ export async function openFakeNetworks(options: FakeNetworksOptions, signal: Abo
       clock: systemClock,
       random: seededRandom(1),
       log: silentLog,
+      watchResolvConf: () => nothing,
       execRoot,
       config: { ...defaultNetworksConfig, ...options.config },
       swarm: options.swarm ?? (() => noSwarm),

@@ -8,7 +8,9 @@ import type { KernelObject } from "../kernel/mod.ts";
 import { Catalogue } from "./catalogue/catalogue.ts";
 import { KnownNetworks } from "./catalogue/known-networks.ts";
 import { type ContainerNetworks, HostContainers } from "./containers.ts";
+import { hostNameServers, hostResolvConfPaths } from "./dns/host-resolv-conf.ts";
 import { openDnsServer, openNameTable } from "./dns/mod.ts";
+import { watchResolvConf } from "./dns/watch-resolv-conf.ts";
 import { bridgeDriver } from "./drivers/bridge/bridge.ts";
 import { type BridgeDefaults, bridgeName } from "./drivers/bridge/desired.ts";
 import type { Driver } from "./drivers/driver.ts";
@@ -62,7 +64,21 @@ export async function openNetworks(options: NetworksOptions, signal: AbortSignal
   const parts = wire(options, await Catalogue.load(options.store, options.seal));
   await start(parts, signal);
   const { networks, containers, node, examiner } = parts;
-  return { networks, containers, node, examiner, [Symbol.asyncDispose]: () => close(parts) };
+  const following = followResolvConf(parts);
+  const dispose = () => {
+    following[Symbol.dispose]();
+    return close(parts);
+  };
+  return { networks, containers, node, examiner, [Symbol.asyncDispose]: dispose };
+}
+
+function followResolvConf({ options, sandboxes }: Parts): Disposable {
+  const onChange = () => {
+    // While the host has no name server, containers keep theirs. Some would get public ones instead.
+    if (hostNameServers().length > 0) void sandboxes.followResolvConf(); // never rejects
+  };
+  const { clock, log, watchResolvConf: watch = watchResolvConf } = options;
+  return watch({ paths: hostResolvConfPaths, onChange, clock, log });
 }
 
 type Parts = ReturnType<typeof wire>;

@@ -7,6 +7,7 @@ import type { HostKernel, Kernel, SocketKeeper } from "../kernel/mod.ts";
 import type { Seal, Store } from "../store/mod.ts";
 import type { NetworksConfig } from "./config.ts";
 import type { DnsServer, DnsServerOptions } from "./dns/dns.ts";
+import type { FileWatchOptions } from "./dns/watch-resolv-conf.ts";
 import type { ForwardingState } from "./firewall/forwarding.ts";
 import type { PluginDirectories } from "./plugins/mod.ts";
 import type { PeerTable, SwarmNetworks } from "./swarm.ts";
@@ -38,6 +39,8 @@ export interface NetworksOptions {
   readonly pluginDirectories?: PluginDirectories;
   /** Keeps the sockets of containers' name servers while no weftd runs. */
   readonly socketKeeper?: SocketKeeper | undefined;
+  /** Watches the host's resolv.conf. Tests may give their own. */
+  readonly watchResolvConf?: (options: FileWatchOptions) => Disposable;
   /** Opens a name server. Tests may give their own; the real one is in `dns/`. */
   readonly openDns?: (options: DnsServerOptions, signal: AbortSignal) => Promise<DnsServer>;
 }

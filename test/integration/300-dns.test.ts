@@ -62,7 +62,7 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
         namespace,
         names: table.view(() => [{ id: "n1", name: "front", links: new Map() }]),
         upstreams: () => upstreams,
-        ndotsConfigured: false,
+        searchesFirst: () => false,
       },
       signal,
     );

@@ -38,7 +38,7 @@ test("open questions never share a source port, and those that get none go to th
   };
   const [client, first, next] = [open(namespace), open(namespace), open("host")];
   const names = openNameTable().view(() => []);
-  const options = { namespace, names, upstreams: () => [first.upstream, next.upstream], ndotsConfigured: false };
+  const options = { namespace, names, upstreams: () => [first.upstream, next.upstream], searchesFirst: () => false };
   const deps = { kernel, clock: systemClock, random: systemRandom, log: silentLog };
   const server = stack.use(await openDnsServer(deps, options, signal));
   const range = `20000 ${20_000 + ports - 1}`;

@@ -115,7 +115,7 @@ async function betweenContainers(t: TestContext, lab: TestLab): Promise<void> {
 
   await t.test("a container that asks for other names first", async () => {
     await run(lab, 1, "asker", "cloth", "--dns-option", "ndots:5", "--dns-search", "corp.example");
-    await expect("asker", "far", "WEFT104", /ndots:5 and search corp\.example\nfar is first looked up as far\.corp/);
+    await expect("asker", "far", "WEFT104", /ndots:5 and search corp\.example\nexample\.com is first looked up as/);
     await lab.ok(1, "rm", "-f", "asker");
   });
 

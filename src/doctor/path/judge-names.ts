@@ -41,12 +41,11 @@ export function asksDirectly({ from, shared }: Path): Step {
   const { ndots, search } = from.container.resolver;
   if (shared === undefined) return untested(name);
   if (ndots <= usualNdots || search.length === 0) return ok(name, "the right name first");
-  const wanted = shared.to.names[0] ?? "db";
   const step = bad(name, "WEFT104", {
-    what: `${named(from)} asks for ${search.length === 1 ? "another name" : `${search.length} other names`} before the right one, so the first connection to any host is slow`,
+    what: `${named(from)} asks for ${search.length === 1 ? "another name" : `${search.length} other names`} before the right one, so the first connection to an outside host is slow`,
     evidence: [
       `its resolv.conf has ndots:${ndots} and search ${search.join(" ")}`,
-      `${wanted} is first looked up as ${wanted}.${search[0]}, outside`,
+      `example.com is first looked up as example.com.${search[0]}`,
     ],
     remedy: "create it without --dns-option ndots (compose: dns_opt), or with --dns-search . for no search list",
     node: from.node,

@@ -8,6 +8,7 @@ import type { Kernel } from "../../kernel/mod.ts";
 import {
   type Endpoint,
   gatewayBridgeName,
+  localDomain,
   type Network,
   type Networks,
   parseResolvConf,
@@ -170,7 +171,10 @@ async function readResolver(path: string): Promise<LookedAt["resolver"]> {
   const ndots = options.findLast((option) => option.startsWith("ndots:")) ?? "ndots:1";
   return {
     ndots: Number(ndots.slice("ndots:".length)) || 0,
-    search: search.slice(0, 100).map((one) => one.slice(0, 253)),
+    search: search
+      .filter((one) => one !== localDomain)
+      .slice(0, 100)
+      .map((one) => one.slice(0, 253)),
   };
 }
 

@@ -3,6 +3,12 @@ import type { Netns } from "../../kernel/mod.ts";
 import type { ServiceTarget } from "../../wire/dns/mod.ts";
 import type { ServicePort } from "../model.ts";
 
+/**
+ * The first search domain of containers that try their search domains first. Our names are found in it, before a
+ * wildcard in another domain can answer. No query for it is forwarded.
+ */
+export const localDomain = "weft.internal";
+
 /** The names that one sandbox can resolve. Synchronous and fast, because every query uses it. */
 export interface NameView {
   /** `undefined`: not our name, so forward it. An empty list: our name, but without an address of this family. */
@@ -42,8 +48,8 @@ export interface DnsServerOptions {
   readonly names: NameView;
   /** Called for every forwarded question. */
   upstreams(): readonly Upstream[];
-  /** ndots configured by the user or the host: single-label names not found locally answer NOERROR, empty (7.3). */
-  readonly ndotsConfigured: boolean;
+  /** Whether the user or the host has set `ndots` above 0, so that clients try their search domains first. */
+  searchesFirst(): boolean;
 }
 
 /**

@@ -81,7 +81,7 @@ test("one container's flood leaves others their answers, and weftd its memory", 
         namespace: "host",
         names: names.view(() => [{ id: "n", name: "front", links: new Map() }]),
         upstreams: () => [upstream],
-        ndotsConfigured: false,
+        searchesFirst: () => false,
       },
       signal,
     );
@@ -143,7 +143,7 @@ test("one container's thousands of connections: its datagrams and other containe
     namespace: "host",
     names: names.view(() => [{ id: "n", name: "front", links: new Map() }]),
     upstreams: () => [],
-    ndotsConfigured: false,
+    searchesFirst: () => false,
   } as const;
   const deps = { kernel, clock: systemClock, random: systemRandom, log: silentLog };
   await using crowded = await openDnsServer(deps, options, signal);

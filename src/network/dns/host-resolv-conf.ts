@@ -44,6 +44,16 @@ export function hostNameServers(): readonly NameServer[] {
 export const hostResolvConfPath = "/etc/resolv.conf";
 const stubPath = "/run/systemd/resolve/resolv.conf";
 
+/** The files on which `readHostResolvConf` depends at the moment. */
+export function hostResolvConfPaths(): readonly string[] {
+  return namesStub(readOrUndefined(hostResolvConfPath) ?? "") ? [hostResolvConfPath, stubPath] : [hostResolvConfPath];
+}
+
+function namesStub(text: string): boolean {
+  const { nameservers } = parseResolvConf(text);
+  return nameservers.length === 1 && nameservers[0]?.address === "127.0.0.53";
+}
+
 /**
  * Reads the host's resolv.conf. systemd-resolved's stub listens where no container can reach it; its other file names
  * the real servers (7.2).
@@ -51,8 +61,7 @@ const stubPath = "/run/systemd/resolve/resolv.conf";
 export function readHostResolvConf(): { readonly path: string; readonly text: string } {
   const path = hostResolvConfPath;
   const text = readOrUndefined(path) ?? "";
-  const { nameservers } = parseResolvConf(text);
-  if (nameservers.length !== 1 || nameservers[0]?.address !== "127.0.0.53") return { path, text };
+  if (!namesStub(text)) return { path, text };
   const real = readOrUndefined(stubPath);
   return real === undefined ? { path, text } : { path: stubPath, text: real };
 }

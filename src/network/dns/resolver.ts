@@ -10,14 +10,16 @@ import {
   rcode,
   recordType,
 } from "../../wire/dns/mod.ts";
-import type { NameView } from "./dns.ts";
+import { localDomain, type NameView } from "./dns.ts";
 
 /** The time to live of every local answer (reference: network-data-plane 7.3). */
 const ttlSeconds = 600;
 
 export interface ResolverOptions {
   readonly names: NameView;
-  readonly ndotsConfigured: boolean;
+  readonly searchesFirst: boolean;
+  /** False while names may still be missing after a restart. */
+  readonly mayDeny: boolean;
   readonly random: Random;
 }
 
@@ -25,6 +27,22 @@ export interface ResolverOptions {
 export function answerLocally(query: Query, limitBytes: number, options: ResolverOptions): Uint8Array | undefined {
   const { name } = query;
   if (name === undefined || name === "" || !query.isInternet) return undefined;
+  if (!options.searchesFirst) return answerKnown(query, name, limitBytes, options);
+  const isLocal = name.toLowerCase().endsWith(`.${localDomain}`);
+  const short = isLocal ? name.slice(0, -localDomain.length - 1) : name;
+  const answer = answerKnown(query, short, limitBytes, options);
+  if (answer !== undefined || !options.mayDeny) return answer;
+  if (isLocal) return encodeEmpty(query, isKnown(short, options) ? rcode.noError : rcode.nameError);
+  // compat: such a client has tried its search domains, and no upstream knows a name without a dot.
+  const isAddress = query.type === recordType.A || query.type === recordType.AAAA;
+  return isAddress && !name.includes(".") ? encodeEmpty(query, rcode.noError) : undefined;
+}
+
+function isKnown(name: string, { names }: ResolverOptions): boolean {
+  return (names.lookup(name, 4) ?? names.lookup(name, 6)) !== undefined;
+}
+
+function answerKnown(query: Query, name: string, limitBytes: number, options: ResolverOptions): Uint8Array | undefined {
   switch (query.type) {
     case recordType.A:
       return answerAddress(query, name, 4, limitBytes, options);
@@ -35,10 +53,8 @@ export function answerLocally(query: Query, limitBytes: number, options: Resolve
       const target = ip === undefined ? undefined : options.names.reverse(ip);
       return target === undefined ? undefined : encodePointer(query, { target, ttlSeconds }, limitBytes);
     }
-    case recordType.MX: {
-      const known = options.names.lookup(name, 4) ?? options.names.lookup(name, 6);
-      return known === undefined ? undefined : encodeEmpty(query, rcode.noError);
-    }
+    case recordType.MX:
+      return isKnown(name, options) ? encodeEmpty(query, rcode.noError) : undefined;
     case recordType.SRV: {
       const [, port = "", protocol = "", service = ""] = /^_([^.]+)\._([^.]+)\.(.+)$/.exec(name) ?? [];
       const targets = service === "" ? undefined : options.names.lookupPort(service, port, protocol);
@@ -58,12 +74,9 @@ function answerAddress(
   options: ResolverOptions,
 ): Uint8Array | undefined {
   const addresses = options.names.lookup(name, family);
-  if (addresses !== undefined) {
-    const order = addresses.length > 1 ? shuffledQuickly(addresses, options.random) : addresses;
-    return encodeAddresses(query, { family, addresses: order, ttlSeconds }, limitBytes);
-  }
-  // With a user's ndots, the client appends its search domains only after an answer without an error.
-  return options.ndotsConfigured && !name.includes(".") ? encodeEmpty(query, rcode.noError) : undefined;
+  if (addresses === undefined) return undefined;
+  const order = addresses.length > 1 ? shuffledQuickly(addresses, options.random) : addresses;
+  return encodeAddresses(query, { family, addresses: order, ttlSeconds }, limitBytes);
 }
 
 /**

@@ -27,7 +27,7 @@ import {
 import type { DnsServer, DnsServerOptions, Upstream } from "./dns.ts";
 import { askOverTcp, askOverUdp } from "./exchange.ts";
 import { Forwarder, type Transport } from "./forwarder.ts";
-import { answerLocally, type ResolverOptions } from "./resolver.ts";
+import { answerLocally } from "./resolver.ts";
 import { type AnswerStream, StreamClients } from "./stream-clients.ts";
 
 export interface DnsServerDeps {
@@ -72,7 +72,6 @@ export async function openDnsServer(
 class Resolver implements DnsServer {
   readonly #deps: DnsServerDeps;
   readonly #options: DnsServerOptions;
-  readonly #local: ResolverOptions;
   readonly #forwarder: Forwarder;
   readonly #stop = new AbortController();
   #udp: DatagramServer | undefined;
@@ -85,7 +84,6 @@ class Resolver implements DnsServer {
   constructor(deps: DnsServerDeps, options: DnsServerOptions) {
     this.#deps = deps;
     this.#options = options;
-    this.#local = { names: options.names, ndotsConfigured: options.ndotsConfigured, random: deps.random };
     this.#forwarder = new Forwarder(deps.clock, (query, upstream, transport, signal) =>
       transport === "udp" ? askOverUdp(deps, query, upstream, signal) : askOverTcp(deps, query, upstream, signal),
     );
@@ -196,9 +194,11 @@ class Resolver implements DnsServer {
   }
 
   /** Answers from the local names. While names may be missing, no name is denied. */
-  #answerLocally(query: Query, limit: number): Uint8Array | undefined {
-    const isLearning = this.#local.ndotsConfigured && this.#options.names.whenLearnt() !== undefined;
-    return answerLocally(query, limit, isLearning ? { ...this.#local, ndotsConfigured: false } : this.#local);
+  #answerLocally(query: Query, limit: number, { hasWaited } = { hasWaited: false }): Uint8Array | undefined {
+    const { names } = this.#options;
+    const searchesFirst = this.#options.searchesFirst();
+    const mayDeny = searchesFirst && (hasWaited || names.whenLearnt() === undefined);
+    return answerLocally(query, limit, { names, searchesFirst, mayDeny, random: this.#deps.random });
   }
 
   async #askUpstreams(query: Query, transport: Transport, limit: number, until: AbortSignal): Promise<Uint8Array> {
@@ -206,7 +206,7 @@ class Resolver implements DnsServer {
       const learnt = this.#options.names.whenLearnt();
       if (learnt !== undefined) {
         await learnt;
-        const answer = answerLocally(query, limit, this.#local);
+        const answer = this.#answerLocally(query, limit, { hasWaited: true });
         if (answer !== undefined) return answer;
       }
       const upstreams = this.#options.upstreams().filter((upstream) => !this.#isOurs(upstream));

@@ -21,7 +21,7 @@ export interface ContainerFiles {
   readonly resolvConf: string;
   /** The upstream servers. The container's namespace is for servers that are asked from inside it. */
   upstreams(namespacePath: string): readonly Upstream[];
-  readonly ndotsConfigured: boolean;
+  readonly searchesFirst: boolean;
 }
 
 export interface ContainerFilesDeps {
@@ -81,7 +81,7 @@ function privateModeFiles(options: {
           portHostOrder: 53,
           from: from === "host" ? ("host" as const) : { path: namespacePath },
         })),
-    ndotsConfigured: resolv.ndotsConfigured,
+    searchesFirst: resolv.searchesFirst,
   };
 }
 
@@ -106,7 +106,7 @@ function hostModeFiles(options: {
       ? hostResolvConf({ host: parseResolvConf(resolvConf), hostPath: hostResolvConfPath, overrides })
       : resolvConf,
     upstreams: () => [],
-    ndotsConfigured: false,
+    searchesFirst: false,
   };
 }
 
@@ -118,6 +118,11 @@ export function writeContainerFiles(directory: string, sandboxId: string, files:
   writeHostsFile(directory, files.hosts);
   writeUnlessEdited(directory, "hostname", files.hostname);
   writeUnlessEdited(directory, "resolv.conf", files.resolvConf);
+}
+
+/** Writes only resolv.conf, after the host's has changed. */
+export function rewriteResolvConf(directory: string, files: ContainerFiles): void {
+  if (directory !== "") writeUnlessEdited(directory, "resolv.conf", files.resolvConf);
 }
 
 /** Merges the settings. For each list, the container's settings win over the daemon's. */

@@ -13,6 +13,7 @@ export interface Live {
   request: SandboxRequest;
   dns: DnsServer | undefined;
   upstreams: readonly Upstream[];
+  searchesFirst: boolean;
   /** The endpoints as the kernel has them. */
   readonly applied: Map<string, Endpoint>;
   /** Attachments from the manager that have not been released. */
@@ -31,6 +32,7 @@ export function newLive({ request, kind, path }: Pick<Live, "request" | "kind" |
     request,
     dns: undefined,
     upstreams: [],
+    searchesFirst: false,
     applied: new Map(),
     attachments: new Set(),
     fresh: new Set(),

@@ -1,4 +1,5 @@
 import { familyOf, type IpAddress, isLoopback } from "../../base/ip.ts";
+import { localDomain } from "../dns/dns.ts";
 import type { NameServer, ResolvConf } from "../dns/host-resolv-conf.ts";
 import type { DnsOptions } from "../model.ts";
 
@@ -6,7 +7,8 @@ interface ResolvPlan {
   readonly text: string;
   /** The servers that the embedded resolver asks, in order. */
   readonly upstreams: readonly (NameServer & { readonly from: "host" | "container" })[];
-  readonly ndotsConfigured: boolean;
+  /** Whether the embedded resolver's clients try their search domains before a name without a dot. */
+  readonly searchesFirst: boolean;
 }
 
 export interface ResolvInput {
@@ -34,6 +36,8 @@ export function embeddedResolvConf(input: ResolvInput): ResolvPlan {
   const validNdots = ndots.filter((option) => /^ndots:\d+$/.test(option));
   const options = merged.options.filter((option) => !option.startsWith("ndots:") || validNdots.includes(option));
   const ndotsConfigured = validNdots.length > 0;
+  const searchesFirst = Number(validNdots.at(-1)?.slice("ndots:".length)) > 0;
+  const others = merged.search.filter((domain) => domain !== localDomain);
   const from = !ndotsConfigured
     ? "internal"
     : input.overrides.options.some((o) => o.startsWith("ndots:"))
@@ -44,6 +48,7 @@ export function embeddedResolvConf(input: ResolvInput): ResolvPlan {
     text: render({
       ...merged,
       nameservers: [{ address: "127.0.0.11" as IpAddress }],
+      search: searchesFirst && others.length > 0 ? [localDomain, ...others] : others,
       options: ndotsConfigured ? options : [...options, "ndots:0"],
       trailer: [
         `# Based on host file: '${input.hostPath}' (internal resolver)`,
@@ -53,7 +58,7 @@ export function embeddedResolvConf(input: ResolvInput): ResolvPlan {
       ],
     }),
     upstreams,
-    ndotsConfigured,
+    searchesFirst,
   };
 }
 
@@ -80,7 +85,7 @@ export function plainResolvConf(input: ResolvInput): ResolvPlan {
       trailer: [`# Based on host file: '${input.hostPath}' (legacy)`, ...warnings, overridesLine(input.overrides)],
     }),
     upstreams: [],
-    ndotsConfigured: merged.options.some((option) => option.startsWith("ndots:")),
+    searchesFirst: false,
   };
 }
 

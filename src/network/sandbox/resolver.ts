@@ -13,7 +13,7 @@ export interface SandboxResolverDeps {
 /** Opens the container's name server if one of its networks has names, and closes it if none has any more. */
 export async function settleResolver(
   { catalogue, names, openDns }: SandboxResolverDeps,
-  { live, attached, ndotsConfigured }: { live: Live; attached: readonly Attached[]; ndotsConfigured: boolean },
+  { live, attached }: { live: Live; attached: readonly Attached[] },
   signal: AbortSignal,
 ): Promise<void> {
   const isNeeded = live.kind === "container" && attached.some(({ network }) => hasNames(network));
@@ -34,7 +34,7 @@ export async function settleResolver(
         })),
       ),
       upstreams: () => live.upstreams,
-      ndotsConfigured,
+      searchesFirst: () => live.searchesFirst,
     },
     signal,
   );

@@ -26,7 +26,7 @@ test("embeddedResolvConf() puts 127.0.0.11 in and keeps the host's servers as up
 # has been modified.
 
 nameserver 127.0.0.11
-search corp.example
+search weft.internal corp.example
 options ndots:2 edns0
 
 # Based on host file: '/etc/resolv.conf' (internal resolver)
@@ -35,7 +35,7 @@ options ndots:2 edns0
 # Option ndots from: host
 `,
   );
-  assert.equal(plan.ndotsConfigured, true);
+  assert.equal(plan.searchesFirst, true);
   assert.deepEqual(plan.upstreams.at(-1), { address: "192.0.2.53", from: "host" });
 });
 

@@ -269,6 +269,18 @@ export class Sandboxes {
     });
   }
 
+  /** Called when the host's resolv.conf has changed. Never rejects. */
+  async followResolvConf(): Promise<void> {
+    const follow = (sandbox: string) =>
+      this.#mutex
+        .run(sandbox, async () => {
+          const live = this.#live.get(sandbox);
+          if (live !== undefined) this.#settling.followResolvConf(live);
+        })
+        .catch((error: unknown) => this.#deps.log.warn("cannot update a container's resolv.conf", { sandbox, error }));
+    await Promise.all([...this.#live.keys()].map(follow));
+  }
+
   /** Deletes endpoint records whose sandbox no longer exists. The kernel's sweep removes their objects. */
   async releaseDead(isAlive: (sandboxId: string) => boolean): Promise<void> {
     const dead = this.#deps.catalogue.endpoints().filter((endpoint) => !isAlive(endpoint.sandboxId));

@@ -14,7 +14,7 @@ import { connectsHosts } from "../scope.ts";
 import type { BalancedSandbox, Balancers } from "../services/balancers.ts";
 import { Advertiser, announcedMac } from "./advertiser.ts";
 import type { Attachments } from "./attachments.ts";
-import { type ContainerFilesDeps, containerFiles, writeContainerFiles } from "./container-files.ts";
+import { type ContainerFilesDeps, containerFiles, rewriteResolvConf, writeContainerFiles } from "./container-files.ts";
 import { embeddedDnsAddress, namespaceObjects, sandboxObjects, yielding } from "./desired.ts";
 import type { EndpointNames } from "./endpoint-names.ts";
 import { type Attached, gatewayEndpoint } from "./gateway.ts";
@@ -76,8 +76,8 @@ export class Settling implements Disposable {
       // elements.
       const joining = this.#join(live, plain, signal).then(() => this.#join(live, publishing, signal));
       live.upstreams = files.upstreams(live.path);
-      const { ndotsConfigured } = files;
-      await Promise.all([joining, settleResolver(this.#deps, { live, attached: next, ndotsConfigured }, signal)]);
+      live.searchesFirst = files.searchesFirst;
+      await Promise.all([joining, settleResolver(this.#deps, { live, attached: next }, signal)]);
       // For a new sandbox, a setting for a link that does not exist is a mistake, and fails.
       const hasLink = isNew ? () => true : this.#linksOf(live);
       await this.#reconcile(live, sandboxObjects(live, next, hasLink), signal);
@@ -104,6 +104,18 @@ export class Settling implements Disposable {
     const attached = attachedOf(live, this.#deps.catalogue);
     await this.#reconcile(live, sandboxObjects(live, attached, this.#linksOf(live)), signal);
     this.#offerDnsChains(live);
+  }
+
+  /** Gives a container the name servers and search domains that the host has now. */
+  followResolvConf(live: Live): void {
+    if (live.kind !== "container") return;
+    const files = containerFiles(this.#deps, {
+      request: live.request,
+      attached: attachedOf(live, this.#deps.catalogue),
+    });
+    live.upstreams = files.upstreams(live.path);
+    live.searchesFirst = files.searchesFirst;
+    rewriteResolvConf(live.request.filesDirectory, files);
   }
 
   #linksOf({ path }: Live): (link: string) => boolean {
