@@ -16,7 +16,7 @@ import { gatherHostFacts } from "./host-facts.ts";
 import { claimPidFile } from "./pid-file.ts";
 import { reloadAttributes } from "./reload-event.ts";
 import { type OpenedRooms, openRooms } from "./rooms.ts";
-
+import { isHostShuttingDown } from "./service-manager.ts";
 import { stopContainers } from "./stop-containers.ts";
 
 export interface DaemonOptions {
@@ -72,7 +72,7 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   // A daemon that could not listen must not stop the containers.
   const serving = { begun: false };
   stack.defer(async () => {
-    if (serving.begun) await stopContainers(rooms.containers, options);
+    if (serving.begun) await stopContainers(rooms, (await isHostShuttingDown()) ? "host" : "daemon", options);
   });
   const onAnswer = metrics && { onAnswer: metrics.answered };
   const api: Api = stack.use(

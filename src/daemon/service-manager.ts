@@ -1,3 +1,4 @@
+import { execFile } from "node:child_process";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { serviceVariables } from "../base/service-variables.ts";
@@ -17,4 +18,17 @@ export function tellServiceManager(
   } catch (error) {
     log.warn("cannot tell the service manager", { state, reason: messageOf(error) });
   }
+}
+
+const systemctlTimeoutMs = 10_000;
+
+/** Whether systemd stops us because the host shuts down or reboots. It sends the same signal as for a restart. */
+export function isHostShuttingDown(): Promise<boolean> {
+  if (!serviceVariables()["NOTIFY_SOCKET"]) return Promise.resolve(false);
+  return new Promise((resolve) => {
+    // The exit code is not zero for any state but `running`.
+    execFile("systemctl", ["is-system-running"], { timeout: systemctlTimeoutMs }, (_error, state) =>
+      resolve(state.trim() === "stopping"),
+    );
+  });
 }

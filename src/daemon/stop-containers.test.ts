@@ -9,6 +9,7 @@ type Given = Parameters<typeof stopContainers>;
 async function limitFor(
   shutdownTimeoutSeconds: number,
   containers: readonly { readonly timeout?: number; readonly state?: string; readonly task?: object }[],
+  ending: Given[1] = "daemon",
 ): Promise<number> {
   const records = containers.map(({ timeout, state = "running", task }) => ({
     state: { kind: state },
@@ -20,9 +21,9 @@ async function limitFor(
     return new AbortController().signal;
   };
   const config = () => ({ liveRestore: false, shutdownTimeoutSeconds, runtime: { stopTimeoutSeconds: 10 } });
-  const engine = { list: () => records, stopAll: async () => {} };
+  const rooms = { containers: { list: () => records, stopAll: async () => {} }, swarm: { stopTasks: async () => {} } };
   const options = { config, clock: { timeout }, log: silentLog };
-  await stopContainers(engine as unknown as Given[0], options as unknown as Given[1]);
+  await stopContainers(rooms as unknown as Given[0], ending, options as unknown as Given[2]);
   return limitMs / 1000;
 }
 
@@ -43,4 +44,8 @@ test("it does not wait for those that do not run, or run on", async () => {
     ]),
     15,
   );
+});
+
+test("it waits for tasks too when the host shuts down", async () => {
+  assert.equal(await limitFor(15, [{ timeout: 60, task: { id: "t1" } }], "host"), 65);
 });

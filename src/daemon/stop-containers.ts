@@ -1,4 +1,5 @@
 import type { ContainerRecord, HostContainers } from "../engine/mod.ts";
+import type { OpenSwarm } from "../node/mod.ts";
 import type { DaemonOptions } from "./daemon.ts";
 import { tellServiceManager } from "./service-manager.ts";
 
@@ -6,18 +7,27 @@ import { tellServiceManager } from "./service-manager.ts";
 const serviceStopSeconds = 60;
 const graceSeconds = 5;
 
+interface Workloads {
+  readonly containers: Pick<HostContainers, "list" | "stopAll">;
+  readonly swarm: Pick<OpenSwarm, "stopTasks">;
+}
+
 /**
- * Stops the containers with the daemon. As in Docker, they keep running if live restore is on, and each has its own
- * timeout. Tasks of services continue, because their manager would only replace them.
+ * Stops containers, each with its own signal and timeout. If only the daemon ends, they keep running with live restore,
+ * as in Docker, and tasks of services always do, because their manager would only replace them. If the host shuts
+ * down, all are stopped, because systemd's last step would send them SIGTERM without a grace period.
  */
 export async function stopContainers(
-  containers: Pick<HostContainers, "list" | "stopAll">,
+  { containers, swarm }: Workloads,
+  ending: "daemon" | "host",
   { config, clock, log }: Pick<DaemonOptions, "config" | "clock" | "log">,
 ): Promise<void> {
   const { liveRestore, shutdownTimeoutSeconds, runtime } = config();
-  if (liveRestore) return;
-  const isKept = ({ spec, state }: ContainerRecord) => state.kind !== "running" || spec.task !== undefined;
-  const stopping = containers.list().filter((record) => !isKept(record));
+  if (ending === "daemon" && liveRestore) return;
+  const isTask = ({ spec }: ContainerRecord) => spec.task !== undefined;
+  const stopping = containers
+    .list()
+    .filter((record) => record.state.kind === "running" && (ending === "host" || !isTask(record)));
   const limitSeconds = limitOf(
     shutdownTimeoutSeconds,
     stopping.map(({ spec }) => spec.stopTimeoutSeconds ?? runtime.stopTimeoutSeconds),
@@ -25,10 +35,13 @@ export async function stopContainers(
   // The time limit of the unit itself is left for everything that comes after the containers.
   const extendedUs = Math.min((limitSeconds + serviceStopSeconds) * 1e6, Number.MAX_SAFE_INTEGER);
   tellServiceManager(`EXTEND_TIMEOUT_USEC=${extendedUs}`, log);
-  try {
-    await containers.stopAll(isKept, clock.timeout(limitSeconds * 1000));
-  } catch (error) {
-    log.warn("not every container could be stopped", { error });
+  const limit = clock.timeout(limitSeconds * 1000);
+  const results = await Promise.allSettled([
+    containers.stopAll(isTask, limit),
+    ending === "host" ? swarm.stopTasks(limit) : undefined,
+  ]);
+  for (const result of results) {
+    if (result.status === "rejected") log.warn("not every container could be stopped", { error: result.reason });
   }
 }
 

@@ -27,6 +27,8 @@ export interface OpenSwarm extends Swarm {
   gossip(): Gossip | undefined;
   /** Continues the membership from before a restart. `options.networks()` must work from now on. Returns soon. */
   resume(signal: AbortSignal): Promise<void>;
+  /** Stops this node's service tasks because the host shuts down. Their manager replaces them. */
+  stopTasks(signal: AbortSignal): Promise<void>;
 }
 
 /** Reads this node's membership. Nothing is connected before `resume`. */

@@ -269,6 +269,10 @@ export class SwarmNode implements Swarm {
     return this.#own.changes.listen(listener);
   }
 
+  async stopTasks(signal: AbortSignal): Promise<void> {
+    await this.#member.presence.node?.tasks.stopWithHost(signal);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#member.presence.node?.agent.sayReturning(this.#closed.signal);
     this.#closed.abort(new Error("closed"));

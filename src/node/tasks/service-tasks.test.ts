@@ -215,3 +215,27 @@ test("containers of an earlier version are tasks where this node's records name 
     ["copied", undefined],
   ]);
 });
+
+test("at a shutdown of the host, running tasks end with it even with exit code 0, and no others start", async () => {
+  await using host = new Host();
+  host.fake.stopCode = 0;
+  const waiting = testTask({}, { id: "t2", desiredState: TaskState.READY });
+  host.assign(on("t1", "ov1"), waiting);
+  await host.reached("t1", TaskState.RUNNING);
+  await host.reached("t2", TaskState.READY);
+  await host.tasks.stopWithHost(signal);
+  const stored = (await host.records.tasks()).map(({ task, status }) => [task.id, status.state, status.message]);
+  assert.deepEqual(stored, [
+    ["t1", TaskState.FAILED, "ended with its host"],
+    ["t2", TaskState.READY, "prepared"],
+  ]);
+
+  const later = [on("t1", "ov1"), testTask({}, { id: "t2" }), on("t3", "ov1")];
+  host.assign(...later);
+  await host.tasks.stopWithHost(signal);
+  assert.equal(host.fake.calls.filter((call) => call === "start").length, 1);
+  await host.restart();
+  host.assign(...later);
+  await host.reached("t2", TaskState.RUNNING);
+  await host.reached("t3", TaskState.RUNNING);
+});

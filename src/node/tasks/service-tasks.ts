@@ -129,6 +129,13 @@ export class ServiceTasks {
     }
   }
 
+  /** The host shuts down: stops every task with its signal and grace period, and accepts no new ones. */
+  async stopWithHost(signal: AbortSignal): Promise<void> {
+    this.#isLeaving = true;
+    await withSignal(Promise.all([this.#ready, this.#taking]), signal);
+    await withSignal(Promise.all([...this.#runners.values()].map((runner) => runner.stopWithHost())), signal);
+  }
+
   /** Called when the node stays after all. Ask the manager for its tasks again. */
   stay(): void {
     this.#isLeaving = false;

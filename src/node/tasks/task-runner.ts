@@ -76,6 +76,9 @@ class TaskExit extends Error {
 /** The end of a run that a reboot has caused, and not the task. */
 class HostExit extends TaskExit {}
 
+/** The reason to stop a task that its manager still wants. */
+class HostShutdown extends Error {}
+
 /**
  * One service task and its container, from ACCEPTED to its end (reference: swarm-control-plane 8.3). Each state is
  * stored before it is acted upon, so a restarted daemon continues at the same place.
@@ -84,6 +87,7 @@ export class TaskRunner {
   readonly #context: RunnerContext;
   readonly #halted = new AbortController();
   readonly #removed = Promise.withResolvers<void>();
+  readonly #stopped = Promise.withResolvers<void>();
   #task: Task;
   #status: TaskStatus;
   #desired: TaskState;
@@ -140,6 +144,12 @@ export class TaskRunner {
     this.#removed.resolve();
   }
 
+  /** Stops the task because the host shuts down. Resolves when its container has ended and that is stored. */
+  stopWithHost(): Promise<void> {
+    this.#halted.abort(new HostShutdown());
+    return this.#stopped.promise;
+  }
+
   /** Repeats reports that the manager may have missed. */
   reportAgain(): void {
     if (this.#status.state > TaskState.ASSIGNED) this.#context.report(this.#task.id, this.#status);
@@ -157,7 +167,7 @@ export class TaskRunner {
         await this.#fail(error);
       }
     }
-    await this.#shutDown(signal);
+    await this.#shutDown(signal).finally(this.#stopped.resolve);
     // The run is over, so its secrets are removed although the container is kept.
     (await withSignal(this.#context.engine(), signal)).files.remove(this.#task.id);
     if (this.#status.state === TaskState.REJECTED) await this.#tellOfRemedy(anySignal(signal, this.#halted.signal));
@@ -358,7 +368,11 @@ export class TaskRunner {
     if (this.isOver) return;
     await this.#endContainer(signal);
     crashPoint("task.stopped");
-    await this.#advance(TaskState.SHUTDOWN, "shutdown");
+    if (!(this.#halted.signal.reason instanceof HostShutdown)) await this.#advance(TaskState.SHUTDOWN, "shutdown");
+    else if (this.#status.state >= TaskState.STARTING) {
+      // Even with exit code 0 its work is not complete. A task that has not started goes on after the boot.
+      await this.#advance(TaskState.FAILED, endedWithHost, { err: "the host was shut down" });
+    }
   }
 
   #endContainer(signal: AbortSignal): Promise<void> {
