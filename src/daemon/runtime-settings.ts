@@ -27,6 +27,8 @@ export async function openRuntimeSettings(
   if (config.initPath !== "" && !existsSync(config.initPath)) {
     throw new EngineError("invalid", `cannot use --init-path ${config.initPath}: there is no such file`);
   }
+  // Containers that survived an upgrade get the new profile too. A failure is reported again by each start.
+  void ensureAppArmorProfile(log).catch((error: unknown) => log.warn("cannot load the AppArmor profile", { error }));
   const driver = cgroupDriverOf(config);
   grantRealtime(config, config.cgroupParent === "" ? cgroupParentOf(execRoot) : config.cgroupParent);
   return {

@@ -9,14 +9,26 @@ import { parseSecurityOptions } from "./security.ts";
 export const profileName = "docker-default";
 const parser = "/sbin/apparmor_parser";
 
+/** The last load of the profile by this process. */
+let loading: Promise<void> | undefined;
+
 /**
- * Loads the default profile into the kernel and returns its name; undefined without AppArmor. compat: like Docker,
- * treats a host without the profile compiler as one without AppArmor.
+ * Loads the default profile into the kernel and returns its name; undefined without AppArmor. The first call replaces
+ * the profile of an earlier release or of Docker, also for running containers. compat: like Docker, treats a host
+ * without the profile compiler as one without AppArmor.
  */
 export async function ensureAppArmorProfile(log: Log): Promise<string | undefined> {
   if (!hasAppArmor()) return undefined;
-  if (isLoaded(readText("/sys/kernel/security/apparmor/profiles"))) return profileName;
-  await load(profileText());
+  if (loading !== undefined) {
+    await loading;
+    // `aa-remove-unknown` unloads profiles that have no file.
+    if (isLoaded(readText("/sys/kernel/security/apparmor/profiles"))) return profileName;
+  }
+  loading = load(profileText(observeAppArmor())).catch((error: unknown) => {
+    loading = undefined;
+    throw error;
+  });
+  await loading;
   log.info("loaded the AppArmor profile of containers", { profile: profileName });
   return profileName;
 }
@@ -42,17 +54,43 @@ export function isLoaded(profiles: string): boolean {
   return profiles.split("\n").some((line) => line.startsWith(`${profileName} (`));
 }
 
+/** The facts about this host that the profile's text depends on. */
+interface AppArmorHost {
+  /** Whether a file exists below /etc/apparmor.d. */
+  readonly hasFile: (name: string) => boolean;
+  /** The profile that confines weftd. */
+  readonly daemonProfile: string;
+}
+
+function observeAppArmor(): AppArmorHost {
+  const label = readText("/proc/self/attr/apparmor/current") || readText("/proc/self/attr/current");
+  return {
+    hasFile: (name) => existsSync(`/etc/apparmor.d/${name}`),
+    daemonProfile: label.trim().replace(/ \(\w+\)$/, "") || "unconfined",
+  };
+}
+
 /**
- * The text of the profile. It allows everything except writing to the kernel's own files, mounting, and tracing
- * processes outside. The abstractions that it includes come with AppArmor's tools. Pure.
+ * The text of the profile. It allows everything except writing to the kernel's own files, mounting, the kernel's crypto
+ * API, and tracing processes outside. Pure.
  */
-export function profileText(): string {
-  return `#include <tunables/global>
+export function profileText({ hasFile, daemonProfile }: AppArmorHost): string {
+  // In later ABIs `network` does not cover unix sockets. AppArmor 2 knows no ABIs.
+  const abi = hasFile("abi/3.0") ? "abi <abi/3.0>," : "";
+  // For no-new-privileges, crun stacks the profile on its own, which AppArmor 4 ships. The kernel sorts the names.
+  const inside = [profileName, `crun//&${profileName}`].flatMap((peer) => [
+    `signal (send, receive) peer="${peer}",`,
+    `ptrace (trace, read, tracedby, readby) peer="${peer}",`,
+  ]);
+  return `${abi}
+${hasFile("tunables/global") ? "#include <tunables/global>" : "@{PROC}=/proc/"}
 
 profile ${profileName} flags=(attach_disconnected,mediate_deleted) {
-  #include <abstractions/base>
+  ${hasFile("abstractions/base") ? "#include <abstractions/base>" : ""}
 
   network,
+  # seccomp cannot see the family in socketcall(2), which 32-bit programs may use.
+  deny network alg,
   capability,
   file,
   umount,
@@ -61,12 +99,12 @@ profile ${profileName} flags=(attach_disconnected,mediate_deleted) {
   signal (receive) peer=unconfined,
   signal (receive) peer=runc,
   signal (receive) peer=crun,
-  signal (send, receive) peer=${profileName},
-  ptrace (trace, read, tracedby, readby) peer=${profileName},
+  signal (receive) peer=${JSON.stringify(daemonProfile)},
+  ${inside.join("\n  ")}
 
   deny mount,
   deny @{PROC}/* w,
-  deny @{PROC}/{[^1-9],[^1-9][^0-9],[^1-9s][^0-9y][^0-9s],[^1-9][^0-9][^0-9][^0-9]*}/** w,
+  deny @{PROC}/{[^1-9/],[^1-9/][^0-9/],[^1-9s/][^0-9y/][^0-9s/],[^1-9/][^0-9/][^0-9/][^0-9/]*}/** w,
   deny @{PROC}/sys/[^k]** w,
   deny @{PROC}/sys/kernel/{?,??,[^s][^h][^m]**} w,
   deny @{PROC}/sysrq-trigger rwklx,

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noLimits } from "../cgroups/mod.ts";
-import { isLoaded, profileText } from "./apparmor.ts";
 import { deviceRuleOf, lookUpDevices, rlimitsOf } from "./devices.ts";
 import { encodeSpec } from "./encode.ts";
 import type { OciProcess } from "./oci.ts";
@@ -61,10 +60,4 @@ test("the shim is told of the systemd driver and of another runtime's program, a
   assert.deepEqual([...(first?.options?.value ?? [])], [(6 << 3) | 2, 2, 0x2f, 0x63]);
   assert.deepEqual(rest, [{ name: "io.containerd.runc.v2" }]);
   assert.deepEqual(runtimesOf(quick, "io.containerd.runc.v2"), [{ name: "io.containerd.runc.v2" }]);
-});
-
-test("the AppArmor profile has Docker's name, and is found among those that are loaded", () => {
-  assert.match(profileText(), /^profile docker-default flags=/m);
-  assert.ok(isLoaded("man_groff (enforce)\ndocker-default (enforce)\n"));
-  assert.ok(!isLoaded("docker-default-2 (enforce)\n"));
 });

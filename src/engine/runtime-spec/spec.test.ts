@@ -111,13 +111,19 @@ test("buildSpec() tells other runtimes than runc a score for the kernel's choice
   assert.equal(scoreOf({ runtime: "crun", oomScoreAdjustment: -500 }), -500);
 });
 
-test("buildSpec() gives it the same system call filter", () => {
+test("buildSpec() gives it the same system call filter, with fewer address families", () => {
   const { seccomp } = buildSpec(input()).linux;
   assert.ok(seccomp);
   assert.equal(seccomp.defaultAction, golden.linux.seccomp.defaultAction);
   assert.equal(seccomp.defaultErrnoRet, golden.linux.seccomp.defaultErrnoRet);
   assert.deepEqual(seccomp.architectures, golden.linux.seccomp.architectures);
-  assert.deepEqual(allowed(seccomp.syscalls), allowed(golden.linux.seccomp.syscalls));
+  const isSocket = ({ names }: { names: readonly string[] }) => names.includes("socket");
+  const others = (rules: typeof seccomp.syscalls) => allowed(rules.filter((rule) => !isSocket(rule)));
+  assert.deepEqual(others(seccomp.syscalls), others(golden.linux.seccomp.syscalls));
+  assert.deepEqual(
+    seccomp.syscalls.filter(isSocket).flatMap(({ args = [] }) => args.map(({ op, value }) => `${op} ${value}`)),
+    ["SCMP_CMP_LT 38", ...[39, 41, 42, 43, 44, 45].map((family) => `SCMP_CMP_EQ ${family}`)],
+  );
 });
 
 test("capabilities open system calls", () => {

@@ -1,8 +1,8 @@
 import type { ProfileRule } from "./profile.ts";
 
 /**
- * This file has the differences between Docker 28's default profile and that of 20.10 in profile.json. They were taken
- * from a container that Docker 28 started. profile.json itself is unchanged.
+ * This file has the differences between the default profile of Docker 29 (moby/profiles) and that of 20.10 in
+ * profile.json, for amd64 and arm64. profile.json itself is unchanged.
  */
 
 /** io_uring performs system calls that no seccomp filter sees, so its calls are not allowed. */
@@ -10,11 +10,18 @@ export const withdrawnNames: ReadonlySet<string> = new Set([
   "io_uring_enter",
   "io_uring_register",
   "io_uring_setup",
-  // `socket` is allowed again below, except for one address family.
+  // `socket` is allowed again below, except for two address families.
   "socket",
 ]);
 
-const vsockFamily = 40;
+/** AF_ALG is the kernel's crypto API, with which containers could write to the page cache (CVE-2026-31431). */
+const algFamily = 38;
+/** AF_NFC, and AF_KCM to AF_MCTP. Between them is AF_VSOCK, which reaches the hypervisor from every network namespace. */
+const familiesAboveAlg = [39, 41, 42, 43, 44, 45];
+
+function allowSocket(op: string, family: number): ProfileRule {
+  return { names: ["socket"], action: "SCMP_ACT_ALLOW", args: [{ index: 0, value: family, op }] };
+}
 
 export const addedRules: readonly ProfileRule[] = [
   {
@@ -47,11 +54,13 @@ export const addedRules: readonly ProfileRule[] = [
     // Before Linux 4.8 ptrace could be used to get round the filter.
     includes: { minKernel: "4.8" },
   },
-  // All families are allowed except AF_VSOCK, which reaches the hypervisor from every network namespace.
+  // Docker allows "greater than AF_VSOCK". That is not safe: the filter compares 64 bits, and the kernel reads 32.
+  allowSocket("SCMP_CMP_LT", algFamily),
+  ...familiesAboveAlg.map((family) => allowSocket("SCMP_CMP_EQ", family)),
   {
-    names: ["socket"],
+    names: ["lsm_get_self_attr", "lsm_list_modules", "lsm_set_self_attr"],
     action: "SCMP_ACT_ALLOW",
-    args: [{ index: 0, value: vsockFamily, op: "SCMP_CMP_NE" }],
+    includes: { caps: ["CAP_SYS_ADMIN"] },
   },
   { names: ["clock_settime64"], action: "SCMP_ACT_ALLOW", includes: { caps: ["CAP_SYS_TIME"] } },
   { names: ["set_mempolicy_home_node"], action: "SCMP_ACT_ALLOW", includes: { caps: ["CAP_SYS_NICE"] } },
