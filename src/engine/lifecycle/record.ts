@@ -4,10 +4,11 @@ import { noLimits } from "../cgroups/mod.ts";
 import type { ContainerRecord, ContainerState, HostSpec, MountPoint } from "../model.ts";
 
 export const containerCodec: RecordCodec<ContainerRecord> = {
-  version: 3,
+  version: 4,
   upgrade: (json, version) => {
-    if (version === 1) return fromVersion2(fromVersion1(json as VersionOne));
-    return version === 2 ? fromVersion2(json as ContainerRecord) : (json as ContainerRecord);
+    const two = version < 2 ? fromVersion1(json as VersionOne) : (json as ContainerRecord);
+    const three = version < 3 ? fromVersion2(two) : two;
+    return version < 4 ? fromVersion3(three) : three;
   },
 };
 
@@ -43,6 +44,16 @@ function fromVersion2(record: ContainerRecord): ContainerRecord {
   const named = new Set(mounts.filter(({ source }) => source !== "").map(({ target }) => target));
   const isAnonymous = ({ type, destination }: MountPoint) => type === "volume" && !named.has(destination);
   return { ...record, mounts: record.mounts.map((one) => (isAnonymous(one) ? { ...one, anonymous: true } : one)) };
+}
+
+/**
+ * Converts a record of version 3, which has the limit of 0 processes that the docker command sends for "no limit". Now
+ * that is -1, and 0 is a limit that an update has removed.
+ */
+function fromVersion3(record: ContainerRecord): ContainerRecord {
+  const { host } = record.spec;
+  if (host.resources.pidsLimit !== 0) return record;
+  return { ...record, spec: { ...record.spec, host: { ...host, resources: { ...host.resources, pidsLimit: -1 } } } };
 }
 
 export function startedAtOf(state: ContainerState): string {

@@ -153,7 +153,10 @@ test("a volume is recorded before its directory is made, which nobody would remo
 test("an earlier release did not mark volumes: those that may have been mounted by name stay", () => {
   const volume = (destination: string) => ({ type: "volume", name: "v", destination });
   const marked = (mounts: readonly object[], volumesFrom?: readonly string[]) => {
-    const stored = { mounts: ["/data", "/own", "/image"].map(volume), spec: { host: { mounts, volumesFrom } } };
+    const stored = {
+      mounts: ["/data", "/own", "/image"].map(volume),
+      spec: { host: { mounts, volumesFrom, resources: {} } },
+    };
     return containerCodec.upgrade(stored, 2).mounts.flatMap((mount) => (mount.anonymous ? [mount.destination] : []));
   };
   const asked = [
