@@ -69,7 +69,7 @@ const settingsBody = (kept: ProxySettings, constraints: readonly string[]) =>
     readsTraefik: fields.readsTraefik.default(kept.readsTraefik),
     httpsPort: fields.httpsPort.default(kept.httpsPort),
     /** The ports by the names that Traefik's labels use for entry points. */
-    entryPoints: fields.entryPoints.default({ ...kept.entryPoints }),
+    entryPoints: fields.entryPoints.exactOptional(),
     /** The authority that gives certificates, and the user's account there; null: there are no certificates. */
     authority: authorityBody.nullable().optional(),
     trusted: fields.trusted.default([...kept.trusted]),

@@ -17,9 +17,9 @@ export interface ProxySettings {
   readonly readsTraefik: boolean;
   /**
    * The ports that Traefik's labels call entry points, by name in lower case. `web`, `websecure`, `http` and `https`
-   * need no entry.
+   * need no entry. Missing if release 0.1.0 set up the proxies, which served every entry point.
    */
-  readonly entryPoints: Readonly<Record<string, EntryPoint>>;
+  readonly entryPoints?: Readonly<Record<string, EntryPoint>>;
 }
 
 export interface EntryPoint {
@@ -56,6 +56,7 @@ export const settingsFields = {
 
 const settingsMessage = messageOf<ProxySettings>({
   ...settingsFields,
+  entryPoints: settingsFields.entryPoints.exactOptional(),
   thumbprint: z
     .string()
     .regex(/^[\w-]+$/)
@@ -68,7 +69,8 @@ const settingsMessage = messageOf<ProxySettings>({
  */
 export function parseSettings(text: string): ProxySettings | undefined {
   try {
-    return settingsMessage.parse({ ...defaultSettings, ...(JSON.parse(text) as object) });
+    const { entryPoints: _, ...defaults } = defaultSettings;
+    return settingsMessage.parse({ ...defaults, ...(JSON.parse(text) as object) });
   } catch {
     return undefined;
   }

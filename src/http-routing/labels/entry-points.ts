@@ -5,6 +5,22 @@ import { LabelError } from "./values.ts";
 /** The part of a set of proxies that says where it listens. */
 export type Listening = Pick<ProxySettings, "httpPort" | "httpsPort" | "entryPoints">;
 
+/**
+ * Completes the settings of proxies that release 0.1.0 set up. If all routers of the swarm name the same entry point, it
+ * is the one that these proxies have been serving. With several names, some may be meant to be private. Pure.
+ */
+export function withOnlyEntryPoint(proxies: Listening, named: ReadonlySet<string>): Listening {
+  const [name = ""] = named;
+  if (proxies.entryPoints !== undefined || named.size !== 1 || isStandardEntryPoint(name)) return proxies;
+  return { ...proxies, entryPoints: { [name]: { port: proxies.httpPort } } };
+}
+
+export function isStandardEntryPoint(name: string): boolean {
+  return Object.hasOwn(standardPorts, name);
+}
+
+const standardPorts = { web: "httpPort", http: "httpPort", websecure: "httpsPort", https: "httpsPort" } as const;
+
 /** Which of the proxies' two ports a router is for. */
 export interface RouterPorts {
   readonly isForHttp: boolean;
@@ -16,11 +32,11 @@ export interface RouterPorts {
  * ignored if another name is known, as in Traefik. Pure.
  * @throws if the router is for none of these proxies' ports.
  */
-export function routerPorts(label: string, text = "", { httpPort, httpsPort, entryPoints }: Listening): RouterPorts {
+export function routerPorts(label: string, text = "", proxies: Listening): RouterPorts {
+  const { httpPort, httpsPort, entryPoints = {} } = proxies;
   if (text === "") return { isForHttp: true, isForHttps: true };
-  const http: EntryPoint = { port: httpPort };
-  const https: EntryPoint = { port: httpsPort };
-  const known = new Map(Object.entries({ web: http, http, websecure: https, https, ...entryPoints }));
+  const standard = Object.entries(standardPorts).map(([name, port]) => [name, { port: proxies[port] }] as const);
+  const known = new Map<string, EntryPoint>([...standard, ...Object.entries(entryPoints)]);
   const reasons: string[] = [];
   const ports = text.split(",").map((given) => {
     const name = given.trim().toLowerCase();

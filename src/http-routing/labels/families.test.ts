@@ -6,7 +6,7 @@ import { readHrm } from "./hrm.ts";
 import { drainMsOf, readDrainMs, readOwn } from "./own.ts";
 import type { ServiceFacts } from "./target.ts";
 import { readTraefik } from "./traefik.ts";
-import { SharedNames } from "./traefik-names.ts";
+import { SharedNames, traefikLinks } from "./traefik-names.ts";
 
 const facts = (labels: Readonly<Record<string, string>>): ServiceFacts => ({
   labels,
@@ -144,7 +144,10 @@ test("a service is left out when traefik.enable is not what Go calls true", () =
 
 test("a router is served where its entry points are, and with tls only by HTTPS", () => {
   const own = { ...defaultSettings, httpPort: 8080, httpsPort: 8443 };
-  const read = (more: Readonly<Record<string, string>>, entryPoints: ProxySettings["entryPoints"] = {}) => {
+  const read = (
+    more: Readonly<Record<string, string>>,
+    entryPoints: NonNullable<ProxySettings["entryPoints"]> = {},
+  ) => {
     const named = Object.entries(more).map(([name, value]) => [`traefik.http.routers.web.${name}`, value]);
     const labels = { "traefik.http.routers.web.rule": "Host(`a.example`)", ...Object.fromEntries(named) };
     const { entries, faults } = readTraefik(facts(labels), { ...own, entryPoints });
@@ -190,6 +193,27 @@ test("a router is served where its entry points are, and with tls only by HTTPS"
   assert.match(read({ entrypoints: "web" }, { web: { port: 9000 } }), /web is port 9000/);
   // Here Traefik itself redirects one entry point to the other.
   assert.equal(read({ entrypoints: "web" }, { web: { port: 8443 } }), "HTTPS");
+});
+
+test("proxies that 0.1.0 set up serve an entry point of any name if the swarm's routers name no other", () => {
+  const at = (router: string, entrypoints: string) => ({
+    [`traefik.http.routers.${router}.rule`]: `Host(\`${router}.example\`)`,
+    [`traefik.http.routers.${router}.entrypoints`]: entrypoints,
+  });
+  const own = at("a", "Public");
+  const read = (other: Readonly<Record<string, string>>, settings = {}) => {
+    const proxies = { httpPort: 80, httpsPort: 443, ...settings };
+    const { entries, faults } = readTraefik(facts(own), proxies, new SharedNames([own, other]));
+    return faults[0]?.reason ?? entries.map(({ hosts, needsTls = false }) => `${hosts} ${needsTls}`).join();
+  };
+  assert.equal(read(at("b", "public")), "a.example false");
+  assert.equal(read({ "traefik.tcp.routers.db.entrypoints": "postgres" }), "a.example false");
+  assert.equal(read({ ...at("b", "internal"), "traefik.enable": "false" }), "a.example false");
+  assert.match(read(at("b", "internal")), /weft http enable --entrypoint public=PORT/);
+  assert.match(read(at("b", "web")), /public is unknown/);
+  assert.match(read({}, { entryPoints: {} }), /public is unknown/);
+  // A service is read again when another one names an entry point.
+  assert.ok(traefikLinks(at("b", "web")).told.some((name) => traefikLinks(own).heard.includes(name)));
 });
 
 test("of two routers for one address, that for HTTPS counts there", () => {

@@ -1,3 +1,4 @@
+import { isStandardEntryPoint } from "./entry-points.ts";
 import { LabelError, truths } from "./values.ts";
 
 /** Traefik's labels without the prefix `traefik.`. Names are in lower case. */
@@ -18,6 +19,8 @@ interface Names {
   readonly callers: ReadonlyMap<string, readonly string[]>;
   /** Middlewares that these labels name and do not define. */
   readonly borrowed: ReadonlySet<string>;
+  /** The entry points of the routers for HTTP and for passing TLS on. */
+  readonly entryPoints: readonly string[];
 }
 
 type LabelRecord = Readonly<{ [label: string]: string }>;
@@ -56,7 +59,11 @@ function readNames(labels: Labels): Names {
       else borrowed.add(full);
     }
   }
-  return { labels, defined, callers, borrowed };
+  const entryPoints = [...labels].flatMap(([name, value]) => {
+    const [, router, protocol] = /^((http|tcp)\.routers\.[^.]+)\.entrypoints$/.exec(name) ?? [];
+    return protocol === "http" || labels.has(`${router}.tls.passthrough`) ? namesFrom(value) : [];
+  });
+  return { labels, defined, callers, borrowed, entryPoints };
 }
 
 /** The names in a router's label, without the provider that may follow them (`@swarm`). */
@@ -85,12 +92,21 @@ export function traefikLinks(record: LabelRecord): {
   readonly told: readonly string[];
   readonly heard: readonly string[];
 } {
-  const { defined, callers, borrowed } = namesIn(record);
+  const { defined, callers, borrowed, entryPoints } = namesIn(record);
   const calls = [...callers.keys()];
   const called = [...defined].filter((name) => name.includes(".services."));
   return {
-    told: [...defined, ...calls.map((name) => `routers to ${name}`)],
-    heard: [...borrowed, ...calls, ...called.map((name) => `routers to ${name}`)],
+    told: [
+      ...defined,
+      ...calls.map((name) => `routers to ${name}`),
+      ...(entryPoints.length > 0 ? ["entry points"] : []),
+    ],
+    heard: [
+      ...borrowed,
+      ...calls,
+      ...called.map((name) => `routers to ${name}`),
+      ...(entryPoints.every(isStandardEntryPoint) ? [] : ["entry points"]),
+    ],
   };
 }
 
@@ -98,6 +114,7 @@ export function traefikLinks(record: LabelRecord): {
 export class SharedNames {
   readonly #defining = new Map<string, Names[]>();
   readonly #calling = new Map<string, Names[]>();
+  readonly entryPoints = new Set<string>();
 
   /** @param records the labels of all services. Those that Traefik leaves out do not count. */
   constructor(records: Iterable<LabelRecord>) {
@@ -106,6 +123,7 @@ export class SharedNames {
       if (truths.get(names.labels.get("enable") ?? "true") !== true) continue;
       for (const name of names.defined) add(this.#defining, name, names);
       for (const name of names.callers.keys()) add(this.#calling, name, names);
+      for (const name of names.entryPoints) this.entryPoints.add(name);
     }
   }
 

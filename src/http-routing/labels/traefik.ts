@@ -1,7 +1,7 @@
 import { messageOf } from "../../base/errors.ts";
 import { defaultSettings } from "../haproxy/settings.ts";
 import { type Entry, type EntryOptions, type Fault, type Reading, routesOf } from "../model.ts";
-import { type Listening, routerPorts } from "./entry-points.ts";
+import { type Listening, routerPorts, withOnlyEntryPoint } from "./entry-points.ts";
 import { type ServiceFacts, targetNetwork, targetPort } from "./target.ts";
 import { type Labels, namesFrom, namesOf, SharedNames, serviceFrom, traefikLabels } from "./traefik-names.ts";
 import { isPassing, readPassing } from "./traefik-tcp.ts";
@@ -24,14 +24,15 @@ export function hasTraefik(labels: Readonly<Record<string, string>>): boolean {
  * Reads the part of Traefik's labels that most stack files use (Traefik 3, swarm provider). A router that asks for
  * anything else is not served: ignoring its sign-in or its list of addresses would open what was closed. Other routers
  * of the service must not answer its requests either. Pure.
- * @param proxies the sets of proxies that serve the service.
+ * @param settings the sets of proxies that serve the service.
  * @param names the names in all services' labels.
  */
 export function readTraefik(
   facts: ServiceFacts,
-  proxies: Listening = defaultSettings,
+  settings: Listening = defaultSettings,
   names = new SharedNames([facts.labels]),
 ): Reading {
+  const proxies = withOnlyEntryPoint(settings, names.entryPoints);
   const own = traefikLabels(facts.labels);
   const enable = own.get("enable") ?? "true";
   if (truths.get(enable) !== true) return { entries: [], faults: truths.has(enable) ? [] : unclear(own, enable) };
