@@ -73,8 +73,9 @@ function outline({ plan, text }: Description): object {
   };
 }
 
-/** The page that explains a rule. */
+/** The page that explains a rule; empty if Docker does not have the rule. */
 export function addressOf(rule: Advice["rule"]): string {
+  if (rule === "RefusedByDocker") return "";
   const name = rule.replace(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, "-").toLowerCase();
   return `https://docs.docker.com/go/dockerfile/rule/${name}/`;
 }

@@ -97,7 +97,8 @@ export class ClassicText {
 }
 
 /** compat: the classic builder only knows this one rule. */
-function adviceText({ rule, instruction }: Advice): readonly Progress[] {
+function adviceText({ rule, text, lines, instruction }: Advice): readonly Progress[] {
+  if (rule === "RefusedByDocker") return [{ stream: `[Warning] ${text} (line ${lines.first})\n` }];
   if (rule !== "NoEmptyContinuation") return [];
   const texts = [`Empty continuation line found in: ${instruction}`, `${rules[rule]}.`];
   return texts.map((text) => ({ stream: `[WARNING]: ${text}\n` }));

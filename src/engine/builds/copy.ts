@@ -12,7 +12,7 @@ import type { Digests } from "./digests.ts";
 import type { Owner } from "./files/new-layer.ts";
 import { NothingSelected, type Selection, select } from "./files/select.ts";
 import type { FilesThreads } from "./files/threads.ts";
-import type { Tree } from "./files/tree.ts";
+import { follow, type Tree } from "./files/tree.ts";
 import { commitIn, fetchRepository, parseGitAddress } from "./git.ts";
 import { shortNames } from "./outputs.ts";
 import type { CopyAction } from "./plan/plan.ts";
@@ -78,22 +78,34 @@ export async function prepareCopy(
     };
     parts.push(...(action.isUnpacked ? await apartFromArchives(part, action) : [part]));
   }
-  if (action.isStrict === true) await named(action, () => refuseLoose(parts, action));
   const digests = await Promise.all(
     parts.map(({ from, selection }) => named(action, () => deps.digests.of(from, selection, signal))),
   );
   return { parts, digest: createHash("sha256").update(digests.join()).digest("hex") };
 }
 
-/** compat: in the words of the classic builder. */
-async function refuseLoose(parts: readonly Part[], action: CopyAction): Promise<void> {
-  const { isUnpacked, sources, destination } = action;
-  if (sources.length <= 1 && !sources.some((source) => /[*?[]/.test(source))) return;
+/**
+ * Checks the rules of the classic builder about the number of sources.
+ *
+ * @param lower the files that the instruction copies into.
+ * @returns a warning if that builder refuses the instruction although its meaning is clear.
+ * @throws {EngineError} in the words of the classic builder.
+ */
+export async function checkSourceCount(
+  { parts }: PreparedCopy,
+  action: CopyAction,
+  lower: () => Promise<Tree>,
+): Promise<string | undefined> {
+  const { isStrict, isUnpacked, sources, destination } = action;
+  if (isStrict !== true || (sources.length <= 1 && !sources.some((source) => /[*?[]/.test(source)))) return undefined;
   const verb = isUnpacked ? "ADD" : "COPY";
   let count = 0;
   for (const { from, selection } of parts) count += select({ ...selection, tree: await from.tree() }).length;
   if (count === 0) throw new EngineError("invalid", `${verb} failed: no source files were specified`);
-  if (count === 1 || destination.endsWith("/")) return;
+  if (count === 1 || destination.endsWith("/")) return undefined;
+  if (follow(await lower(), destination).entry?.stat.isDirectory() === true) {
+    return `Docker refuses ${verb} with several files unless the destination ends with a /`;
+  }
   const rule = "the destination must be a directory and end with a /";
   throw new EngineError("invalid", `When using ${verb} with more than one source file, ${rule}`);
 }

@@ -8,7 +8,7 @@ import { mergeEnv } from "../lifecycle/merge.ts";
 import { defaultPath } from "../runtime-spec/defaults.ts";
 import { commandFailed, commandRefused } from "./build-error.ts";
 import type { ImportedSteps } from "./cache-images.ts";
-import { type CopyDeps, copyInto, prepareCopy } from "./copy.ts";
+import { type CopyDeps, checkSourceCount, copyInto, prepareCopy } from "./copy.ts";
 import type { Digests } from "./digests.ts";
 import type { BuildListener, BuildTask } from "./events.ts";
 import { type Owner, root } from "./files/new-layer.ts";
@@ -23,6 +23,7 @@ import type { RunMount } from "./run/container.ts";
 import { openMounts, plainMount } from "./run/mounts.ts";
 import type { BuildNetworks, OpenNetwork } from "./run/network.ts";
 import { refuseForeign } from "./run/platform.ts";
+import { type Attempt, retryWithVolumes } from "./run/volumes.ts";
 import type { SourceFiles, Sources } from "./sources.ts";
 import { type DoneStep, hashOf, type StepStore } from "./step-store.ts";
 
@@ -165,7 +166,7 @@ export class Stages {
 
   async #step(
     files: StageFiles,
-    { action, task }: PlannedStep,
+    { action, task, result }: PlannedStep,
     platform: string,
   ): Promise<{ readonly files: StageFiles; readonly step?: DoneStep; readonly isCached: boolean }> {
     switch (action.kind) {
@@ -186,6 +187,8 @@ export class Stages {
       }
       case "copy": {
         const prepared = await prepareCopy(action, () => this.#open(action.from), this.#deps, this.#signal);
+        const warning = await checkSourceCount(prepared, action, files.tree);
+        if (warning !== undefined) await this.#warn(task, warning);
         const owner = await this.#owner(files, action.owner);
         const { destination, mode, hasParents } = action;
         const keepsOwner = action.from.kind === "stage" || action.from.kind === "image";
@@ -200,7 +203,11 @@ export class Stages {
         const key = await this.#runKey(files, action);
         const make = async (upper: string) => {
           refuseForeign(platform);
-          await this.#run(files, { action, task, upper });
+          const volumes = Object.keys(result.config.Volumes ?? {});
+          await retryWithVolumes(
+            { volumes, tree: await files.tree(), upper, warn: (text) => this.#warn(task, text) },
+            (attempt) => this.#run(files, { ...attempt, action, task, upper }),
+          );
         };
         return await this.#layer(files, { key, isRepeatable: false, make });
       }
@@ -261,8 +268,9 @@ export class Stages {
 
   async #run(
     files: StageFiles,
-    { action, task, upper }: { readonly action: RunAction; readonly task: BuildTask; readonly upper: string },
+    step: Attempt & { readonly action: RunAction; readonly task: BuildTask; readonly upper: string },
   ): Promise<void> {
+    const { action, task, upper, directories, watch } = step;
     const { networks, caches, threads, execRoot, tell, work } = this.#deps;
     const signal = this.#signal;
     const place = await mkdtemp(join(work, "run-"));
@@ -280,8 +288,12 @@ export class Stages {
       environment: mergeEnv([defaultPath], action.proxies, action.environment, opened.environment),
       mounts: [...opened.mounts, ...script],
       overlays: opened.overlays,
+      directories,
     };
-    const onOutput: OnOutput = (stream, data) => tell({ kind: "output", task, stream, data });
+    const onOutput: OnOutput = (stream, data) => {
+      watch(data);
+      return tell({ kind: "output", task, stream, data });
+    };
     const command = action.words.join(" ");
     const start = async (network: OpenNetwork) => {
       try {
@@ -293,6 +305,11 @@ export class Stages {
     const code = await networks.use(action.network, start, signal);
     await removeTree(place);
     if (code !== 0) throw commandFailed(command, code);
+  }
+
+  /** Shows a warning in a step's output, which the clients of both builders print. */
+  async #warn(task: BuildTask, text: string): Promise<void> {
+    await this.#deps.tell({ kind: "output", task, stream: "stderr", data: Buffer.from(`[Warning] ${text}\n`) });
   }
 
   async #stage(index: number): Promise<BuiltStage> {

@@ -27,8 +27,14 @@ const defaultShell = ["/bin/sh", "-c"] as const;
 export function configure(
   instruction: Setting,
   config: ConfigJson,
-  { expansion, hasCommand }: { readonly expansion: Expansion; readonly hasCommand: boolean },
+  options: {
+    readonly expansion: Expansion;
+    readonly hasCommand: boolean;
+    /** Which words of `EXPOSE` count; all by default. */
+    readonly isPort?: (word: string) => boolean;
+  },
 ): Configured {
+  const { expansion, hasCommand, isPort = () => true } = options;
   const replace = (text: string) => expand(text, expansion);
   const change = (changed: ConfigJson, createdBy: string) => ({ config: { ...config, ...changed }, createdBy });
   switch (instruction.kind) {
@@ -52,7 +58,10 @@ export function configure(
       return { config: { ...others, ...kept, Entrypoint }, createdBy: `ENTRYPOINT ${quotedList(Entrypoint)}` };
     }
     case "expose": {
-      const ports = instruction.values.flatMap((value) => expandWords(value, expansion)).flatMap(exposedPorts);
+      const ports = instruction.values
+        .flatMap((value) => expandWords(value, expansion))
+        .filter(isPort)
+        .flatMap(exposedPorts);
       return change({ ExposedPorts: { ...config.ExposedPorts, ...asSet(ports) } }, `EXPOSE ${list(ports)}`);
     }
     case "volume": {

@@ -59,7 +59,8 @@ function readStage(statement: Statement, index: number): Omit<Stage, "instructio
   if (base === undefined || (words.length !== 1 && !isNamed)) {
     throw new EngineError("invalid", "FROM requires either one or three arguments");
   }
-  if (isNamed && !/^[a-z][a-z0-9_.-]*$/i.test(name)) {
+  // Docker refuses more names. A number would also be the index of a stage.
+  if (/^\d+$/.test(name)) {
     const rule = "name can't start with a number or contain symbols";
     throw new EngineError("invalid", `invalid name for build stage: ${JSON.stringify(name)}, ${rule}`);
   }

@@ -1,7 +1,7 @@
 import { EngineError } from "../../../base/errors.ts";
 import type { Lines, Written } from "../../dockerfile/model.ts";
 
-/** BuildKit's rules for Dockerfiles, with what they say about themselves. */
+/** BuildKit's rules for Dockerfiles, with what they say about themselves. The last one is ours. */
 export const rules = {
   StageNameCasing: "Stage names should be lowercase",
   FromAsCasing: "The 'as' keyword should match the case of the 'from' keyword",
@@ -26,6 +26,7 @@ export const rules = {
   ExposeProtoCasing: "Protocol in EXPOSE instruction should be lowercase",
   ExposeInvalidFormat:
     "IP address and host-port mapping should not be used in EXPOSE instruction. This will become an error in a future release",
+  RefusedByDocker: "Weft builds this Dockerfile, but Docker refuses it",
 } as const;
 
 export type Rule = keyof typeof rules;

@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import { EngineError } from "../../../base/errors.ts";
 import { variablesOf } from "../../dockerfile/config.ts";
 import { configure, expandPairs, wordsOf } from "../../dockerfile/configure.ts";
+import { hasPortNumber } from "../../dockerfile/exposed-ports.ts";
 import type { ArgInstruction, Command, CopyInstruction, Instruction, RunInstruction } from "../../dockerfile/model.ts";
 import { documentOf } from "../../dockerfile/statements.ts";
 import { type Expansion, expand } from "../../dockerfile/variables.ts";
@@ -34,6 +35,8 @@ export interface StageContext {
   readonly sourceOf: (name: string) => Source;
   /** Called with each variable that is used and not set. */
   readonly onUnset: (name: string) => void;
+  /** Called with a warning about something that Docker refuses and release 0.1.0 has built. */
+  readonly onTolerated: (warning: string) => void;
 }
 
 export interface Applied {
@@ -78,7 +81,12 @@ export function applyInstruction(instruction: Instruction, state: StageState, co
       const { kind } = instruction;
       const { hasCommand, hasDirectory } = state;
       const expansion = expansionOf(state, context);
-      const { config, createdBy } = configure(instruction, settings.config, { expansion, hasCommand });
+      const isPort = (word: string) => {
+        if (hasPortNumber(word)) return true;
+        context.onTolerated(`EXPOSE ${JSON.stringify(word)} is ignored: Docker only accepts a port's number`);
+        return false;
+      };
+      const { config, createdBy } = configure(instruction, settings.config, { expansion, hasCommand, isPort });
       const set = kind === "env" ? expandPairs(instruction.pairs, expansion) : [];
       const changed = {
         ...state,
@@ -133,7 +141,8 @@ function runAction(instruction: RunInstruction, state: StageState, context: Stag
   const { config } = state.settings;
   const { command, documents, network } = instruction;
   const directory = config.WorkingDir || "/";
-  const place = { expand: (value: string) => expand(value, expansionOf(state, context)), directory };
+  const { sourceOf, onTolerated } = context;
+  const place = { expand: (value: string) => expand(value, expansionOf(state, context)), directory, onTolerated };
   const proxies = [...context.given].filter(([name]) => isProxy(name));
   const [document, ...others] = documents;
   const isAlone =
@@ -152,7 +161,7 @@ function runAction(instruction: RunInstruction, state: StageState, context: Stag
     environment: [...state.variables].map(([name, value]) => `${name}=${value}`),
     proxies: proxies.flatMap(([name, value]) => [`${name.toUpperCase()}=${value}`, `${name.toLowerCase()}=${value}`]),
     ...{ directory, user: config.User ?? "", network },
-    mounts: instruction.mounts.map((mount, index) => planMount(mount, { ...place, index, sourceOf: context.sourceOf })),
+    mounts: instruction.mounts.map((mount, index) => planMount(mount, { ...place, index, sourceOf })),
   };
 }
 

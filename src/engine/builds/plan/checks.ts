@@ -37,6 +37,9 @@ export function checkWriting({ stages }: Dockerfile, tell: Tell): void {
     const [, as = "", name = ""] = /\s(as)\s+(\S+)$/i.exec(stage.text) ?? [];
     const from = wordOf(stage.text);
     if (name !== name.toLowerCase()) tell("StageNameCasing", `Stage name '${name}' should be lowercase`, stage);
+    if (name !== "" && !/^[a-z][a-z0-9_.-]*$/i.test(name)) {
+      tell("RefusedByDocker", `Docker refuses the stage name '${name}': it starts with a number or has symbols`, stage);
+    }
     const wanted = from === from.toLowerCase() ? as.toLowerCase() : from === from.toUpperCase() ? as.toUpperCase() : as;
     if (as !== wanted) tell("FromAsCasing", `'${as}' and '${from}' keywords' casing do not match`, stage);
     if (["scratch", "context"].includes(name)) {

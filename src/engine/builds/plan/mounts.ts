@@ -23,7 +23,14 @@ const typesWith: Readonly<Record<string, readonly string[]>> = {
   gid: ["cache", "secret", "ssh"],
 };
 
+/** Options of Podman's builder that change nothing about a build's result. */
+const ignoredKeys = new Set([
+  ...["z", "nosuid", "nodev", "noexec", "consistency", "tmpfs-mode", "bind-nonrecursive", "bind-propagation"],
+  ...["shared", "rshared", "private", "rprivate", "slave", "rslave"],
+]);
+
 export interface MountPlace {
+  readonly onTolerated: (warning: string) => void;
   readonly expand: (value: string) => string;
   readonly sourceOf: (name: string) => Source;
   /** The working directory, from which relative targets count. */
@@ -37,8 +44,9 @@ export interface MountPlace {
  *
  * @throws {EngineError} `invalid` in BuildKit's words.
  */
-export function planMount(text: string, { expand, sourceOf, directory, index }: MountPlace): Mount {
-  const given = new Map(fieldsOf(text).map((field) => readField(field, expand)));
+export function planMount(text: string, { expand, sourceOf, directory, index, onTolerated }: MountPlace): Mount {
+  const fields = fieldsOf(text).flatMap((field) => fromPodman(field, onTolerated));
+  const given = new Map(fields.map((field) => readField(field, expand)));
   const type = (given.get("type") ?? "bind").toLowerCase();
   for (const [key, types] of Object.entries(typesWith)) {
     if (given.has(key) && !types.includes(type)) throw invalid(`unexpected key '${key}' for mount type '${type}'`);
@@ -96,6 +104,18 @@ function secretMount(
     isFile: variable === undefined || given.has("target"),
     ...(variable === undefined ? {} : { variable: variable || posix.basename(id) }),
   };
+}
+
+/** Translates a field in the dialect of Podman's builder to BuildKit's. */
+function fromPodman(field: string, onTolerated: MountPlace["onTolerated"]): readonly string[] {
+  const key = field.split("=", 1)[0] ?? "";
+  if (key === "tmpfs-size") {
+    onTolerated("Docker refuses the mount option 'tmpfs-size': write 'size'");
+    return [field.slice("tmpfs-".length)];
+  }
+  if (!ignoredKeys.has(key.toLowerCase())) return [field];
+  onTolerated(`The mount option '${key}' is ignored, and Docker refuses it`);
+  return [];
 }
 
 function readField(field: string, expand: MountPlace["expand"]): readonly [string, string] {

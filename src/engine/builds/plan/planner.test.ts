@@ -304,7 +304,7 @@ describe("planBuild()", () => {
         2,
       ],
       ["FROM a\nADD --checksum=x y z", "checksum requires HTTP(S) or Git sources", 2],
-      ["FROM a\nEXPOSE x", "invalid containerPort: x", 2],
+      ["FROM a\nEXPOSE 70000", "invalid containerPort: 70000", 2],
       ["FROM a\nSTOPSIGNAL x", "invalid signal: x", 2],
       [
         "FROM a\nENV b='",

@@ -84,7 +84,7 @@ interface Visited {
 class Planner {
   readonly #dockerfile: Dockerfile;
   readonly #request: PlanRequest;
-  readonly #context: Omit<StageContext, "sourceOf" | "onUnset">;
+  readonly #context: Omit<StageContext, "sourceOf" | "onUnset" | "onTolerated">;
   readonly #visited = new Map<number, Visited>();
   /** The arguments that the stages' `FROM` use. */
   readonly #used = new Set<Parameter>();
@@ -180,7 +180,8 @@ class Planner {
   ): Applied {
     const { state, sourceOf, expansion } = place;
     const unset = new Set<string>();
-    const context = { ...this.#context, sourceOf, onUnset: (name: string) => void unset.add(name) };
+    const onTolerated = (warning: string) => this.#request.adviser.tell("RefusedByDocker", warning, instruction);
+    const context = { ...this.#context, sourceOf, onTolerated, onUnset: (name: string) => void unset.add(name) };
     try {
       return atLines(instruction.lines, () => applyInstruction(instruction, state, context));
     } finally {
@@ -248,8 +249,16 @@ class Planner {
     const earlier = this.#dockerfile.stages.findLast((one) => one.name === name && one.index < stage.index);
     if (earlier !== undefined) return { kind: "stage", index: earlier.index };
     const outside = this.#outside(name, platform);
-    if (outside.kind === "image" && outside.name === name) checkName(name);
-    return outside;
+    if (outside.kind !== "image" || outside.name !== name) return outside;
+    const { stages } = this.#dockerfile;
+    const otherCase = stages.findLast((one) => one.name === name.toLowerCase() && one.index < stage.index);
+    if (otherCase === undefined) {
+      checkName(name);
+      return outside;
+    }
+    const warning = `Docker takes '${name}' for an image and not for the stage: write '${otherCase.name}'`;
+    this.#request.adviser.tell("RefusedByDocker", warning, stage);
+    return { kind: "stage", index: otherCase.index };
   }
 
   /** Finds the source that a `--from` or a mount names, seen from a stage. */

@@ -45,6 +45,8 @@ export interface Command extends Omit<RunContainer, "id" | "cgroupParent"> {
   readonly upper: string;
   /** File systems that `mounts` need. They are mounted at `overlayPath(place, index)`. */
   readonly overlays: readonly Overlay[];
+  /** Directories that the command finds even if `tree` lacks them. They only reach the image if it changes them. */
+  readonly directories: readonly string[];
   /** Empty: the daemon's. */
   readonly cgroupParent: string;
   /** Undefined: the host's. */
@@ -143,9 +145,9 @@ async function specOf(deps: CommandDeps, command: Command & RunContainer) {
  * Prepares the directories for the file systems, and makes the script that mounts them and becomes the runtime. All
  * names in it are this builder's own: links stand for the layers, because the options of mount(2) must fit into a page.
  */
-function mountScript({ place, tree, upper, overlays, mounts }: Command): string {
+function mountScript({ place, tree, upper, overlays, mounts, directories }: Command): string {
   const stubs = join(place, "stubs");
-  makeStubs(stubs, tree, mounts);
+  makeStubs(stubs, tree, { mounts, directories });
   const lines = [
     overlayLine(place, "root", [...tree, stubs], upper),
     ...overlays.map((overlay, index) => overlayLine(place, `mount-${index}`, overlay.tree, undefined)),
@@ -172,10 +174,10 @@ function overlayLine(place: string, name: string, lower: Tree, upper: string | u
  * Makes the places for mounts in a layer below all others, so that the runtime creates none in the image. The image
  * then has nothing of them.
  */
-function makeStubs(stubs: string, tree: Tree, mounts: Command["mounts"]): void {
+function makeStubs(stubs: string, tree: Tree, { mounts, directories }: Pick<Command, "mounts" | "directories">): void {
   const files = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf", "/.dockerenv"];
   const places = [
-    ...["/dev", "/proc", "/sys"].map((path) => ({ path, isFile: false })),
+    ...["/dev", "/proc", "/sys", ...directories].map((path) => ({ path, isFile: false })),
     ...files.map((path) => ({ path, isFile: true })),
     ...mounts.map(({ destination, isFile }) => ({ path: destination, isFile })),
   ];
