@@ -192,6 +192,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/601-engine-streams": ["engine/streams", "engine/exec", "engine/logs", "engine/lifecycle"],
   "integration/605-containerd-hangs": ["engine/containerd"],
   "integration/606-waiting-shim": ["engine/containerd", "engine/streams/shim.ts"],
+  "integration/build-tolerated": ["engine/builds", "engine/dockerfile"],
   "integration/607-crun": ["engine/runtime-spec", "engine/lifecycle"],
   "integration/608-engine-outages": ["engine/lifecycle", "engine/containers", "engine/volumes"],
   "integration/610-engine-crash": ["engine"],
@@ -203,6 +204,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/635-disk-full": ["engine/logs", "engine/streams", "engine/lifecycle", "kernel/spool"],
   "integration/636-log-drivers": ["engine/logs"],
   "integration/637-journald": ["engine/logs/drivers", "kernel/unix-datagrams.ts"],
+  "integration/registry-habits": ["engine/images"],
   "integration/650-images-pull": ["engine/images"],
   "integration/651-images-local": ["engine/images"],
   "integration/652-images-crash": ["engine/images"],
@@ -287,6 +289,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "full-kernel/355-underlay": ["underlay", "kernel/wireguard"],
   "full-kernel/353-http-routing": ["http-routing", "network/drivers/overlay/encryption"],
   "full-kernel/620-cgroup2": ["engine/cgroups"],
+  "full-kernel/confinement": ["engine/runtime-spec", "engine/seccomp"],
   "full-kernel/621-systemd": ["engine/cgroups", "daemon/cgroup-driver.ts"],
   "full-kernel/678-build-emulated": ["engine/builds/run"],
 };

@@ -1,3 +1,4 @@
+import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { messageOf } from "../base/errors.ts";
 import { packageVersion } from "../base/installation.ts";
 import { helpOf, parseWords, UsageError, usageOf } from "./command.ts";
@@ -44,6 +45,7 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   throw error;
 });
 
+allowSlowConnections();
 const stop = new AbortController();
 process.once("SIGINT", () => stop.abort(new Error("interrupted")));
 try {

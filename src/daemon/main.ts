@@ -2,6 +2,7 @@ import { writeFile } from "node:fs/promises";
 import { flushCompileCache } from "node:module";
 import { join } from "node:path";
 import { systemClock } from "../base/clock.ts";
+import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { packageVersion } from "../base/installation.ts";
 import { type Log, openLog, RecentLines } from "../base/log.ts";
@@ -24,6 +25,7 @@ const releaseEveryMs = 60_000;
 /** Runs weftd. The log, or the reason why it could not start, goes to standard error. */
 async function main(args: readonly string[]): Promise<number> {
   takeServiceVariables();
+  allowSlowConnections();
   let flags: Given;
   let read: ReadConfig;
   try {

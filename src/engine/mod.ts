@@ -67,12 +67,14 @@ export {
   type ProbeResult,
 } from "./health/model.ts";
 export {
+  authBody,
   createdMs,
   type LinkedImage,
   LinkedImages,
   noteMovedLinks,
   openImages,
   parseReference as parseImageReference,
+  parseRegistryAuth,
 } from "./images/mod.ts";
 export { ensureDataDirectory } from "./lifecycle/data-directory.ts";
 export { lostExit } from "./lifecycle/exit.ts";

@@ -18,12 +18,13 @@ export function hasHaproxy(): boolean {
   return existsSync(program);
 }
 
-type TaskImages = Pick<Images, "toRun" | "pull" | "events">;
+type TaskImages = Pick<Images, "toRun" | "find" | "pull" | "events">;
 
 /** The host's images, extended by the proxies' image, which a pull builds. */
 export function withProxyImage(images: Images): TaskImages {
   return {
     toRun: (term) => (term === proxyImage ? ownImage(images) : images.toRun(term)),
+    find: (term) => images.find(term),
     events: (listener) => images.events(listener),
     pull: (reference, options, signal) =>
       reference === proxyImage

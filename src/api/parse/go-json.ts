@@ -1,4 +1,5 @@
-import * as z from "zod";
+import type * as z from "zod";
+import { withFieldNames } from "../../wire/json/go-fields.ts";
 import { invalid } from "../errors.ts";
 
 export * from "../../wire/json/go-fields.ts";
@@ -16,39 +17,6 @@ export function decodeBody<T>(schema: z.ZodType<T>, value: unknown, type = ""): 
   const field = path.length === 0 ? "" : ` into Go struct field ${type}.${path.map(String).join(".")}`;
   // compat: the message format of encoding/json. The Go type is left out because it helps nobody.
   throw invalid(`invalid JSON: json: cannot unmarshal ${foundBy(issue)}${field} of type ${wanted(issue)}`);
-}
-
-/**
- * Renames the fields of a JSON value to the spelling in the schema. compat: Go's decoder accepts a field's name in any
- * case, and clients rely on it. If there are several spellings, the last one counts. Keys of maps are data and are not
- * changed.
- */
-export function withFieldNames(schema: z.core.$ZodType, value: unknown): unknown {
-  if (typeof value !== "object" || value === null) return value;
-  if (schema instanceof z.ZodPipe) return withFieldNames(schema.in, value);
-  if (schema instanceof z.ZodOptional || schema instanceof z.ZodNullable) return withFieldNames(schema.unwrap(), value);
-  if (Array.isArray(value)) {
-    return schema instanceof z.ZodArray ? value.map((item) => withFieldNames(schema.element, item)) : value;
-  }
-  const entries = Object.entries(value);
-  if (schema instanceof z.ZodRecord) {
-    return Object.fromEntries(entries.map(([key, item]) => [key, withFieldNames(schema.valueType, item)]));
-  }
-  if (!(schema instanceof z.ZodObject)) return value;
-  const fields: Readonly<Record<string, z.core.$ZodType>> = schema.shape;
-  const names = new Map(Object.keys(fields).map((name) => [foldedName(name), name]));
-  return Object.fromEntries(
-    entries.map(([key, item]) => {
-      const name = names.get(foldedName(key));
-      const field = name === undefined ? undefined : fields[name];
-      return name === undefined || field === undefined ? [key, item] : [name, withFieldNames(field, item)];
-    }),
-  );
-}
-
-/** The same text for all spellings of a field's name. compat: Go also takes the long s for an s. */
-export function foldedName(name: string): string {
-  return name.toLowerCase().replaceAll("\u017f", "s");
 }
 
 function wanted(issue: z.core.$ZodIssue | undefined): string {

@@ -4,6 +4,7 @@ import {
   type BuildEvent,
   type BuildRequest,
   checkUlimits,
+  parseRegistryAuth,
   type RegistryAuth,
   withDefaultUlimits,
 } from "../../engine/mod.ts";
@@ -19,7 +20,7 @@ import { parsePlatformQuery } from "../parse/platform.ts";
 import { ulimitList } from "../parse/resources.ts";
 import type { Rooms } from "../rooms.ts";
 import { pruneBoundary } from "./containers-lifecycle.ts";
-import { parseRegistryAuth, withProgress } from "./images-create.ts";
+import { withProgress } from "./images-create.ts";
 
 /** The endpoints for `docker build` with the classic builder, which compose uses as well. */
 export const buildRoutes: readonly Route[] = [

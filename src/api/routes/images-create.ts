@@ -1,10 +1,8 @@
-import * as z from "zod";
 import { AsyncQueue } from "../../base/async.ts";
 import { messageOf } from "../../base/errors.ts";
-import { BuildError, type Progress, type RegistryAuth } from "../../engine/mod.ts";
+import { BuildError, type Progress, parseRegistryAuth } from "../../engine/mod.ts";
 import type { Call, Reply, Route } from "../call.ts";
 import { invalid } from "../errors.ts";
-import { text, withFieldNames } from "../parse/go-json.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 import type { Rooms } from "../rooms.ts";
 import { drained } from "./stream-pump.ts";
@@ -131,29 +129,4 @@ function failureLine(error: Error): Readonly<Record<string, unknown>> {
   // The CLI ends with this exit code.
   const code = error instanceof BuildError && error.exitCode !== undefined ? { code: error.exitCode } : {};
   return { errorDetail: { ...code, message: error.message }, error: error.message };
-}
-
-/** The credentials for a registry, as clients send them. */
-export const authBody = z.object({
-  username: text,
-  password: text,
-  serveraddress: text,
-  identitytoken: text,
-  registrytoken: text,
-});
-
-/** Parses `X-Registry-Auth`, which is JSON in base64url. compat: invalid values count as no credentials. */
-export function parseRegistryAuth(header: string | readonly string[] | undefined): RegistryAuth | undefined {
-  if (typeof header !== "string" || header === "") return undefined;
-  let value: unknown;
-  try {
-    value = JSON.parse(Buffer.from(header, "base64url").toString("utf8"));
-  } catch {
-    return undefined;
-  }
-  const { data } = authBody.safeParse(withFieldNames(authBody, value));
-  if (data === undefined) return undefined;
-  const { username, password, identitytoken: identityToken, registrytoken: registryToken } = data;
-  if ([username, password, identityToken, registryToken].every((part) => part === "")) return undefined;
-  return { username, password, identityToken, registryToken, serverAddress: data.serveraddress };
 }

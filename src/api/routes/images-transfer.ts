@@ -1,10 +1,11 @@
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { parseRegistryAuth } from "../../engine/mod.ts";
 import type { Call, Reply, Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 import type { Rooms } from "../rooms.ts";
-import { parseRegistryAuth, withProgress } from "./images-create.ts";
+import { withProgress } from "./images-create.ts";
 
 /** The endpoints for `docker save` and `docker push`. */
 export const imageTransferRoutes: readonly Route[] = [

@@ -1,9 +1,9 @@
+import { authBody, parseRegistryAuth } from "../../engine/mod.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import { decodeBody } from "../parse/go-json.ts";
 import type { Rooms } from "../rooms.ts";
-import { authBody, parseRegistryAuth } from "./images-create.ts";
 
 /** The endpoints that ask registries for the CLI: `docker login`, and lookups without a pull. */
 export const registryRoutes: readonly Route[] = [

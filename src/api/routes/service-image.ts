@@ -1,8 +1,8 @@
 import { EngineError } from "../../base/errors.ts";
+import { parseRegistryAuth } from "../../engine/mod.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { Call } from "../call.ts";
 import type { Rooms } from "../rooms.ts";
-import { parseRegistryAuth } from "./images-create.ts";
 
 /** Since this version clients look up the image's digest themselves. */
 const clientsPin = 30;

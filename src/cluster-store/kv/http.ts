@@ -55,7 +55,10 @@ export class StoreHttp implements AsyncDisposable {
   constructor(options: StoreHttpOptions) {
     this.#options = options;
     const settings = { keepAlive: true, keepAliveMsecs: 5000 };
-    this.#agent = options.tls === undefined ? new Agent(settings) : new TlsAgent({ ...settings, ...options.tls });
+    this.#agent =
+      options.tls === undefined
+        ? new Agent(settings)
+        : new TlsAgent({ ...settings, ...options.tls, allowPartialTrustChain: true });
   }
 
   /** @throws {KvFault} `unavailable` if no address answers. */

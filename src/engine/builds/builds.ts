@@ -5,18 +5,12 @@ import { setImmediate } from "node:timers/promises";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
+import { proxyVariables } from "../../base/proxy-variables.ts";
 import { unmountAt } from "../../kernel/files/mod.ts";
 import { leaveRoom } from "../disk-room.ts";
 import { DockerfileError } from "../dockerfile/error.ts";
 import { parseDockerfile } from "../dockerfile/parse.ts";
-import {
-  canonicalString,
-  familiarString,
-  hostPlatform,
-  parseReference,
-  proxyVariables,
-  withDefaultTag,
-} from "../images/mod.ts";
+import { canonicalString, familiarString, hostPlatform, parseReference, withDefaultTag } from "../images/mod.ts";
 import type { Images } from "../mod.ts";
 import type { RuntimeSettings } from "../runtime-spec/settings.ts";
 import { ImportedSteps } from "./cache-images.ts";

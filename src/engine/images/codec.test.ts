@@ -103,3 +103,16 @@ describe("decodeConfig()", () => {
     assert.deepEqual(config.diffIds, []);
   });
 });
+
+describe("decodeConfig() reads as Go does", () => {
+  it("takes names in any case, null for an empty text, and a text for a command", () => {
+    const config = { cmd: "run", entrypoint: ["/e"], env: ["A=b"], labels: { cmd: null }, healthcheck: { Test: [] } };
+    const decoded = decodeConfig(Buffer.from(JSON.stringify({ Config: config, other: 1 })));
+    const { command, entrypoint, env, labels } = decoded.config;
+    assert.deepEqual([command, entrypoint, env, labels], [["run"], ["/e"], ["A=b"], { cmd: "" }]);
+    assert.deepEqual(decoded.raw, {
+      config: { Cmd: ["run"], Entrypoint: ["/e"], Env: ["A=b"], Labels: { cmd: "" }, Healthcheck: { Test: [] } },
+      other: 1,
+    });
+  });
+});

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import * as z from "zod";
 import { messageOf } from "../../base/errors.ts";
 import { parseForeignJson } from "../../base/json.ts";
+import { anything, text, withFieldNames } from "../../wire/json/go-fields.ts";
 import type { ImageConfig } from "../model.ts";
 import { isDigest } from "./reference.ts";
 
@@ -25,7 +26,7 @@ export const mediaTypes = {
 
 export const maxManifestBytes = 4 << 20;
 export const maxConfigBytes = 8 << 20;
-const maxLayers = 1000;
+export const maxLayers = 1000;
 const maxIndexEntries = 10_000;
 
 /** Points at content by its digest. */
@@ -56,7 +57,7 @@ export interface Index {
   readonly manifests: readonly IndexEntry[];
 }
 
-/** The parts of an image's configuration document that we need; `raw` has all of it. */
+/** The parts of an image's configuration document that we need; `raw` has all of it, in the usual spelling. */
 export interface ConfigDocument {
   readonly architecture: string;
   readonly variant: string;
@@ -98,27 +99,34 @@ const indexSchema = z.object({
     .nullish(),
 });
 
-const strings = z.array(z.string()).nullish();
+// The loose objects keep all fields, because `raw` is made from them.
+const strings = z.array(text).nullish();
+const words = z.union([z.string().transform((word) => [word]), z.array(text)]).nullish();
 const set = z.record(z.string(), z.unknown()).nullish();
-const configSchema = z.object({
+const configSchema = z.looseObject({
   architecture: optionalText,
   variant: optionalText,
   os: optionalText,
   created: optionalText,
   author: optionalText,
   comment: optionalText,
-  rootfs: z.object({ type: optionalText, diff_ids: z.array(digest).max(maxLayers).nullish() }).nullish(),
+  history: anything,
+  rootfs: z.looseObject({ type: optionalText, diff_ids: z.array(digest).max(maxLayers).nullish() }).nullish(),
   config: z
-    .object({
+    .looseObject({
       Env: strings,
-      Entrypoint: strings,
-      Cmd: strings,
+      Entrypoint: words,
+      Cmd: words,
       WorkingDir: optionalText,
       User: optionalText,
       ExposedPorts: set,
       Volumes: set,
-      Labels: stringMap,
+      Labels: z.record(z.string(), text).nullish(),
       StopSignal: optionalText,
+      Healthcheck: anything,
+      Shell: anything,
+      OnBuild: anything,
+      ArgsEscaped: anything,
     })
     .nullish(),
 });
@@ -148,10 +156,14 @@ export function decodeManifest(bytes: Uint8Array, contentType: string | undefine
   };
 }
 
-/** @throws {DocumentError} */
+/**
+ * Decodes a configuration as Go does: names count in any case, and null is an empty text.
+ *
+ * @throws {DocumentError}
+ */
 export function decodeConfig(bytes: Uint8Array): ConfigDocument {
   const json = parseJson("image configuration", bytes, maxConfigBytes);
-  const document = check("image configuration", configSchema, json);
+  const document = check("image configuration", configSchema, withFieldNames(configSchema, json));
   const config = document.config ?? {};
   return {
     architecture: document.architecture ?? "",
@@ -172,7 +184,7 @@ export function decodeConfig(bytes: Uint8Array): ConfigDocument {
       labels: config.Labels ?? {},
       stopSignal: config.StopSignal ?? "",
     },
-    raw: json as Record<string, unknown>,
+    raw: document,
   };
 }
 
@@ -182,6 +194,11 @@ const ociNames: Readonly<Record<string, string>> = {
   "application/vnd.docker.image.rootfs.diff.tar.zstd": mediaTypes.ociLayerZstd,
   "application/vnd.docker.image.rootfs.diff.tar": mediaTypes.ociLayer,
 };
+
+/** The name of a layer's media type that containerd knows. Versions 1.6 and 1.7 lack Docker's name for zstd. */
+export function unpackableType(mediaType: string): string {
+  return ociNames[mediaType] === mediaTypes.ociLayerZstd ? mediaTypes.ociLayerZstd : mediaType;
+}
 
 /** Makes a manifest for an image that came without one. The same image always gets the same digest. */
 export function encodeManifest(config: Descriptor, layers: readonly Descriptor[]): Uint8Array {
@@ -260,7 +277,8 @@ export function parseJson(what: string, bytes: Uint8Array, maxBytes: number): un
   }
 }
 
-function check<T extends z.ZodType>(what: string, schema: T, json: unknown): z.infer<T> {
+/** @throws {DocumentError} with the first field that does not fit the schema. */
+export function check<T extends z.ZodType>(what: string, schema: T, json: unknown): z.infer<T> {
   const result = schema.safeParse(json);
   if (result.success) return result.data;
   const issue = result.error.issues[0];

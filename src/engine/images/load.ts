@@ -23,6 +23,7 @@ import {
 } from "./codec.ts";
 import { coalesce, ensureBlob, openBlob, readBlob, type Stored } from "./content.ts";
 import type { Leased, WorkLease } from "./lease.ts";
+import { type LegacyLayer, legacyImages } from "./legacy-archive.ts";
 import { isForPlatform, type Platform, platformString, selectPlatform } from "./platform.ts";
 import type { StoredImage } from "./record-index.ts";
 import { canonicalString, familiarOf, familiarString, parseReference, withDefaultTag } from "./reference.ts";
@@ -69,8 +70,8 @@ interface LoadedImage extends StoredImage {
 }
 
 /**
- * `docker load`: reads a docker-archive (`manifest.json`) or an OCI layout (`index.json`). Images appear only when all
- * are stored and unpacked, so a bad archive changes nothing.
+ * `docker load`: reads a docker-archive (`manifest.json`), an OCI layout (`index.json`) or the format before both. Images
+ * appear only when all are stored and unpacked, so a bad archive changes nothing.
  *
  * @returns the ids and names.
  * @throws {EngineError} `invalid`.
@@ -111,6 +112,10 @@ class ArchivedFiles {
 
   add(path: string, file: ArchivedFile): void {
     this.#files.set(path, file);
+  }
+
+  paths(): readonly string[] {
+    return [...this.#files.keys()];
   }
 
   link(path: string, target: string): void {
@@ -193,6 +198,8 @@ async function describe(files: ArchivedFiles, leased: Leased, platform: Platform
   };
   if (files.find("manifest.json") !== undefined) return await describeDocker(files, read);
   if (files.find("index.json") !== undefined) return await describeOci(files, read, platform);
+  const layerIds = files.paths().flatMap((path) => /^([^/]+)\/json$/.exec(path)?.[1] ?? []);
+  if (layerIds.length > 0) return await describeLegacy(layerIds, files, read);
   throw new EngineError("invalid", "invalid archive: it has neither a manifest.json nor an index.json");
 }
 
@@ -206,22 +213,47 @@ async function describeDocker(files: ArchivedFiles, read: ReadFile): Promise<rea
   for (const item of listed.data) {
     const configBytes = await read(item.Config, maxConfigBytes);
     const layerFiles = (item.Layers ?? []).map((path) => files.get(path));
-    const layers = layerFiles.map((file) => ({
-      mediaType: file.layerType,
-      digest: file.digest,
-      sizeBytes: file.sizeBytes,
-      annotations: {},
-    }));
-    const config = configDescriptor(configBytes);
-    images.push({
-      manifest: { kind: "manifest", mediaType: mediaTypes.ociManifest, config, layers },
-      manifestBytes: encodeManifest(config, layers),
-      configBytes,
-      names: (item.RepoTags ?? []).map(canonicalName),
-      heldLayers: held(layerFiles),
-    });
+    images.push(assembled(configBytes, layerFiles, item.RepoTags ?? []));
   }
   return images;
+}
+
+async function describeLegacy(
+  layerIds: readonly string[],
+  files: ArchivedFiles,
+  read: ReadFile,
+): Promise<readonly ArchivedImage[]> {
+  if (layerIds.length > maxImages) throw new DocumentError("archive", `more than ${maxImages} layers`);
+  const readJson = async (path: string) => parseJson(path, await read(path, maxHeldFileBytes), maxHeldFileBytes);
+  const layerOf = (id: string) => files.get(`${id}/layer.tar`);
+  const layers = new Map<string, LegacyLayer>();
+  for (const id of layerIds) {
+    const { digest, layerType } = layerOf(id);
+    if (layerType !== mediaTypes.ociLayer) throw new DocumentError("archive", `${id}/layer.tar is compressed`);
+    layers.set(id, { json: await readJson(`${id}/json`), diffId: digest });
+  }
+  const repositories = files.find("repositories") === undefined ? {} : await readJson("repositories");
+  return legacyImages(layers, repositories).map((image) =>
+    assembled(image.configBytes, image.layerIds.map(layerOf), image.names),
+  );
+}
+
+/** Describes an image that has no manifest of its own. */
+function assembled(configBytes: Uint8Array, files: readonly ArchivedFile[], names: readonly string[]): ArchivedImage {
+  const layers = files.map(({ layerType, digest, sizeBytes }) => ({
+    mediaType: layerType,
+    digest,
+    sizeBytes,
+    annotations: {},
+  }));
+  const config = configDescriptor(configBytes);
+  return {
+    manifest: { kind: "manifest", mediaType: mediaTypes.ociManifest, config, layers },
+    manifestBytes: encodeManifest(config, layers),
+    configBytes,
+    names: names.map(canonicalName),
+    heldLayers: held(files),
+  };
 }
 
 async function describeOci(

@@ -4,11 +4,11 @@ import { DocumentError, decodeConfig, decodeManifest, maxConfigBytes } from "./c
 import { downloadDocument } from "./download.ts";
 import { refuseSchema1 } from "./pull.ts";
 import type { Reference } from "./reference.ts";
-import { openRepository, type RegistryOptions } from "./registry/client.ts";
+import { type RegistryOptions, type Repository, readWithMirrors } from "./registry/client.ts";
 import { pullError } from "./registry/errors.ts";
 
 /**
- * `GET /distribution`: asks a registry for the digest and platforms of a tag, without pulling it.
+ * `GET /distribution`: asks a registry or its mirrors for the digest and platforms of a tag, without pulling it.
  *
  * @throws {EngineError} in the words of a pull.
  */
@@ -19,22 +19,25 @@ export async function lookUp(
   signal: AbortSignal,
 ): Promise<DistributionInfo> {
   try {
-    using repository = await openRepository(reference, auth, options, signal);
-    const fetched = await repository.fetchManifest(reference.digest ?? reference.tag ?? "", signal);
-    refuseSchema1(fetched.contentType);
-    const document = decodeManifest(fetched.bytes, fetched.contentType);
-    const { mediaType } = document;
-    const found = { mediaType, digest: fetched.digest, sizeBytes: fetched.bytes.length };
-    if (document.kind === "index") {
-      const platforms = document.manifests.map(({ os, architecture, variant }) => ({ os, architecture, variant }));
-      return { ...found, platforms };
-    }
-    const config = decodeConfig(await downloadDocument(repository, document.config, maxConfigBytes, signal));
-    const { os, architecture, variant } = config;
-    return { ...found, platforms: [{ os, architecture, variant }] };
+    return await readWithMirrors({ reference, auth, options }, (from) => describe(from, reference, signal), signal);
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof DocumentError) throw new EngineError("internal", error.message, { cause: error });
     throw pullError(error, reference);
   }
+}
+
+async function describe(repository: Repository, reference: Reference, signal: AbortSignal): Promise<DistributionInfo> {
+  const fetched = await repository.fetchManifest(reference.digest ?? reference.tag ?? "", signal);
+  refuseSchema1(fetched.contentType);
+  const document = decodeManifest(fetched.bytes, fetched.contentType);
+  const { mediaType } = document;
+  const found = { mediaType, digest: fetched.digest, sizeBytes: fetched.bytes.length };
+  if (document.kind === "index") {
+    const platforms = document.manifests.map(({ os, architecture, variant }) => ({ os, architecture, variant }));
+    return { ...found, platforms };
+  }
+  const config = decodeConfig(await downloadDocument(repository, document.config, maxConfigBytes, signal));
+  const { os, architecture, variant } = config;
+  return { ...found, platforms: [{ os, architecture, variant }] };
 }

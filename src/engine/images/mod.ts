@@ -28,4 +28,4 @@ export {
   repositoryName,
   withDefaultTag,
 } from "./reference.ts";
-export { proxyVariables } from "./registry/proxy.ts";
+export { authBody, parseRegistryAuth } from "./registry/credentials.ts";

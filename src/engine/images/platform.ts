@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { EngineError } from "../../base/errors.ts";
 
 /** The operating system and processor that an image was built for. */
@@ -79,8 +80,9 @@ export function platformString(platform: Platform): string {
 }
 
 /**
- * Picks the best match for `wanted`: the same variant, then (arm) the newest older variant, then (amd64) 32-bit. If
- * nothing fits, it is the first one without any platform, as in Docker. Pure.
+ * Picks the best match for `wanted`: the same variant, then (arm) the newest older variant, then (amd64) the
+ * oldest newer variant that this processor runs, then 32-bit. If nothing fits, it is the first one without any platform,
+ * as in Docker.
  */
 export function selectPlatform<T>(candidates: readonly (readonly [Platform, T])[], wanted: Platform): T | undefined {
   let best: { rank: number; value: T } | undefined;
@@ -91,7 +93,7 @@ export function selectPlatform<T>(candidates: readonly (readonly [Platform, T])[
   return best?.value ?? candidates.find(([{ os, architecture }]) => os === "" && architecture === "")?.[1];
 }
 
-/** Whether `platform` satisfies `wanted`: the same architecture and no newer variant. Pure. */
+/** Whether `platform` satisfies `wanted`: the same architecture and a variant that it can run. */
 export function isForPlatform(platform: Platform, wanted: Platform): boolean {
   const own = normalise(platform);
   return own.architecture === wanted.architecture && suitability(own, wanted) > 0;
@@ -108,10 +110,28 @@ function suitability(platform: Platform, wanted: Platform): number {
   if (platform.architecture === wanted.architecture) {
     if (platform.variant === wanted.variant) return 100;
     const [has, can] = [variantNumber(platform.variant), variantNumber(wanted.variant)];
-    return has <= can ? 50 + has : 0;
+    if (has <= can) return 50 + has;
+    return wanted.architecture === "amd64" && can === 0 && has <= amd64Level() ? 40 - has : 0;
   }
   if (wanted.architecture === "arm64" && platform.architecture === "arm") return 10 + variantNumber(platform.variant);
   return wanted.architecture === "amd64" && platform.architecture === "386" ? 1 : 0;
+}
+
+/** The flags in /proc/cpuinfo that the levels 2, 3 and 4 of the x86-64 psABI add. */
+const amd64Flags = [
+  "cx16 lahf_lm popcnt pni sse4_1 sse4_2 ssse3",
+  "avx avx2 bmi1 bmi2 f16c fma abm movbe xsave",
+  "avx512f avx512bw avx512cd avx512dq avx512vl",
+];
+let knownAmd64Level: number | undefined;
+
+/** The newest variant of amd64 that this host's processor runs. */
+function amd64Level(): number {
+  if (knownAmd64Level !== undefined) return knownAmd64Level;
+  const flags = new Set(/^flags\s*:(.*)$/m.exec(readFileSync("/proc/cpuinfo", "utf8"))?.[1]?.split(" "));
+  const missing = amd64Flags.findIndex((level) => level.split(" ").some((flag) => !flags.has(flag)));
+  knownAmd64Level = 1 + (missing === -1 ? amd64Flags.length : missing);
+  return knownAmd64Level;
 }
 
 function variantNumber(variant: string): number {

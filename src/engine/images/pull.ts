@@ -10,7 +10,6 @@ import {
   DocumentError,
   decodeConfig,
   decodeManifest,
-  type Index,
   type Manifest,
   maxConfigBytes,
   mediaTypes,
@@ -22,10 +21,12 @@ import type { Leased, WorkLease } from "./lease.ts";
 import { isExactly, type Platform, platformString, selectPlatform } from "./platform.ts";
 import type { StoredImage } from "./record-index.ts";
 import { canonicalString, familiarString, type Reference, repositoryName } from "./reference.ts";
-import { openMirrors, openRepository, type RegistryOptions, type Repository } from "./registry/client.ts";
-import { pullError, RegistryError, TransportError } from "./registry/errors.ts";
+import { type RegistryOptions, type Repository, readWithMirrors } from "./registry/client.ts";
+import { pullError } from "./registry/errors.ts";
 import type { SharedWork, Slots } from "./transfers.ts";
 import type { Unpacker } from "./unpack.ts";
+
+const maxIndexFetches = 20;
 
 export interface PullDeps {
   readonly containerd: Containerd;
@@ -63,9 +64,11 @@ interface Fetched {
 export async function pullImage(deps: PullDeps, request: PullRequest, signal: AbortSignal): Promise<void> {
   const { reference } = request;
   try {
-    if (await pullFromMirror(deps, request, signal)) return;
-    using repository = await openRepository(reference, request.auth, deps.registry, signal);
-    await deps.lease.run((leased) => new Pull(deps, request, repository, leased).run(signal));
+    await readWithMirrors(
+      { reference, auth: request.auth, options: deps.registry },
+      (repository) => deps.lease.run((leased) => new Pull(deps, request, repository, leased).run(signal)),
+      signal,
+    );
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof DigestMismatch || error instanceof DocumentError) {
@@ -73,24 +76,6 @@ export async function pullImage(deps: PullDeps, request: PullRequest, signal: Ab
     }
     throw pullError(error, reference);
   }
-}
-
-/**
- * Tries the mirrors in turn, whatever error they give.
- * @returns false if none had the image, so that the registry must be asked.
- */
-async function pullFromMirror(deps: PullDeps, request: PullRequest, signal: AbortSignal): Promise<boolean> {
-  for await (const mirror of openMirrors(request.reference, request.auth, deps.registry, signal)) {
-    using repository = mirror;
-    try {
-      await deps.lease.run((leased) => new Pull(deps, request, repository, leased).run(signal));
-      return true;
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!(error instanceof RegistryError || error instanceof TransportError)) throw error;
-    }
-  }
-  return false;
 }
 
 class Pull {
@@ -163,11 +148,25 @@ class Pull {
     refuseSchema1(fetched.contentType);
     const document = decodeManifest(fetched.bytes, fetched.contentType);
     if (document.kind === "manifest") return { manifest: document, bytes: fetched.bytes, digest: fetched.digest };
-    const chosen = choose(document, this.#request.platform);
-    const inner = await this.#repository.fetchManifest(chosen.digest, signal);
-    const manifest = decodeManifest(inner.bytes, chosen.mediaType);
-    if (manifest.kind !== "manifest") throw new DocumentError("image index", "an index within an index");
-    return { manifest, bytes: inner.bytes, digest: fetched.digest };
+    const { platform } = this.#request;
+    let entries = document.manifests;
+    for (let count = 0; count < maxIndexFetches; count++) {
+      const chosen = selectPlatform(
+        entries.map((entry) => [entry, entry] as const),
+        platform,
+      );
+      if (chosen === undefined) {
+        // compat: dockerd's words
+        const message = `no matching manifest for ${platformString(platform)} in the manifest list entries`;
+        throw new EngineError("not-found", message);
+      }
+      const { bytes } = await this.#repository.fetchManifest(chosen.digest, signal);
+      const inner = decodeManifest(bytes, chosen.mediaType);
+      if (inner.kind === "manifest") return { manifest: inner, bytes, digest: fetched.digest };
+      // An index within an index is replaced by its entries.
+      entries = entries.flatMap((entry) => (entry === chosen ? inner.manifests : entry));
+    }
+    throw new DocumentError("image index", `no image after ${maxIndexFetches} indexes within it`);
   }
 
   /** Downloads layers in parallel. Unpacks each one as soon as it and all layers below it are complete. */
@@ -233,17 +232,6 @@ function checkRunnable(config: Descriptor, document: ConfigDocument, layers: rea
   if (document.diffIds.length !== layers.length) {
     throw new EngineError("invalid", "layers from manifest don't match image configuration");
   }
-}
-
-function choose(index: Index, platform: Platform): Descriptor {
-  const chosen = selectPlatform(
-    index.manifests.map((entry) => [entry, entry] as const),
-    platform,
-  );
-  if (chosen !== undefined) return chosen;
-  // compat: dockerd's words
-  const message = `no matching manifest for ${platformString(platform)} in the manifest list entries`;
-  throw new EngineError("not-found", message);
 }
 
 /** @throws {EngineError} `invalid` for the format from before 2016. */

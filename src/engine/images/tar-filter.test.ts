@@ -83,6 +83,25 @@ describe("TarFilter", () => {
     assert.deepEqual(await namesIn(out), ["etc/passwd"]);
   });
 
+  it("takes the size from a PAX header, as Go writes it for files of 8 GiB and more", async () => {
+    const tar = pack();
+    tar.entry({ name: "large", pax: { size: "1024" } } as Header, "");
+    tar.finalize();
+    const headers = (await whole(tar as unknown as AsyncIterable<Buffer>)).subarray(0, -1024);
+    const archive = Buffer.concat([
+      headers,
+      Buffer.alloc(1024, "x"),
+      await tarOf([{ name: "next", data: Buffer.of(1) }]),
+    ]);
+    const seen: unknown[] = [];
+    const filter = new TarFilter(({ path, sizeBytes }) => seen.push([path, sizeBytes]) < 0);
+    assert.deepEqual(await whole(filter.filter(pieces(archive, 700))), archive);
+    assert.deepEqual(seen, [
+      ["large", 1024],
+      ["next", 1],
+    ]);
+  });
+
   it("refuses what is cut off or damaged, and nothing else happens", async () => {
     const good = await tarOf([{ name: "a", data: Buffer.alloc(2000) }]);
     await fc.assert(

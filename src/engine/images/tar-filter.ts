@@ -11,6 +11,7 @@ type Drop = (entry: { readonly path: string; readonly type: string; readonly siz
  *
  * Header block (POSIX ustar): 0 name[100], 124 size[12] octal, 156 typeflag, 157 linkname[100], 257 magic[6], 345
  * prefix[155]. Long names precede it in a PAX header (`x`, records `LENGTH key=value\n`) or a GNU header (`L`).
+ * Go puts sizes of 8 GiB and more into the PAX header too, and writes 0 into the block.
  */
 export class TarFilter {
   readonly #drop: Drop;
@@ -25,18 +26,23 @@ export class TarFilter {
     /** The extension headers that belong to the next entry. */
     let pending: Uint8Array[] = [];
     let longName: string | undefined;
+    let longSize: number | undefined;
     for (;;) {
       const header = await reader.take(blockBytes);
       if (header === undefined || header.every((byte) => byte === 0)) break;
       const type = String.fromCharCode(header[156] ?? 0);
-      const sizeBytes = sizeOf(header);
+      const isExtension = type === "x" || type === "L" || type === "K";
+      const sizeBytes = (isExtension ? undefined : longSize) ?? sizeOf(header);
       const padded = Math.ceil(sizeBytes / blockBytes) * blockBytes;
-      if (type === "x" || type === "L" || type === "K") {
+      if (isExtension) {
         if (padded > maxNameBytes) throw damaged("an extension header is too long");
         const body = await reader.need(padded);
         pending.push(header, body);
         if (type === "L") longName = text(body.subarray(0, sizeBytes));
-        if (type === "x") longName = paxPath(body.subarray(0, sizeBytes)) ?? longName;
+        if (type === "x") {
+          longName = paxRecord(body.subarray(0, sizeBytes), "path") ?? longName;
+          longSize = paxSize(body.subarray(0, sizeBytes)) ?? longSize;
+        }
         continue;
       }
       const path = (longName ?? nameOf(header)).replace(/^\.?\/+/, "").replace(/\/$/, "");
@@ -49,6 +55,7 @@ export class TarFilter {
       for await (const chunk of reader.pass(padded)) if (!isDropped) yield chunk;
       pending = [];
       longName = undefined;
+      longSize = undefined;
     }
     // Two empty blocks end a tar.
     yield new Uint8Array(2 * blockBytes);
@@ -120,13 +127,20 @@ function nameOf(header: Uint8Array): string {
   return prefix === "" ? name : `${prefix}/${name}`;
 }
 
-function paxPath(body: Uint8Array): string | undefined {
+function paxSize(body: Uint8Array): number | undefined {
+  const decimal = paxRecord(body, "size");
+  if (decimal === undefined) return undefined;
+  if (!/^\d{1,15}$/.test(decimal)) throw damaged("a size is no number");
+  return Number(decimal);
+}
+
+function paxRecord(body: Uint8Array, key: string): string | undefined {
   for (let at = 0; at < body.length; ) {
     const space = body.indexOf(0x20, at);
     const length = space === -1 ? 0 : Number(text(body.subarray(at, space)));
     if (!Number.isInteger(length) || length <= 0 || at + length > body.length) return undefined;
     const record = Buffer.from(body.subarray(space + 1, at + length - 1)).toString("utf8");
-    if (record.startsWith("path=")) return record.slice("path=".length);
+    if (record.startsWith(`${key}=`)) return record.slice(key.length + 1);
     at += length;
   }
   return undefined;

@@ -6,7 +6,7 @@ import type { Random } from "../../base/random.ts";
 import { syncFileSystem } from "../../kernel/files/mod.ts";
 import { type Containerd, isAlreadyExists, isNotFound, rawMessage } from "../containerd/mod.ts";
 import { layersOf, type SnapshotMount } from "../runtime-spec/rootfs.ts";
-import { chainIds, type Descriptor } from "./codec.ts";
+import { chainIds, type Descriptor, unpackableType } from "./codec.ts";
 import type { Leased } from "./lease.ts";
 import { linkBlockBytes, linkedBytes } from "./links.ts";
 
@@ -153,7 +153,7 @@ async function apply(
   signal: AbortSignal,
 ): Promise<void> {
   const { mediaType, digest, sizeBytes } = step.layer;
-  const diff = { mediaType, digest, size: BigInt(sizeBytes) };
+  const diff = { mediaType: unpackableType(mediaType), digest, size: BigInt(sizeBytes) };
   const mounts = step.mounts.map(({ type, source, options }) => ({ type, source, options: [...options] }));
   const { applied } = await containerd.diff.apply({ diff, mounts }, { signal });
   crashPoint("diff.apply");

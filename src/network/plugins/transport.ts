@@ -58,7 +58,7 @@ function open(address: PluginAddress, options: RequestOptions, onAnswer: (answer
     {
       ...at,
       rejectUnauthorized: tls.verifies,
-      ...(tls.caFile !== undefined && { ca: readFileSync(tls.caFile) }),
+      ...(tls.caFile !== undefined && { ca: readFileSync(tls.caFile), allowPartialTrustChain: true }),
       ...(tls.certificateFile !== undefined && { cert: readFileSync(tls.certificateFile) }),
       ...(tls.keyFile !== undefined && { key: readFileSync(tls.keyFile) }),
     },

@@ -3,7 +3,7 @@ import type { ContainerDefaults, Images, TaskContainers, Volumes } from "../../e
 /** The parts of the engine that tasks need. */
 export interface TaskEngine {
   readonly containers: TaskContainers;
-  readonly images: Pick<Images, "toRun" | "pull" | "events">;
+  readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
   readonly volumes: Volumes;
   /** The directory for tasks' secrets and configs, which are only in memory. */
   readonly filesDirectory: string;

@@ -48,6 +48,7 @@ export class FakeEngine {
           if (!this.hasImage) throw new EngineError("not-found", `No such image: ${name}`);
           return {};
         },
+        find: async () => ({ repoDigests: [] }),
         pull: () => this.pull(),
         events: (listener: (event: EngineEvent) => void) => this.imageEvents.listen(listener),
       } as unknown as Images,

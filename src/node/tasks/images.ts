@@ -2,13 +2,13 @@ import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
-import type { Images, RegistryAuth } from "../../engine/mod.ts";
+import { type Images, parseImageReference, parseRegistryAuth } from "../../engine/mod.ts";
 import { hasImage } from "./obstacles.ts";
 
-/** How long to wait for a registry if the image is already here. */
+/** A registry that fails later than this counts as silent. Docker Hub gets no more time for a local-only image. */
 const silenceMs = 2000;
 /** How long to skip a registry after it did not answer, so that tasks are replaced quickly without it. */
-const patienceMs = 60_000;
+const cooldownMs = 60_000;
 
 /** When the registry of each image last did not answer. All tasks of the node share this. */
 export class SilentRegistries {
@@ -21,43 +21,44 @@ export class SilentRegistries {
   isSilent(image: string, nowMs: number): boolean {
     const since = this.#since.get(image);
     if (since === undefined) return false;
-    if (nowMs - since < patienceMs) return true;
+    if (nowMs - since < cooldownMs) return true;
     this.#since.delete(image);
     return false;
   }
 }
 
 /**
- * Gets a task's image. An image that is named by digest is not looked up again if it is here. If the registry fails, a
- * local image is used.
- * @throws {EngineError} with the registry's words if there is none.
+ * Gets a task's image. An image that is named by digest is not looked up again if it is here. A slow registry is waited
+ * for. If it fails, a local image is used.
+ *
+ * @returns a remark for `docker service ps` if the image may be older than the registry's; otherwise undefined.
+ * @throws {EngineError} with the registry's words if there is no local image.
  */
 export async function ensureImage(
   context: {
-    readonly images: Pick<Images, "toRun" | "pull">;
+    readonly images: Pick<Images, "toRun" | "find" | "pull">;
     readonly silent: SilentRegistries;
     readonly clock: Clock;
     readonly log: Log;
   },
   wanted: { readonly image: string; readonly registryAuth: string },
   signal: AbortSignal,
-): Promise<void> {
-  const { images, clock, log } = context;
+): Promise<string | undefined> {
+  const { images, silent, clock, log } = context;
   const { image } = wanted;
   const isHere = await hasImage(images, image);
-  if (isHere && (image.includes("@sha256:") || /^sha256:[0-9a-f]{64}$/.test(image))) return;
-  if (isHere && context.silent.isSilent(image, clock.now())) return;
-  const silent = new AbortController();
-  const timer = isHere
-    ? clock.after(silenceMs, () => silent.abort(new Error("the registry does not answer")))
-    : undefined;
-  const auth = decodeAuth(wanted.registryAuth);
+  if (isHere && (image.includes("@sha256:") || /^sha256:[0-9a-f]{64}$/.test(image))) return undefined;
+  const isLocal = isHere && (await isLocalOnly(images, image));
+  const remark = (reason: string) => (isLocal ? undefined : `using the node's local image: ${reason}`);
+  if (isHere && silent.isSilent(image, clock.now())) return remark("the registry did not answer in the last minute");
+  const late = new AbortController();
+  using timer = isLocal ? clock.after(silenceMs, () => late.abort(new Error("the registry does not answer"))) : null;
+  const auth = parseRegistryAuth(wanted.registryAuth);
+  const startedAt = clock.now();
   try {
-    await images.pull(
-      image,
-      { ...(auth === undefined ? {} : { auth }), progress: () => timer?.[Symbol.dispose]() },
-      anySignal(signal, silent.signal),
-    );
+    const options = { ...(auth !== undefined && { auth }), progress: () => timer?.[Symbol.dispose]() };
+    await images.pull(image, options, anySignal(signal, late.signal));
+    return undefined;
   } catch (error) {
     signal.throwIfAborted();
     // Somebody may have loaded the image in the meantime.
@@ -65,27 +66,21 @@ export async function ensureImage(
       // compat: Docker's words, and after them what it keeps in its log.
       throw new EngineError("not-found", `No such image: ${image}: ${messageOf(error)}`, { cause: error });
     }
-    context.silent.note(image, clock.now());
+    if (isLocal || clock.now() - startedAt >= silenceMs) silent.note(image, clock.now());
     log.info("cannot pull a task's image, using the one that is here", { image, error: messageOf(error) });
-  } finally {
-    timer?.[Symbol.dispose]();
+    return isHere ? remark(messageOf(error)) : undefined;
   }
 }
 
-/** Decodes the client's `X-Registry-Auth`. Unreadable text is ignored. */
-export function decodeAuth(text: string): RegistryAuth | undefined {
-  if (text === "") return undefined;
+/**
+ * Whether the image was built or loaded here under a name without a registry, such as `app`. That name also means a
+ * repository on Docker Hub, but a host without access to it must not wait for each task.
+ */
+async function isLocalOnly(images: Pick<Images, "find">, image: string): Promise<boolean> {
   try {
-    const fields = JSON.parse(Buffer.from(text, "base64url").toString()) as Readonly<Record<string, unknown>>;
-    const field = (name: string) => (typeof fields[name] === "string" ? fields[name] : "");
-    const [user = "", password = ""] = Buffer.from(field("auth"), "base64").toString().split(/:(.*)/s);
-    return {
-      username: field("username") || user,
-      password: field("password") || password,
-      identityToken: field("identitytoken"),
-      serverAddress: field("serveraddress"),
-    };
+    return parseImageReference(image).domain === "docker.io" && (await images.find(image)).repoDigests.length === 0;
   } catch {
-    return undefined;
+    // The name is an id, or the image has just been removed.
+    return true;
   }
 }

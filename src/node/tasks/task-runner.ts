@@ -41,7 +41,7 @@ const retryMs = 1000;
 /** The parts of the engine that run tasks. */
 export interface RunnerEngine {
   readonly containers: ContainerRuns;
-  readonly images: Pick<Images, "toRun" | "pull" | "events">;
+  readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
   readonly files: TaskFiles;
   readonly defaults: () => ContainerDefaults;
 }
@@ -95,6 +95,7 @@ export class TaskRunner {
   #isAssigned = true;
   #changed = Promise.withResolvers<void>();
   #isUnhealthy = false;
+  #imageRemark: string | undefined;
   #isGraceless = false;
 
   /** @param known `isNewHere`: this node has no record of the task, whatever state its manager tells. */
@@ -250,7 +251,7 @@ export class TaskRunner {
         signal,
       ),
     ]);
-    await withSignal(ready, signal);
+    [, this.#imageRemark] = await withSignal(ready, signal);
     const files = await this.#ensureFiles(engine, signal);
     if (existing !== undefined) return existing;
     const { name, spec } = taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files });
@@ -298,7 +299,7 @@ export class TaskRunner {
           ...statusOfContainer(running),
           ...this.#portsOf(running),
           // `docker service ps` shows this text.
-          err: volumeRemarks(running.mounts).join("; "),
+          err: [this.#imageRemark ?? [], volumeRemarks(running.mounts)].flat().join("; "),
         });
         crashPoint("task.running");
       } else this.reportAgain();

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { text, withFieldNames } from "../../../wire/json/go-fields.ts";
 import type { RegistryAuth } from "../../engine.ts";
 import { type Challenge, parseChallenges } from "./challenge.ts";
 import { decodeRegistryError, TransportError } from "./errors.ts";
@@ -6,11 +7,7 @@ import { type HttpTransport, readAll } from "./transport.ts";
 
 const maxTokenBytes = 1 << 20;
 const clientId = "docker";
-const tokenAnswer = z.object({
-  token: z.string().optional(),
-  access_token: z.string().optional(),
-  refresh_token: z.string().optional(),
-});
+const tokenAnswer = z.object({ token: text, access_token: text, refresh_token: text });
 
 export interface AuthorizerOptions {
   readonly transport: HttpTransport;
@@ -124,12 +121,20 @@ export class Authorizer {
     );
     const body = (await readAll(answer, maxTokenBytes)).toString("utf8");
     if (answer.status !== 200) throw decodeRegistryError(answer.status, body);
-    const parsed = tokenAnswer.parse(JSON.parse(body));
-    const token = parsed.token ?? parsed.access_token;
-    if (token === undefined)
-      throw new TransportError("authorization server did not include a token in the response", false);
-    this.#refreshToken = parsed.refresh_token ?? "";
+    const parsed = decodeTokenAnswer(body);
+    const token = parsed.token || parsed.access_token;
+    if (token === "") throw new TransportError("authorization server did not include a token in the response", false);
+    this.#refreshToken = parsed.refresh_token;
     return token;
+  }
+}
+
+function decodeTokenAnswer(body: string): z.infer<typeof tokenAnswer> {
+  try {
+    return tokenAnswer.parse(withFieldNames(tokenAnswer, JSON.parse(body)));
+  } catch {
+    // The parser's error would quote the body, which may have a token.
+    throw new TransportError("unable to decode token response: it is not the expected JSON", false);
   }
 }
 

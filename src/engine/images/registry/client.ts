@@ -1,12 +1,12 @@
 import type { Clock } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
+import type { ProxyEnvironment } from "../../../base/proxy-variables.ts";
 import type { RegistryAuth } from "../../engine.ts";
 import { digestOf, maxManifestBytes, mediaTypes } from "../codec.ts";
 import type { Reference } from "../reference.ts";
 import { Authorizer } from "./authorizer.ts";
 import { authorityOf, type Endpoint, endpointsFor, mirrorsFor, readRegistryTls } from "./endpoint.ts";
 import { decodeRegistryError, RegistryError, TransportError } from "./errors.ts";
-import type { ProxyEnvironment } from "./proxy.ts";
 import { type HttpAnswer, type HttpAsk, HttpTransport, readAll } from "./transport.ts";
 
 export interface RegistryOptions {
@@ -84,21 +84,29 @@ export async function openRepository(
   throw failure;
 }
 
-/** Opens the repository on each mirror in turn. Mirrors that do not answer are skipped. */
-export async function* openMirrors(
-  reference: Reference,
-  auth: RegistryAuth | undefined,
-  options: RegistryOptions,
+/**
+ * Reads from the repository on each mirror in turn, and last on its registry. Whatever goes wrong with a mirror, such as
+ * a portal's HTML or a damaged layer, the next one is tried.
+ *
+ * @throws the error with the registry itself.
+ */
+export async function readWithMirrors<T>(
+  source: { readonly reference: Reference; readonly auth: RegistryAuth | undefined; readonly options: RegistryOptions },
+  read: (repository: Repository) => Promise<T>,
   signal: AbortSignal,
-): AsyncGenerator<Repository> {
+): Promise<T> {
+  const { reference, auth, options } = source;
   const scopes = [`repository:${reference.path}:pull`];
   for (const endpoint of await mirrorsFor(reference.domain, options.mirrors, options.insecureRegistries)) {
     try {
-      yield await openAt(endpoint, { reference, auth, scopes }, options, signal);
-    } catch (error) {
-      if (!(error instanceof TransportError || error instanceof RegistryError)) throw error;
+      using mirror = await openAt(endpoint, { reference, auth, scopes }, options, signal);
+      return await read(mirror);
+    } catch {
+      signal.throwIfAborted();
     }
   }
+  using repository = await openRepository(reference, auth, options, signal);
+  return await read(repository);
 }
 
 async function openAt(
@@ -111,35 +119,49 @@ async function openAt(
   const transport = new HttpTransport({ ...options, tls, verifyTls: endpoint.verifyTls });
   try {
     const authorizer = new Authorizer({ transport, auth: what.auth, scopes: what.scopes });
-    await ping(transport, endpoint, authorizer, signal);
-    return new OpenRepository({ transport, authorizer, url: `${endpoint.baseUrl}/v2/${what.reference.path}` });
+    const { trustedOrigin } = await ping(transport, endpoint, authorizer, signal);
+    return new OpenRepository({
+      transport,
+      authorizer,
+      trustedOrigin,
+      url: `${endpoint.baseUrl}/v2/${what.reference.path}`,
+    });
   } catch (error) {
     transport[Symbol.dispose]();
     throw error;
   }
 }
 
+/**
+ * Learns how the registry authenticates. As in dockerd, no status is an error: some registries refuse `/v2/` and serve
+ * their repositories.
+ *
+ * @returns the server that has answered, which the credentials are for. A registry may be another one's alias.
+ */
 export async function ping(
   transport: HttpTransport,
   endpoint: Endpoint,
   authorizer: Authorizer,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<{ readonly status: number; readonly trustedOrigin: string }> {
   const answer = await transport.ask({ method: "GET", url: `${endpoint.baseUrl}/v2/` }, signal);
-  const body = await readAll(answer, maxErrorBytes);
-  if (answer.status === 401) {
-    authorizer.learn(answer.headers["www-authenticate"]);
-    return;
-  }
-  if (answer.status !== 200 && answer.status !== 404) throw decodeRegistryError(answer.status, body.toString("utf8"));
+  // The body is not needed. If it is too long, the connection is closed.
+  await readAll(answer, maxErrorBytes).catch(() => signal.throwIfAborted());
+  const { status, origin } = answer;
+  const isDowngrade = endpoint.baseUrl.startsWith("https:") && !origin.startsWith("https:");
+  if (isDowngrade) return { status, trustedOrigin: new URL(endpoint.baseUrl).origin };
+  if (status === 401) authorizer.learn(answer.headers["www-authenticate"]);
+  return { status, trustedOrigin: origin };
 }
 
 class OpenRepository implements Repository {
   readonly #transport: HttpTransport;
   readonly #authorizer: Authorizer;
   readonly #url: string;
+  readonly #trustedOrigin: string;
 
-  constructor(options: { transport: HttpTransport; authorizer: Authorizer; url: string }) {
+  constructor(options: { transport: HttpTransport; authorizer: Authorizer; url: string; trustedOrigin: string }) {
+    this.#trustedOrigin = options.trustedOrigin;
     this.#transport = options.transport;
     this.#authorizer = options.authorizer;
     this.#url = options.url;
@@ -200,7 +222,9 @@ class OpenRepository implements Repository {
     const { method, path, headers = {}, ...rest } = ask;
     const url = /^https?:/.test(path) ? path : this.#url + path;
     // If an upload is redirected to another server, that server must not get our credentials.
-    const isOwn = new URL(url).origin === new URL(this.#url).origin;
+    const trustedOrigin = this.#trustedOrigin;
+    const ownOrigins = [new URL(this.#url).origin, trustedOrigin];
+    const isOwn = ownOrigins.includes(new URL(url).origin);
     // A registry may be silent for long while it stores a layer, or fetches it from another registry.
     const isLong = method !== "HEAD" && !(method === "GET" && path.startsWith("/manifests/"));
     for (let attempt = 0; ; attempt++) {
@@ -210,6 +234,7 @@ class OpenRepository implements Repository {
           method,
           url,
           isLong,
+          trustedOrigin,
           ...rest,
           headers: authorization === undefined ? headers : { ...headers, authorization },
         },
@@ -217,7 +242,7 @@ class OpenRepository implements Repository {
       );
       // The token may have expired during a long pull, or the registry only asks for one here, so this is tried again
       // with a new one.
-      if (answer.status !== 401 || attempt > 0 || !isOwn) return answer;
+      if (answer.status !== 401 || attempt > 0 || !isOwn || !ownOrigins.includes(answer.origin)) return answer;
       const challenge = answer.headers["www-authenticate"];
       if (challenge === undefined || !this.#authorizer.learn(challenge)) return answer;
       answer.body.resume();

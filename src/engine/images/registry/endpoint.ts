@@ -2,7 +2,7 @@ import { lookup } from "node:dns/promises";
 import { readdirSync, readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { inNetwork, isLoopback } from "./proxy.ts";
+import { inNetwork, isLoopback } from "../../../base/proxy-variables.ts";
 
 /** An address where a registry's API may be. Several are tried in order. */
 export interface Endpoint {

@@ -1,7 +1,7 @@
 import { EngineError, messageOf } from "../../../base/errors.ts";
 import type { RegistryAuth } from "../../engine.ts";
 import { Authorizer } from "./authorizer.ts";
-import type { RegistryOptions } from "./client.ts";
+import { ping, type RegistryOptions } from "./client.ts";
 import { authorityOf, type Endpoint, endpointsFor, readRegistryTls } from "./endpoint.ts";
 import { RegistryError, statusLine, TransportError } from "./errors.ts";
 import { HttpTransport, readAll } from "./transport.ts";
@@ -59,14 +59,17 @@ async function logInAt(
   using transport = new HttpTransport({ ...options, tls, verifyTls: endpoint.verifyTls });
   const authorizer = new Authorizer({ transport, auth, scopes: [], offline: true });
   const url = `${endpoint.baseUrl}/v2/`;
-  const asked = await transport.ask({ method: "GET", url }, signal);
-  await readAll(asked, maxAnswerBytes);
+  const asked = await ping(transport, endpoint, authorizer, signal);
   let { status } = asked;
   if (status === 401) {
-    authorizer.learn(asked.headers["www-authenticate"]);
     const authorization = await tokenFor(authorizer, url, signal);
     const again = await transport.ask(
-      { method: "GET", url, ...(authorization === undefined ? {} : { headers: { authorization } }) },
+      {
+        method: "GET",
+        url,
+        trustedOrigin: asked.trustedOrigin,
+        ...(authorization === undefined ? {} : { headers: { authorization } }),
+      },
       signal,
     );
     await readAll(again, maxAnswerBytes);

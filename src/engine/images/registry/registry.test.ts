@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { proxyFor } from "../../../base/proxy-variables.ts";
 import { parseReference } from "../reference.ts";
 import { parseChallenges } from "./challenge.ts";
 import { endpointsFor } from "./endpoint.ts";
 import { decodeRegistryError, pullError } from "./errors.ts";
-import { proxyFor } from "./proxy.ts";
 
 describe("parseChallenges()", () => {
   it("reads what registries send", () => {

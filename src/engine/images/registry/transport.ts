@@ -1,14 +1,16 @@
-import { type ClientRequest, Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
-import { Agent as HttpsAgent, type AgentOptions as HttpsAgentOptions, request as httpsRequest } from "node:https";
+import type { ClientRequest, IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { getCACertificates, TLSSocket } from "node:tls";
 import type { Clock } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
+import { connectTimeoutMs, HttpAgents, TimeoutError } from "../../../base/http-agents.ts";
+import type { ProxyEnvironment } from "../../../base/proxy-variables.ts";
 import type { RegistryTls } from "./endpoint.ts";
 import { TransportError } from "./errors.ts";
-import { type ProxyEnvironment, proxyFor } from "./proxy.ts";
 
 export interface HttpAnswer {
+  /** The server that has answered, after redirects. */
+  readonly origin: string;
   readonly status: number;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   /** The body must be read completely or destroyed. */
@@ -23,10 +25,11 @@ export interface HttpAsk {
   readonly body?: string | Uint8Array | (() => AsyncIterable<Uint8Array>);
   /** Whether the server may have to store or fetch much before it answers. */
   readonly isLong?: boolean;
+  /** Another server that may get the credentials if the request is redirected to it. */
+  readonly trustedOrigin?: string;
 }
 
 const maxRedirects = 10;
-const connectTimeoutMs = 30_000;
 /** A registry that sends no data for this long counts as gone. */
 const idleTimeoutMs = 60_000;
 const longAnswerTimeoutMs = 3600_000;
@@ -36,19 +39,12 @@ const longAnswerTimeoutMs = 3600_000;
  */
 const keepAliveMs = 30_000;
 
-/** A time limit of ours has passed. Another attempt may succeed. */
-class TimeoutError extends Error {}
-
 /**
  * Connections to one registry and to the servers that it redirects to, with the registry's own trusted authorities.
  * Disposing closes them after the current answers, because another pull may be waiting for a layer.
  */
 export class HttpTransport implements Disposable {
-  /** Agents by the address of their proxy; "" is for direct connections. */
-  readonly #http = new Map<string, HttpAgent>();
-  readonly #https = new Map<string, HttpsAgent>();
-  readonly #trust: HttpsAgentOptions;
-  readonly #proxyEnv: ProxyEnvironment;
+  readonly #agents: HttpAgents;
   readonly #userAgent: string;
   readonly #clock: Clock;
   #answersOpen = 0;
@@ -62,14 +58,18 @@ export class HttpTransport implements Disposable {
     readonly clock: Clock;
   }) {
     const { tls } = options;
-    const pair = tls.pairs[0];
-    this.#proxyEnv = options.proxyEnv;
-    this.#trust = {
+    const agent = {
+      keepAlive: true,
+      keepAliveMsecs: keepAliveMs,
+      maxSockets: 8,
       rejectUnauthorized: options.verifyTls,
       // These are added to the host's own authorities, which `weftd` lets Node trust.
       ...(tls.ca.length === 0 ? {} : { ca: [...getCACertificates("default"), ...tls.ca] }),
-      ...(pair === undefined ? {} : pair),
+      // As in Go, an intermediate certificate or the server's own can be the authority.
+      allowPartialTrustChain: true,
+      ...tls.pairs[0],
     };
+    this.#agents = new HttpAgents(options.proxyEnv, agent, options.clock);
     this.#userAgent = options.userAgent;
     this.#clock = options.clock;
   }
@@ -81,7 +81,7 @@ export class HttpTransport implements Disposable {
 
   #closeIfIdle(): void {
     if (!this.#closed || this.#answersOpen > 0) return;
-    for (const agent of [...this.#http.values(), ...this.#https.values()]) agent.destroy();
+    this.#agents[Symbol.dispose]();
   }
 
   /**
@@ -99,7 +99,7 @@ export class HttpTransport implements Disposable {
       answer.body.resume();
       if (hops === maxRedirects) throw failure(ask.method, ask.url, `stopped after ${maxRedirects} redirects`, false);
       const next = new URL(location, url);
-      if (next.origin !== new URL(url).origin) {
+      if (next.origin !== answer.origin && next.origin !== ask.trustedOrigin) {
         const { authorization: _kept, ...others } = headers;
         headers = others;
       }
@@ -107,26 +107,9 @@ export class HttpTransport implements Disposable {
     }
   }
 
-  #plainAgent(url: string): HttpAgent {
-    const proxy = proxyFor(url, this.#proxyEnv) ?? "";
-    const agent = this.#http.get(proxy) ?? new HttpAgent(waysBy("HTTP_PROXY", proxy));
-    this.#http.set(proxy, agent);
-    return agent;
-  }
-
-  #secureAgent(url: string): HttpsAgent {
-    const proxy = proxyFor(url, this.#proxyEnv) ?? "";
-    const agent = this.#https.get(proxy) ?? new HttpsAgent({ ...this.#trust, ...waysBy("HTTPS_PROXY", proxy) });
-    this.#https.set(proxy, agent);
-    return agent;
-  }
-
   #once(ask: HttpAsk, signal: AbortSignal): Promise<HttpAnswer> {
     const { promise, resolve, reject } = Promise.withResolvers<HttpAnswer>();
-    const options = { method: ask.method, headers: ask.headers ?? {}, signal };
-    const request = ask.url.startsWith("https:")
-      ? httpsRequest(ask.url, { ...options, agent: this.#secureAgent(ask.url) })
-      : httpRequest(ask.url, { ...options, agent: this.#plainAgent(ask.url) });
+    const request = this.#agents.request(ask.url, { method: ask.method, headers: ask.headers ?? {}, signal });
     request.setTimeout(ask.isLong ? longAnswerTimeoutMs : idleTimeoutMs, () =>
       request.destroy(new TimeoutError("net/http: timeout awaiting response")),
     );
@@ -144,9 +127,18 @@ export class HttpTransport implements Disposable {
         this.#answersOpen -= 1;
         this.#closeIfIdle();
       });
-      resolve({ status: message.statusCode ?? 0, headers: message.headers, body: message });
+      resolve({
+        origin: new URL(ask.url).origin,
+        status: message.statusCode ?? 0,
+        headers: message.headers,
+        body: message,
+      });
     });
-    request.once("error", (error) => {
+    // Node reports no abort while a request has no socket.
+    const abort = () => reject(signal.reason);
+    signal.addEventListener("abort", abort, { once: true });
+    request.once("close", () => signal.removeEventListener("abort", abort));
+    request.on("error", (error) => {
       reject(
         signal.aborted ? signal.reason : failure(ask.method, ask.url, goMessage(error), isRetryable(error), error),
       );
@@ -155,15 +147,6 @@ export class HttpTransport implements Disposable {
     else request.end(ask.body);
     return promise;
   }
-}
-
-function waysBy(name: "HTTP_PROXY" | "HTTPS_PROXY", proxy: string) {
-  return {
-    keepAlive: true,
-    keepAliveMsecs: keepAliveMs,
-    maxSockets: 8,
-    ...(proxy === "" ? {} : { proxyEnv: { [name]: proxy } }),
-  };
 }
 
 /**
@@ -227,12 +210,14 @@ function goMessage(error: unknown): string {
 function isRetryable(error: unknown): boolean {
   if (error instanceof TimeoutError) return true;
   const { code } = rootCause(error) as SystemError;
-  return code === "ECONNRESET" || code === "EPIPE" || code === "ETIMEDOUT" || code === "EAI_AGAIN";
+  return /^(ECONNRESET|ECONNREFUSED|EPIPE|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|EAI_AGAIN)$/.test(code ?? "");
 }
 
-/** Node reports one error for each address of a host. The first is enough. */
+/** Node reports one error for each address of a host. The first of a family that this host has says the most. */
 function rootCause(error: unknown): unknown {
-  return error instanceof AggregateError && error.errors.length > 0 ? error.errors[0] : error;
+  if (!(error instanceof AggregateError)) return error;
+  const errors: readonly SystemError[] = error.errors;
+  return errors.find(({ code }) => code !== "ENETUNREACH" && code !== "EADDRNOTAVAIL") ?? errors[0] ?? error;
 }
 
 /** Reads a body completely. @throws {TransportError} above `maxBytes`. */

@@ -54,7 +54,7 @@ async function begin(repository: Repository, query: string, signal: AbortSignal)
     answer.body.resume();
     return undefined;
   }
-  if (answer.status !== 202) throw await refusal(answer);
+  if (!isSuccess(answer)) throw await refusal(answer);
   answer.body.resume();
   return repository.resolve(locationOf(answer.headers));
 }
@@ -77,16 +77,16 @@ export async function uploadBlob(
       },
       signal,
     );
-    if (answer.status !== 202 && answer.status !== 204) throw await refusal(answer);
+    if (!isSuccess(answer)) throw await refusal(answer);
     answer.body.resume();
-    current = repository.resolve(locationOf(answer.headers));
+    if (answer.headers["location"] !== undefined) current = repository.resolve(locationOf(answer.headers));
     const end = new URL(current);
     end.searchParams.set("digest", upload.digest);
     const closed = await repository.ask(
       { method: "PUT", path: end.href, headers: { "content-length": "0", "content-type": "application/octet-stream" } },
       signal,
     );
-    if (closed.status !== 201 && closed.status !== 204) throw await refusal(closed);
+    if (!isSuccess(closed)) throw await refusal(closed);
     closed.body.resume();
   } catch (error) {
     await cancel(repository, current);
@@ -113,7 +113,7 @@ export async function putManifest(
     },
     signal,
   );
-  if (answer.status !== 201 && answer.status !== 200) throw await refusal(answer);
+  if (!isSuccess(answer)) throw await refusal(answer);
   answer.body.resume();
   return digestOf(bytes);
 }
@@ -137,6 +137,11 @@ async function cancel(repository: Repository, place: string): Promise<void> {
   } catch {
     // The registry deletes the upload later by itself.
   }
+}
+
+/** As in dockerd, every 2xx counts. Amazon ECR answers PATCH with 201 and Pulp with 204, where the spec has 202. */
+function isSuccess({ status }: { readonly status: number }): boolean {
+  return status >= 200 && status < 300;
 }
 
 function locationOf(headers: Readonly<Record<string, string | string[] | undefined>>): string {

@@ -1,5 +1,8 @@
-import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from "node:http";
-import { type AgentOptions, Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import type { IncomingMessage } from "node:http";
+import type { AgentOptions } from "node:https";
+import { withSignal } from "../../../base/async.ts";
+import { systemClock } from "../../../base/clock.ts";
+import { HttpAgents } from "../../../base/http-agents.ts";
 import type { Environment } from "./sink.ts";
 
 const maximumAnswerBytes = 64 << 10;
@@ -19,25 +22,20 @@ export interface HttpAnswer {
 
 /** Keeps connections to log services. It follows no redirect, so credentials go to no other place. */
 export class HttpClient implements Disposable {
-  readonly #http: HttpAgent;
-  readonly #https: HttpsAgent;
+  readonly #agents: HttpAgents;
 
   /** @param environment names the proxies. A cloud's metadata service is asked without them. */
   constructor(environment: Environment = {}, tls: AgentOptions = {}) {
-    // compat: Go uses no proxy for this host itself.
-    const direct = `${environment["NO_PROXY"] || environment["no_proxy"] || "localhost"},localhost,127.0.0.1`;
-    const proxyEnv = { ...environment, no_proxy: direct.startsWith("*,") ? "*" : direct };
     // Idle connections are closed before servers do it, which could happen in the middle of a request.
-    const shared = { keepAlive: true, timeout: 20_000, proxyEnv };
-    this.#http = new HttpAgent(shared);
-    this.#https = new HttpsAgent({ ...shared, ...tls });
+    const options = { keepAlive: true, timeout: 20_000, allowPartialTrustChain: true, ...tls };
+    this.#agents = new HttpAgents(environment, options, systemClock);
   }
 
   async ask({ method, url, headers = {}, body }: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
-    const [request, agent] = /^https:/i.test(url) ? [httpsRequest, this.#https] : [httpRequest, this.#http];
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(url, { method, headers, agent, signal }, resolve).on("error", reject).end(body);
+    const answered = new Promise<IncomingMessage>((resolve, reject) => {
+      this.#agents.request(url, { method, headers, signal }).on("response", resolve).on("error", reject).end(body);
     });
+    const answer = await withSignal(answered, signal);
     let text = "";
     for await (const piece of answer.setEncoding("utf8")) {
       text += piece;
@@ -54,8 +52,7 @@ export class HttpClient implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#http.destroy();
-    this.#https.destroy();
+    this.#agents[Symbol.dispose]();
   }
 }
 

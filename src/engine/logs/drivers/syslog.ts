@@ -47,7 +47,10 @@ function tlsOf(options: Options): ConnectionOptions {
   const [cert, key] = [read("syslog-tls-cert"), read("syslog-tls-key")];
   if ((cert === undefined) !== (key === undefined)) refuse("syslog-tls-cert and syslog-tls-key must be given together");
   const trusted = ca === undefined ? undefined : [...getCACertificates("default"), ca];
-  return { rejectUnauthorized, secureContext: createSecureContext({ ca: trusted, cert, key }) };
+  return {
+    rejectUnauthorized,
+    secureContext: createSecureContext({ ca: trusted, cert, key, allowPartialTrustChain: true }),
+  };
 }
 
 /** A time in the host's zone: as `Jan  2 15:04:05`, and the parts of RFC 3339. */
