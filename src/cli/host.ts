@@ -1,4 +1,4 @@
-import { hostDown, hostRestart, hostStatus, hostUp } from "../host/mod.ts";
+import { hostDown, hostRestart, hostStatus, hostUp, isService, releaseDockerNames } from "../host/mod.ts";
 import type { Command } from "./command.ts";
 import { say } from "./output.ts";
 
@@ -39,11 +39,23 @@ export const hostCommands: readonly Command[] = [
     name: "down",
     summary: "Stop weftd and its containers; keep images, volumes and networks",
     details: "Tasks of services keep running without --all, and with --live-restore all containers do.",
-    options: { all: { about: "stop every container, and remove Weft's interfaces and firewall rules" } },
+    options: {
+      all: { about: "stop every container, and remove Weft's interfaces and firewall rules" },
+      release: { about: "as --all, and give Docker's socket, units and data back; removing the package does this" },
+    },
     example: "weft down --all",
     run: async (given, signal) => {
-      await hostDown({ everything: given.has("all") }, say, signal);
+      if (given.has("release")) await release(signal);
+      else await hostDown({ everything: given.has("all") }, say, signal);
       return 0;
     },
   },
 ];
+
+/** Leaves the host to Docker. After a take-over that is not finished, this is the way back. */
+async function release(signal: AbortSignal): Promise<void> {
+  const { canGoBack, goBack } = await import("../take-over/mod.ts");
+  if (canGoBack()) return await goBack({ leave: true }, say, signal);
+  await hostDown({ everything: true }, say, signal);
+  if (isService()) await releaseDockerNames();
+}

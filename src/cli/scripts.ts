@@ -130,8 +130,11 @@ export const scriptCommands: readonly Command[] = [
     name: "package",
     summary: "Build Debian packages for amd64 and arm64, and an archive for npm",
     takes: [{ name: "DIRECTORY", about: "where to write them (default dist)", isOptional: true }],
+    options: {
+      only: { value: "KIND", about: "build only one: amd64, arm64 or npm", takes: oneOf("amd64", "arm64", "npm") },
+    },
     example: "weft package /tmp/packages",
-    run: ({ words }) => runScript("tools/package/build.ts", words),
+    run: (given) => runScript("tools/package/build.ts", [given.words[0] ?? "", given.value("only") ?? ""]),
   },
 ];
 

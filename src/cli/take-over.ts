@@ -6,14 +6,14 @@ import { print, say } from "./output.ts";
 export const takeOverCommand: Command = {
   name: "take-over",
   summary: "Take this host over from Docker, with its containers, images, volumes and networks",
-  details: `Docker's data stays as it is. Containers are down while Docker stops and Weft starts.
+  details: `Nothing is copied, and you can go back. Containers are down while Docker stops and Weft starts.
 --check and --json change nothing, and Docker goes on running.`,
   options: {
     check: { about: "only say what will come, what will not and why" },
     json: { about: "with --check: print JSON" },
     leave: { about: "go on even if something cannot come along" },
     "unlock-key-file": { value: "PATH", about: "a file with the unlock key of a swarm whose managers are locked" },
-    back: { about: "go back to Docker, which has everything as it was" },
+    back: { about: "go back to Docker, with the newest files of its containers and volumes" },
     finish: { about: "later: make Weft independent of Docker's directories; there is no way back then" },
   },
   example: "weft take-over --check",

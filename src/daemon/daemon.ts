@@ -16,7 +16,6 @@ import { gatherHostFacts } from "./host-facts.ts";
 import { claimPidFile } from "./pid-file.ts";
 import { reloadAttributes } from "./reload-event.ts";
 import { type OpenedRooms, openRooms } from "./rooms.ts";
-import { isHostShuttingDown } from "./service-manager.ts";
 import { stopContainers } from "./stop-containers.ts";
 
 export interface DaemonOptions {
@@ -28,6 +27,8 @@ export interface DaemonOptions {
   readonly random: Random;
   /** Ends this daemon and starts another one in its place. */
   readonly restart: () => void;
+  /** Whether no weftd will follow this one, because the host shuts down or Weft is removed. */
+  readonly isLastStop: () => Promise<boolean>;
 }
 
 /**
@@ -72,7 +73,7 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   // A daemon that could not listen must not stop the containers.
   const serving = { begun: false };
   stack.defer(async () => {
-    if (serving.begun) await stopContainers(rooms, (await isHostShuttingDown()) ? "host" : "daemon", options);
+    if (serving.begun) await stopContainers(rooms, (await options.isLastStop()) ? "host" : "daemon", options);
   });
   const onAnswer = metrics && { onAnswer: metrics.answered };
   const api: Api = stack.use(

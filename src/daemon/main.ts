@@ -16,7 +16,7 @@ import { readConfigFile } from "./config-file.ts";
 import { findCrun } from "./crun.ts";
 import { openDaemon } from "./daemon.ts";
 import { helpText } from "./help.ts";
-import { tellServiceManager } from "./service-manager.ts";
+import { isHostShuttingDown, tellServiceManager } from "./service-manager.ts";
 import type { Given } from "./values.ts";
 
 const settledMs = 10_000;
@@ -64,19 +64,26 @@ async function run(flags: Given, started: ReadConfig): Promise<number> {
     isRestarted = true;
     stop.abort(new Error("weftd starts anew"));
   };
+  // `weft down --all` sends SIGPWR before it stops weftd.
+  let stopsEverything = false;
+  process.on("SIGPWR", () => {
+    stopsEverything = true;
+  });
+  const isLastStop = async () => stopsEverything || (await isHostShuttingDown());
   for (const warning of config.warnings) log.warn(warning);
   try {
     if (config.oomScoreAdjustment !== 0) {
       await writeFile("/proc/self/oom_score_adj", String(config.oomScoreAdjustment));
     }
     await using daemon = await openDaemon(
-      { config: () => config, log, recentLines, clock: systemClock, random: systemRandom, restart },
+      { config: () => config, log, recentLines, clock: systemClock, random: systemRandom, restart, isLastStop },
       stop.signal,
     );
     // SIGUSR2 ends weftd and leaves containers running for the next one. (compat: dockerd does not use this signal for
     // anything else.)
     process.on("SIGUSR2", () => {
       config = Object.freeze({ ...config, liveRestore: true });
+      stopsEverything = false;
       stop.abort(new Error("stopped by SIGUSR2"));
     });
     process.on("SIGHUP", () => {

@@ -1,25 +1,40 @@
-import { existsSync, globSync } from "node:fs";
-import { cgroupParentOf, removeUnusedCgroups } from "../base/cgroup.ts";
 import { EngineError } from "../base/errors.ts";
 import { launcher } from "../base/installation.ts";
-import { silentLog } from "../base/log.ts";
-import { findHolder, readSockets } from "../base/socket-table.ts";
+import { findProgram } from "../base/programs.ts";
 import { isWeftd, weftdIn } from "../base/weftd-process.ts";
-import { openKernel } from "../kernel/mod.ts";
-import { hostPaths, type Say } from "./model.ts";
-import { unmountBelow } from "./mounts.ts";
 import {
-  allProcesses,
+  claimDockerNames,
+  dockerSocket,
+  hasDockerNames,
+  isSocketFree,
+  linkDataRoot,
+  needsClaim,
+} from "./docker-names.ts";
+import { isDockerInstalled } from "./docker-package.ts";
+import { readEnvironment } from "./environment.ts";
+import { hostPaths, type Say } from "./model.ts";
+import { refuseOtherEngines } from "./other-engines.ts";
+import {
+  commandOf,
   isAnswering,
-  type ProcessInfo,
   run,
+  signalQuietly,
   startDetached,
   stopProcess,
   untilEnded,
   waitUntilReady,
 } from "./process.ts";
-import { forgetContainers, killContainers, killMentioning } from "./remains.ts";
-import { isService, startService, stopService } from "./systemd.ts";
+import {
+  disableService,
+  isService,
+  listDependents,
+  serviceUnit,
+  startService,
+  startUnits,
+  stopService,
+  tryStopAlone,
+} from "./systemd.ts";
+import { tearDown } from "./teardown.ts";
 
 const whereLogIs = () => (isService() ? "by 'journalctl -u weftd'" : hostPaths.logFile);
 
@@ -36,25 +51,51 @@ export async function hostUp(extraArguments: readonly string[], say: Say, signal
   }
   // Without a running weftd the socket is not tried: it may be systemd's, and a connection would start weftd.
   if (weftdIn(hostPaths.pidFile) !== undefined && (await isAnswering(hostPaths.socket))) {
+    // systemd passes a socket only to a process that it starts.
+    if (isService() && (await needsClaim())) await hostRestart(() => {});
+    else if (isService()) await startUnderSystemd();
     await makeContext();
     say(`weftd is already running: ${hostPaths.socket}`);
     return;
   }
   requirePrograms();
   await refuseOtherEngines(signal);
-  if (isService()) await startService();
-  else await startHere([launcher, ...ownArguments, ...extraArguments]);
+  const socketArguments = isService() ? [] : await dockerSocketArguments(extraArguments);
+  if (isService()) await startUnderSystemd();
+  else await startHere([launcher, ...ownArguments, ...socketArguments, ...extraArguments]);
   await makeContext();
   say(`weftd is up. Socket ${hostPaths.socket}, log ${whereLogIs()}`);
-  say("Use it with:  docker --context weft ps    or    docker context use weft");
+  if (hasDockerNames() || socketArguments.length > 0) say("Use it with:  docker ps");
+  else say("Use it with:  docker --context weft ps    or    docker context use weft");
+}
+
+async function startUnderSystemd(): Promise<void> {
+  if (await needsClaim()) await claimDockerNames();
+  // Containers that start with weftd may mount paths below the link. Only a running weftd knows its data root.
+  linkDataRoot(undefined);
+  await startService();
+  if (weftdIn(hostPaths.pidFile) === undefined) {
+    const help = "see 'systemctl status weftd'; if 'weft take-over --back' was interrupted, run it again";
+    throw new EngineError("unavailable", `systemd has not started weftd: ${help}`);
+  }
+  linkDataRoot(await askDataRoot());
+}
+
+/** The flags that make a weftd without systemd serve Docker's socket too, where nobody else has it. */
+async function dockerSocketArguments(given: readonly string[]): Promise<readonly string[]> {
+  const isGiven = given.some((word) => word.endsWith(dockerSocket));
+  return isGiven || isDockerInstalled() || !(await isSocketFree()) ? [] : ["-H", `unix://${dockerSocket}`];
+}
+
+/** The data root of the running weftd; undefined if an authorization plugin refuses the request. */
+async function askDataRoot(): Promise<string | undefined> {
+  const info = ["docker", "-H", `unix://${hostPaths.socket}`, "info", "--format", "{{.DockerRootDir}}"];
+  return (await run(info).catch(() => "")).trim() || undefined;
 }
 
 /** Checks the programs that weftd needs. A checkout's launcher and the Debian package install them; npm does not. */
 export function requirePrograms(): void {
-  const folders = (process.env["PATH"] ?? "").split(":");
-  const missing = ["containerd", "runc", "nft", "ip", "docker"].filter(
-    (name) => !folders.some((folder) => existsSync(`${folder}/${name}`)),
-  );
+  const missing = ["containerd", "runc", "nft", "ip", "docker"].filter((name) => findProgram(name) === undefined);
   if (missing.length === 0) return;
   throw new EngineError(
     "unavailable",
@@ -68,7 +109,7 @@ const ownArguments = [
 ];
 
 async function startHere(command: readonly string[]): Promise<void> {
-  const process = startDetached(command, hostPaths.logFile);
+  const process = startDetached(command, hostPaths.logFile, readEnvironment());
   await waitUntilReady({ ...hostPaths, timeoutMs: 60_000, process });
 }
 
@@ -77,50 +118,64 @@ export async function hostRestart(say: Say): Promise<void> {
   const pid = weftdIn(hostPaths.pidFile);
   if (pid === undefined)
     throw new EngineError("not-found", "cannot restart weftd: it is not running; start it with 'weft up'");
-  const command = (await allProcesses()).find((process) => process.pid === pid)?.command ?? [];
-  const flags = command.slice(command.findIndex((word) => isWeftd([word])) + 1);
-  // This signal ends weftd without stopping containers (daemon/main.ts).
-  process.kill(pid, "SIGUSR2");
-  await untilEnded(pid);
-  if (isService()) await startService();
-  else await startHere([launcher, ...flags]);
+  if (isService()) {
+    await restartUnderSystemd(pid);
+  } else {
+    const command = commandOf(pid);
+    process.kill(pid, keepContainers);
+    await untilEnded(pid);
+    await startHere([launcher, ...command.slice(command.findIndex((word) => isWeftd([word])) + 1)]);
+  }
   say("weftd has restarted; containers kept running");
 }
 
-/** Stops weftd. With `everything`, services' tasks are stopped too, and Weft's links and rules are removed. */
+/** This signal ends weftd without stopping containers (daemon/main.ts). */
+const keepContainers = "SIGUSR2";
+
+/** Stops and starts the unit. A restart by systemd would also restart the units that require Docker. */
+async function restartUnderSystemd(pid: number): Promise<void> {
+  const dependents = await listDependents([serviceUnit]);
+  // weftd must not end before systemd has the job, which would otherwise stop its successor with all containers.
+  // systemd lets it continue when it sends its own signal.
+  process.kill(pid, "SIGSTOP");
+  try {
+    process.kill(pid, keepContainers);
+    await tryStopAlone([serviceUnit]);
+  } finally {
+    signalQuietly(pid, "SIGCONT");
+  }
+  await untilEnded(pid);
+  await startUnderSystemd();
+  await startUnits(dependents);
+}
+
+export interface DownOptions {
+  /** Whether services' tasks are stopped too, and Weft's links and rules are removed. */
+  readonly everything: boolean;
+  /** Whether the units that require Docker stay active, because another engine follows. */
+  readonly keepsDependents?: boolean;
+}
+
+/** Stops weftd, now and for the next boots. */
 export async function hostDown(
-  { everything }: { readonly everything: boolean },
+  { everything, keepsDependents }: DownOptions,
   say: Say,
   signal: AbortSignal,
 ): Promise<void> {
   const pid = weftdIn(hostPaths.pidFile);
-  if (isService()) await stopService();
-  // There is no time limit, because weftd knows how long its containers may take.
-  else if (pid !== undefined) await stopProcess(pid, Number.POSITIVE_INFINITY);
-  if (everything) await removeWhatRuns(signal);
+  // After this signal weftd stops every container at its end, each with its own signal and grace period.
+  if (everything && pid !== undefined) signalQuietly(pid, "SIGPWR");
+  if (isService()) {
+    await stopService({ keepsDependents: keepsDependents === true });
+    await disableService();
+  } else if (pid !== undefined) {
+    // There is no time limit, because weftd knows how long its containers may take.
+    await stopProcess(pid, Number.POSITIVE_INFINITY);
+  }
+  if (everything) await tearDown(signal);
   await run(["docker", "context", "rm", "-f", "weft"]).catch(() => "");
   if (pid === undefined && !everything) say("weftd is not running on this host");
   else say("weftd has stopped; images, volumes and networks are kept in /var/lib/weft");
-}
-
-async function removeWhatRuns(signal: AbortSignal): Promise<void> {
-  await killContainers(hostPaths);
-  await killMentioning(`${hostPaths.execRoot}/`);
-  forgetContainers(hostPaths);
-  await unmountBelow(hostPaths.execRoot);
-  // This is for volumes that are mounted. The data root itself may be a mounted disk, which stays.
-  for (const place of globSync(`${hostPaths.dataRoot}/volumes/*/_data`)) await unmountBelow(place);
-  removeUnusedCgroups(cgroupParentOf(hostPaths.execRoot));
-  await using kernel = await openKernel({ log: silentLog }, signal);
-  await kernel.sweep(`${hostPaths.execRoot}/netns`, signal);
-  // This room is imported only here, because it is large and other commands do not need it.
-  const { giveForwardingBack, removeForwardRule } = await import("../network/mod.ts");
-  giveForwardingBack(hostPaths.execRoot);
-  await removeForwardRule({ chains: kernel.foreignChains, log: silentLog }, signal);
-  // The administrator's table is removed only if it is empty.
-  const userTable = ["table", "inet", "user-weft"];
-  const rules = await run(["nft", "list", ...userTable]).catch(() => undefined);
-  if (rules !== undefined && rules.trim().split("\n").length === 5) await run(["nft", "delete", ...userTable]);
 }
 
 export async function hostStatus(say: Say): Promise<"answers" | "silent" | "stopped"> {
@@ -150,45 +205,4 @@ async function makeContext(): Promise<void> {
     "--docker",
     `host=unix://${hostPaths.socket}`,
   ]);
-}
-
-/** Refuses to start beside another engine, because only one can use 2377/tcp, 4789/udp and the bridge's name. */
-async function refuseOtherEngines(signal: AbortSignal): Promise<void> {
-  const manager = await tcpListener(2377);
-  if (manager !== undefined) throw inTheWay("port 2377/tcp", manager);
-  const vxlan = (await udpSocketExists(4789)) ? await engineName() : undefined;
-  if (vxlan !== undefined) throw inTheWay("port 4789/udp", vxlan);
-  await using kernel = await openKernel({ log: silentLog }, signal);
-  const bridge = kernel.links("host").find((link) => link.name === hostPaths.bridge);
-  if (bridge !== undefined && !bridge.isOurs) throw inTheWay(`the bridge ${hostPaths.bridge}`, await engineName());
-}
-
-function inTheWay(what: string, owner: string): EngineError {
-  return new EngineError(
-    "conflict",
-    `cannot start weftd: ${what} is in use by ${owner}; stop that first, or try Weft in a lab with './weft demo'`,
-  );
-}
-
-/** The process that listens on a TCP port, described for a person. */
-async function tcpListener(port: number): Promise<string | undefined> {
-  const sockets = (await readSockets("tcp")).filter(({ local, isWaiting }) => isWaiting && local.port === port);
-  if (sockets.length === 0) return undefined;
-  const pid = await findHolder(sockets);
-  const holder = (await allProcesses()).find((one) => one.pid === pid);
-  return holder === undefined ? "another process" : nameOf(holder);
-}
-
-/** Whether a UDP port is in use. The kernel owns the socket of VXLAN, so it has a port but no process. */
-async function udpSocketExists(port: number): Promise<boolean> {
-  return (await readSockets("udp")).some(({ local }) => local.port === port);
-}
-
-async function engineName(): Promise<string> {
-  const engine = (await allProcesses()).find(({ command }) => isWeftd(command) || command[0]?.endsWith("dockerd"));
-  return engine === undefined ? "another program on this host" : nameOf(engine);
-}
-
-function nameOf({ pid, command }: ProcessInfo): string {
-  return `${isWeftd(command) ? "weftd" : command[0]} (process ${pid})`;
 }

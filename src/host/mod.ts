@@ -3,19 +3,35 @@
  * take-over use its functions for processes and mounts. The daemon never imports this module.
  */
 export { hostDown, hostRestart, hostStatus, hostUp, requirePrograms } from "./daemon.ts";
+export { dockerRoot, releaseDockerNames, takeOverDropIn, unlinkDataRoot } from "./docker-names.ts";
+export { disablePurgeScript, isDockerInstalled, purgeScript, restorePurgeScript } from "./docker-package.ts";
+export { parseEnvironment, readEnvironment, type Variables, writeEnvironment } from "./environment.ts";
+export { isPresent, linkTarget } from "./files.ts";
 export { hostPaths, type Say } from "./model.ts";
 export { unmountBelow } from "./mounts.ts";
 export {
-  isAlive,
+  allProcesses,
+  commandOf,
   isAnswering,
   killWhile,
   processesInNamespace,
-  processesMentioning,
   run,
   signalQuietly,
   startDetached,
   stopProcess,
   waitUntilReady,
 } from "./process.ts";
-export { forgetContainers, killContainers, killMentioning } from "./remains.ts";
-export { isService } from "./systemd.ts";
+export { findRemains, forgetContainers, killRemains } from "./remains.ts";
+export {
+  blockStart,
+  hasSystemd,
+  isService,
+  listDependents,
+  serviceUnit,
+  setDropIns,
+  showProperty,
+  startUnits,
+  stopAlone,
+  systemctl,
+  weftUnits,
+} from "./systemd.ts";

@@ -8,5 +8,6 @@ export const hostPaths = {
   execRoot: "/run/weft/exec",
   dataRoot: "/var/lib/weft",
   logFile: "/var/log/weft/weftd.log",
+  environmentFile: "/etc/weft/environment",
   bridge: "docker0",
 } as const;

@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readFileSync, statSync } from "node:fs";
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { request } from "node:http";
 import { dirname } from "node:path";
@@ -135,22 +135,15 @@ export interface ProcessInfo {
   readonly command: readonly string[];
 }
 
-/** Finds every process whose command line mentions `text`. */
-export async function processesMentioning(text: string): Promise<readonly ProcessInfo[]> {
-  return (await allProcesses()).filter(
-    (info) => info.pid !== process.pid && info.command.some((word) => word.includes(text)),
-  );
-}
-
 export async function allProcesses(): Promise<readonly ProcessInfo[]> {
   return (await readdir("/proc"))
     .filter((name) => /^\d+$/.test(name))
-    .map((pid) => ({ pid: Number(pid), command: commandOf(pid) }))
+    .map((pid) => ({ pid: Number(pid), command: commandOf(Number(pid)) }))
     .filter((info) => info.command.length > 0);
 }
 
-/** Reading hundreds of these files through the pool of threads would take several times as long. */
-function commandOf(pid: string): readonly string[] {
+/** The command line of a process; empty if it has ended. Hundreds of asynchronous reads would take much longer. */
+export function commandOf(pid: number): readonly string[] {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8")
       .split("\0")
@@ -163,7 +156,6 @@ function commandOf(pid: string): readonly string[] {
 
 /** Finds the processes in the network namespace that is bound to `path`. */
 export async function processesInNamespace(path: string): Promise<readonly number[]> {
-  const { statSync } = await import("node:fs");
   let wanted: number;
   try {
     wanted = statSync(path).ino;

@@ -1,20 +1,108 @@
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { messageOf } from "../base/errors.ts";
 import { isCheckout } from "../base/installation.ts";
+import { removeIfEmpty } from "./files.ts";
 import { run } from "./process.ts";
 
-const units = ["weftd.socket", "weftd.service"];
+export const serviceUnit = "weftd.service";
+/** The unit for Docker's socket. A condition in it keeps it inactive while Weft does not have Docker's names. */
+export const dockerSocketUnit = "weftd-docker.socket";
+export const weftUnits = ["weftd.socket", dockerSocketUnit, serviceUnit];
+
+export function hasSystemd(): boolean {
+  return existsSync("/run/systemd/system");
+}
 
 /** Whether systemd runs this host's weftd, as the Debian package sets it up. */
 export function isService(): boolean {
-  return !isCheckout && existsSync("/run/systemd/system") && existsSync("/usr/lib/systemd/system/weftd.service");
+  return !isCheckout && hasSystemd() && existsSync(`/usr/lib/systemd/system/${serviceUnit}`);
+}
+
+export function systemctl(...words: readonly string[]): Promise<string> {
+  return run(["systemctl", ...words]);
 }
 
 /** Starts weftd now and at each boot. */
 export async function startService(): Promise<void> {
-  await run(["systemctl", "enable", "--now", ...units]);
+  await systemctl("enable", "--now", ...weftUnits);
 }
 
-/** Stops weftd and disables it for the next boots. */
-export async function stopService(): Promise<void> {
-  await run(["systemctl", "disable", "--now", ...units]);
+export async function stopService({ keepsDependents }: { readonly keepsDependents: boolean }): Promise<void> {
+  if (keepsDependents) await stopAlone(weftUnits);
+  else await systemctl("stop", ...weftUnits);
+}
+
+export async function disableService(): Promise<void> {
+  await systemctl("disable", ...weftUnits);
+  // This fails for units that are not loaded any more.
+  await systemctl("reset-failed", ...weftUnits).catch(() => "");
+}
+
+/** Stops units without those that require them, whose `ExecStop` may remove containers. */
+export async function stopAlone(names: readonly string[]): Promise<void> {
+  while (!(await tryStopAlone(names)));
+}
+
+/** Tries `stopAlone` once. Returns false if a start has replaced the job, as that of a unit that requires one of them does. */
+export async function tryStopAlone(names: readonly string[]): Promise<boolean> {
+  try {
+    await systemctl("stop", "--job-mode=ignore-dependencies", "--", ...names);
+    return true;
+  } catch (error) {
+    if (/Job for \S+ canceled/.test(messageOf(error))) return false;
+    throw error;
+  }
+}
+
+/**
+ * Keeps units from being started, until this is undone or the host boots. Unlike a mask, a condition that is never true
+ * leaves the settings by which they are stopped.
+ */
+export async function blockStart(names: readonly string[], isBlocked: boolean): Promise<void> {
+  const paths = names.map((name) => `/run/systemd/system/${name}.d/weft-blocked.conf`);
+  await setDropIns(paths, isBlocked ? "[Unit]\nConditionPathExists=!/\n" : undefined);
+}
+
+/** The active services that need one of these units, or start after it. */
+export async function listDependents(names: readonly string[]): Promise<readonly string[]> {
+  const relations = "RequiredBy,RequisiteOf,BoundBy,ConsistsOf,WantedBy,Before";
+  const related = (await showProperty(relations, names)).filter((name) => name.endsWith(".service"));
+  const others = [...new Set(related)].filter((name) => !names.includes(name) && name !== serviceUnit);
+  if (others.length === 0) return [];
+  const states = await showProperty("ActiveState", others);
+  return others.filter((_, at) => states[at] === "active");
+}
+
+/** The values of a property of units, word by word. */
+export async function showProperty(property: string, names: readonly string[]): Promise<readonly string[]> {
+  const text = await systemctl("show", "--value", `--property=${property}`, "--", ...names);
+  // systemctl quotes a word that has special characters.
+  return Array.from(
+    text.matchAll(/"((?:[^"\\]|\\.)*)"|\S+/g),
+    ([word, quoted]) => quoted?.replace(/\\(.)/g, "$1") ?? word,
+  );
+}
+
+/** Starts the units that have ended meanwhile, without waiting for them. Units that are gone are left out. */
+export async function startUnits(names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    // A unit that restarted in a loop while no engine ran has reached its start limit.
+    await systemctl("reset-failed", "--", name).catch(() => "");
+    await systemctl("start", "--no-block", "--", name).catch(() => "");
+  }
+}
+
+/** Writes drop-in files, or removes them if `text` is undefined. systemd reads them at once. */
+export async function setDropIns(paths: readonly string[], text: string | undefined): Promise<void> {
+  for (const path of paths) {
+    if (text === undefined) {
+      rmSync(path, { force: true });
+      removeIfEmpty(dirname(path));
+    } else {
+      mkdirSync(dirname(path), { recursive: true });
+      writeFileSync(path, text);
+    }
+  }
+  await systemctl("daemon-reload");
 }

@@ -10,6 +10,7 @@ export { type DatagramServer, serveDatagrams } from "./ffi/datagrams.ts";
 export { endProcess } from "./ffi/libc.ts";
 export { endWhenSilent } from "./ffi/silence.ts";
 export { SpareMemory } from "./ffi/spare-memory.ts";
+export { recordedHolder } from "./keeper/holder.ts";
 export { type KeptSockets, openSocketKeeper, type SocketKeeper } from "./keeper/keeper.ts";
 export * from "./kernel.ts";
 export * from "./model.ts";

@@ -7,8 +7,8 @@ import { weftdIn } from "../base/weftd-process.ts";
 import {
   forgetContainers,
   isAnswering,
-  killContainers,
-  killMentioning,
+  killWhile,
+  processesInNamespace,
   type Say,
   signalQuietly,
   startDetached,
@@ -19,7 +19,7 @@ import {
 import { openKernel } from "../kernel/mod.ts";
 import { removeLeg } from "./leg.ts";
 import { environmentLines, hostState, type Lab, type LabHost, labHost, maxHosts, namespacePath } from "./model.ts";
-import { removeNamespace } from "./remains.ts";
+import { killAllOf, removeNamespace } from "./remains.ts";
 import { openSwitch } from "./switch.ts";
 import { loadToolbox } from "./toolbox.ts";
 
@@ -98,9 +98,10 @@ export async function labDown(lab: Lab, say: Say): Promise<void> {
   for (const host of hosts) say(`${host.hostname}: stopping`);
   await runAll("cannot take the lab down", [
     () => Promise.all(hosts.map((host) => stopHost(host))).then(() => {}),
-    () => killMentioning(`${lab.runDirectory}/`),
-    () => killMentioning(`${lab.dataDirectory}/`),
-    () => Promise.all(hosts.map((host) => killContainers(host))).then(() => {}),
+    async () => {
+      for (const host of hosts) await killAllOf(host);
+    },
+    () => killWhile(() => processesInNamespace(namespacePath(lab.switchNamespace))),
     async () => {
       for (const host of hosts) forgetContainers(host);
     },

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { cgroupParentOf, processesInCgroups } from "../base/cgroup.ts";
 import { messageOf } from "../base/errors.ts";
-import { killWhile, processesInNamespace, processesMentioning, run, signalQuietly, unmountBelow } from "../host/mod.ts";
+import { weftdIn } from "../base/weftd-process.ts";
+import { findRemains, killWhile, processesInNamespace, run, signalQuietly, unmountBelow } from "../host/mod.ts";
 import { type LabHost, namespacePath } from "./model.ts";
 
 /**
@@ -15,21 +15,20 @@ import { type LabHost, namespacePath } from "./model.ts";
  * react to another's end.
  */
 export async function killAllOf(host: LabHost): Promise<void> {
-  const directory = `${host.execRoot}/`;
-  const look = async () => [
+  const find = async () => [
     ...new Set([
-      ...(await processesMentioning(directory)).map(({ pid }) => pid),
       ...(await processesInNamespace(namespacePath(host.namespace))),
-      ...processesInCgroups(cgroupParentOf(host.execRoot)),
+      ...(await findRemains(host)),
+      ...[weftdIn(host.pidFile)].filter((pid) => pid !== undefined),
     ]),
   ];
   const stopped = new Set<number>();
   // The search is repeated, because a process that was not stopped yet may have started another.
-  for (let found = await look(); found.some((pid) => !stopped.has(pid)); found = await look()) {
+  for (let found = await find(); found.some((pid) => !stopped.has(pid)); found = await find()) {
     for (const pid of found) signalQuietly(pid, "SIGSTOP");
     for (const pid of found) stopped.add(pid);
   }
-  await killWhile(look);
+  await killWhile(find);
 }
 
 /** Removes a namespace with its processes, links and rules. */

@@ -1,9 +1,22 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
-import { hostPaths, isAnswering, type Say } from "../host/mod.ts";
+import { weftdIn } from "../base/weftd-process.ts";
+import {
+  hostPaths,
+  isAnswering,
+  isDockerInstalled,
+  isService,
+  listDependents,
+  restorePurgeScript,
+  type Say,
+  serviceUnit,
+  startUnits,
+  writeEnvironment,
+} from "../host/mod.ts";
 import { integer, text, textMap, texts } from "../wire/json/go-fields.ts";
 import { parts } from "./all-parts.ts";
+import { movedRoot, returnRoot } from "./docker-root.ts";
 import { askDockerd, findDockerd } from "./dockerd.ts";
 import { readContainers, readImages, readNetworks, readVolumes } from "./formats/docker-files.ts";
 import { toldUnlockKey } from "./host.ts";
@@ -11,7 +24,7 @@ import { type Note, readNote, writeNote } from "./note.ts";
 import { dockerService, stopWeftd } from "./service.ts";
 
 const { dataRoot, socket } = hostPaths;
-const dockerPatienceMs = 120_000;
+const dockerTimeoutMs = 120_000;
 
 /**
  * Goes back to Docker, which has everything as it was, and the newest files of containers and volumes. Can be repeated
@@ -27,9 +40,13 @@ export async function goBack({ leave }: { readonly leave: boolean }, say: Say, s
     const text = "cannot go back to Docker: after 'weft take-over --finish' its files are Weft's";
     throw new EngineError("conflict", text);
   }
-  const isUp = await isAnswering(socket);
-  const made = isUp ? await madeSince(note, signal) : [];
-  if (made.length > 0 && !leave) {
+  if (!isDockerInstalled()) {
+    throw new EngineError("conflict", "cannot go back to Docker: dockerd is not installed; install its package first");
+  }
+  // Without a running weftd the socket is not tried: it may be systemd's, and a connection would start weftd.
+  const isUp = weftdIn(hostPaths.pidFile) !== undefined && (await isAnswering(socket));
+  const made = isUp && !leave ? await madeSince(note, signal) : [];
+  if (made.length > 0) {
     const what = `Docker does not know ${made.join(", ")}, made since the take-over`;
     const help = "with --leave it goes back without them; their files stay in /var/lib/weft until the next take-over";
     throw new EngineError("conflict", `cannot go back to Docker yet: ${what}; ${help}`);
@@ -37,15 +54,28 @@ export async function goBack({ leave }: { readonly leave: boolean }, say: Say, s
   const ran = isUp
     ? (await listContainers(signal)).filter(({ State }) => State === "running").map(({ Id }) => Id)
     : note.ran;
+  const units = isUp && isService() ? await listDependents([serviceUnit]) : note.units;
   // If this is interrupted, the next attempt knows what ran.
-  await writeNote(dataRoot, { ...note, phase: "begun", ran });
+  const returning: Note = { ...note, phase: "returning", ran, units: [...units] };
+  await writeNote(dataRoot, returning);
   signal.throwIfAborted();
   say("Stopping Weft and its containers");
-  await stopWeftd();
+  await stopWeftd(async () => {
+    if (note.dockerRoot === movedRoot) await returnRoot();
+  });
+  await restorePurgeScript();
   say("Starting Docker");
   await startDocker(note, ran, say);
-  await writeNote(dataRoot, { ...note, phase: "back", ran });
+  await startUnits(units);
+  writeEnvironment({});
+  await writeNote(dataRoot, { ...returning, phase: "back" });
   say("Docker runs again. Weft's own data stays in /var/lib/weft until the next take-over.");
+}
+
+/** Whether this host runs on Docker's files, and Docker is still there to use them again. */
+export function canGoBack(): boolean {
+  const note = readNote(dataRoot);
+  return note !== undefined && !["back", "finishing", "finished"].includes(note.phase) && isDockerInstalled();
 }
 
 /** Starts dockerd, and those containers that ran but have no restart policy. */
@@ -55,7 +85,7 @@ async function startDocker(note: Note, ran: readonly string[], say: Say): Promis
   const service = dockerService(dockerd);
   await service.atBoot(true);
   if (dockerd.pid === undefined) await service.start();
-  for (const end = Date.now() + dockerPatienceMs; !(await isAnswering(dockerd.socket)); await sleep(50)) {
+  for (const end = Date.now() + dockerTimeoutMs; !(await isAnswering(dockerd.socket)); await sleep(50)) {
     if (Date.now() > end)
       throw new EngineError("unavailable", `dockerd does not answer on ${dockerd.socket}: see its log`);
   }

@@ -12,6 +12,7 @@ import { hostPaths, requirePrograms, run } from "../host/mod.ts";
 import { findPlugin, pluginDirectories, predefinedNames } from "../network/mod.ts";
 import { text, texts } from "../wire/json/go-fields.ts";
 import { parts } from "./all-parts.ts";
+import { checkInstallation } from "./check-installation.ts";
 import { inherit } from "./dockerd.ts";
 import { readManagedPlugins } from "./formats/docker-files.ts";
 import { type Facts, hasOwnState, remappedUsers } from "./host.ts";
@@ -35,6 +36,7 @@ export async function checkHost(facts: Facts, signal: AbortSignal): Promise<read
     ...(told === undefined ? [] : settings(told)),
     ...readManagedPlugins(docker.root).map(managedPlugin),
     ...things(facts),
+    ...(await checkInstallation(facts)),
     ...(await userRules()),
   ];
   const others = await Promise.all(parts.map((part) => part.check(docker, signal)));

@@ -4,6 +4,7 @@ import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { parseForeignJson } from "../base/json.ts";
 import { dockerdIn } from "../base/weftd-process.ts";
+import { commandOf } from "../host/mod.ts";
 import { flag, text, texts } from "../wire/json/go-fields.ts";
 
 /** The settings of dockerd that say where things are, and those that its containers follow at each start. */
@@ -63,12 +64,6 @@ export function findDockerd(command: readonly string[] = []): Dockerd {
     config,
     settings: read,
   };
-}
-
-function commandOf(pid: number): readonly string[] {
-  return readFileSync(`/proc/${pid}/cmdline`, "utf8")
-    .split("\0")
-    .filter((word) => word !== "");
 }
 
 function readConfig(path: string): ConfigFile {

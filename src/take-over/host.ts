@@ -10,9 +10,10 @@ import { hostPaths } from "../host/mod.ts";
 import { openSqliteStore } from "../store/mod.ts";
 import { text } from "../wire/json/go-fields.ts";
 import type { ContainerContext } from "./containers.ts";
+import { isRootMoved, movedRoot } from "./docker-root.ts";
 import { askDockerd, type Dockerd, findDockerd } from "./dockerd.ts";
 import { readContainers } from "./formats/docker-files.ts";
-import { type Note, readNote } from "./note.ts";
+import { isInterrupted, type Note, readNote } from "./note.ts";
 import type { DockerHost } from "./parts.ts";
 import { type Converted, convertAll } from "./state.ts";
 
@@ -34,6 +35,7 @@ export const remappedUsers =
 /** `unlockKey` opens a locked swarm if dockerd does not run. A running one tells it. */
 export async function gatherFacts(unlockKey: Secret<string> | undefined, signal: AbortSignal): Promise<Facts> {
   const note = readNote(dataRoot);
+  refuseRepeat(note);
   const dockerd = findDockerd(note?.dockerd);
   if (!existsSync(join(dockerd.dataRoot, "containers"))) {
     // With userns-remap everything is in a directory that is named after the ids of the containers' root.
@@ -56,11 +58,25 @@ export async function gatherFacts(unlockKey: Secret<string> | undefined, signal:
   return { dockerd, docker, note, ran: await listRunning(docker.root, note), converted };
 }
 
+/** Refuses to read Docker's files while Weft has them. */
+function refuseRepeat(note: Note | undefined): void {
+  const refuse = (text: string) => new EngineError("conflict", text);
+  if (note?.phase === "returning")
+    throw refuse("the way back to Docker was interrupted: run 'weft take-over --back' again");
+  if (note !== undefined && ["done", "finishing", "finished"].includes(note.phase)) {
+    throw refuse("this host is taken over already: start weftd with 'weft up'");
+  }
+  if (!isRootMoved()) return;
+  if (note?.phase === "switched")
+    throw refuse("a take-over was interrupted: stop dockerd if it runs, and run 'weft take-over' again");
+  throw refuse(`cannot take over this host: ${movedRoot} has the data of an earlier take-over; move it away first`);
+}
+
 /** The containers that run now, and those that ran before an earlier attempt was interrupted. */
 export async function listRunning(root: string, note: Note | undefined): Promise<readonly string[]> {
   const { containers } = await readContainers(root);
   const running = containers.filter(({ file }) => file.State.Running && !file.Managed).map(({ file }) => file.ID);
-  return [...new Set([...running, ...(note?.phase === "begun" ? note.ran : [])])];
+  return [...new Set([...running, ...(isInterrupted(note) ? note.ran : [])])];
 }
 
 const unlockKeyAnswer = z.object({ UnlockKey: text });

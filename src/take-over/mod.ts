@@ -1,8 +1,8 @@
 /**
  * Takes over a host of Docker with all that it has: images and files by links, records with their ids. dockerd's own
- * data stays as it is, so the way back is to start dockerd again.
+ * files keep their format, so that dockerd can use them again.
  */
-export { goBack } from "./back.ts";
+export { canGoBack, goBack } from "./back.ts";
 export { finish } from "./finish.ts";
 export type { DockerHost, Finding, NewState, Part } from "./parts.ts";
 export { checkTakeOver, formatReport, type TakeOverReport } from "./report.ts";

@@ -5,17 +5,21 @@ import { syncFileSystem } from "../kernel/files/mod.ts";
 
 /**
  * - `begun`: dockerd was asked to stop, or will be
+ * - `switched`: dockerd is disabled and Weft's state is complete, but weftd may not have started
  * - `done`: weftd has Docker's state
- * - `back`: dockerd runs again
+ * - `returning`, `back`: Docker gets its files back, and dockerd runs again
  * - `finishing`, `finished`: Docker's files become Weft's, so there is no way back
  */
 const note = z.object({
-  phase: z.enum(["begun", "done", "back", "finishing", "finished"]),
+  phase: z.enum(["begun", "switched", "done", "returning", "back", "finishing", "finished"]),
   /** The containers that ran before dockerd was stopped. */
   ran: z.array(z.string()),
   /** The command line of dockerd. */
   dockerd: z.array(z.string()),
+  /** The path by which Weft's links reach Docker's data root. */
   dockerRoot: z.string(),
+  /** The systemd services that need the engine, and were active before it was stopped. */
+  units: z.array(z.string()).default([]),
   /** While `finishing`: links in Weft's data root, and what they led to. */
   moves: z.array(z.object({ from: z.string(), to: z.string() })).default([]),
 });
@@ -38,4 +42,9 @@ export async function writeNote(dataRoot: string, value: Note): Promise<void> {
   writeFileSync(`${path}.new`, JSON.stringify(value), { mode: 0o600 });
   renameSync(`${path}.new`, path);
   await syncFileSystem(dataRoot);
+}
+
+/** Whether a take-over has begun and did not reach its end. */
+export function isInterrupted(found: Note | undefined): found is Note {
+  return found?.phase === "begun" || found?.phase === "switched";
 }

@@ -1,12 +1,31 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { EngineError } from "../base/errors.ts";
-import { hostDown, hostUp, isService, run, type Say, startDetached, stopProcess } from "../host/mod.ts";
+import {
+  blockStart,
+  hasSystemd,
+  hostDown,
+  hostUp,
+  isService,
+  listDependents,
+  readEnvironment,
+  releaseDockerNames,
+  type Say,
+  setDropIns,
+  startDetached,
+  stopAlone,
+  stopProcess,
+  systemctl,
+  takeOverDropIn,
+  weftUnits,
+} from "../host/mod.ts";
 import { type Dockerd, inherit } from "./dockerd.ts";
 
 /** Starts and stops this host's dockerd. */
 export interface DockerService {
-  /** Resolves when dockerd and its containers have ended. */
+  /** The active systemd services that need dockerd. */
+  dependents(): Promise<readonly string[]>;
+  /** Resolves when dockerd and its containers have ended. The services that need it are not stopped. */
   stop(): Promise<void>;
   /** Decides whether it starts at the next boots. */
   atBoot(starts: boolean): Promise<void>;
@@ -16,7 +35,7 @@ export interface DockerService {
 /** The service that runs a dockerd: a unit of systemd, or nobody. Then only its process counts. */
 export function dockerService(dockerd: Pick<Dockerd, "pid" | "command">): DockerService {
   const unit = dockerd.pid === undefined ? "docker.service" : unitOf(dockerd.pid);
-  return existsSync("/run/systemd/system") && unit !== undefined ? systemdService(unit) : processService(dockerd);
+  return hasSystemd() && unit !== undefined ? systemdService(unit) : processService(dockerd);
 }
 
 /** The unit that runs a process. The name of its control group says it. */
@@ -26,20 +45,30 @@ function unitOf(pid: number): string | undefined {
 
 function systemdService(unit: string): DockerService {
   const socket = unit.replace(/\.service$/, ".socket");
-  const systemctl = async (act: string) => {
-    const known = await run(["systemctl", "list-unit-files", "--no-legend", socket]).catch(() => "");
-    // The socket would start dockerd again, so both go together.
-    await run(["systemctl", act, ...(known.trim() === "" ? [] : [socket]), unit]);
+  /** The socket would start dockerd again, so both go together. */
+  const both = async () => {
+    const known = await systemctl("list-unit-files", "--no-legend", socket).catch(() => "");
+    return [...(known.trim() === "" ? [] : [socket]), unit];
   };
   return {
-    stop: () => systemctl("stop"),
-    async atBoot(starts) {
-      if (starts) await systemctl("unmask");
-      await systemctl(starts ? "enable" : "disable");
-      // A dockerd beside weftd would use the same files. A unit in /etc cannot be masked, and is only disabled.
-      if (!starts) await systemctl("mask").catch(() => {});
+    dependents: async () => listDependents(await both()),
+    async stop() {
+      // A service that requires dockerd and restarts would start it again.
+      await blockStart([socket, unit], true);
+      await stopAlone(await both());
     },
-    start: () => systemctl("start"),
+    async atBoot(starts) {
+      const units = await both();
+      if (starts) await systemctl("unmask", ...units);
+      await systemctl(starts ? "enable" : "disable", ...units);
+      // A dockerd beside weftd would use the same files. A unit in /etc cannot be masked, and is only disabled.
+      if (!starts) await systemctl("mask", ...units).catch(() => {});
+      await blockStart([socket, unit], false);
+      await systemctl("reset-failed", ...units).catch(() => {});
+    },
+    async start() {
+      await systemctl("start", ...(await both()));
+    },
   };
 }
 
@@ -47,6 +76,7 @@ const dockerLog = "/var/log/docker.log";
 
 function processService({ pid, command }: Pick<Dockerd, "pid" | "command">): DockerService {
   return {
+    dependents: async () => [],
     async stop() {
       // There is no time limit, because dockerd knows how long its containers may take.
       if (pid !== undefined) await stopProcess(pid, Number.POSITIVE_INFINITY);
@@ -59,34 +89,10 @@ function processService({ pid, command }: Pick<Dockerd, "pid" | "command">): Doc
           "cannot start dockerd, because it is not known how it was started: do it yourself",
         );
       }
-      startDetached(command, dockerLog);
+      startDetached(command, dockerLog, readEnvironment());
     },
   };
 }
-
-/**
- * systemd holds Docker's socket as it did before, so that containers with that socket keep it when weftd restarts. It
- * belongs to Docker's group.
- */
-const units: Readonly<Record<string, (flags: readonly string[]) => string>> = {
-  "/etc/systemd/system/weftd-docker.socket": () => `[Unit]
-Description=Docker's socket, served by Weft
-
-[Socket]
-ListenStream=/run/docker.sock
-SocketMode=0660
-SocketUser=root
-SocketGroup=docker
-Service=weftd.service
-
-[Install]
-WantedBy=sockets.target
-`,
-  "/etc/systemd/system/weftd.service.d/take-over.conf": (flags) => `[Service]
-Sockets=weftd.socket weftd-docker.socket
-Environment=${quoted(`WEFTD_TAKEN_OVER=${flags.map(quoted).join(" ")}`).replaceAll("%", "%%")}
-`,
-};
 
 /** Quotes a word for systemd. */
 function quoted(word: string): string {
@@ -110,20 +116,22 @@ export async function startWeftd(dockerd: Dockerd, say: Say): Promise<void> {
     say(`No service manager starts Weft here. After each boot, run: weft up ${all.join(" ")}`);
     return;
   }
-  for (const [path, text] of Object.entries(units)) {
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text(flags));
-  }
-  await run(["systemctl", "daemon-reload"]);
-  await run(["systemctl", "enable", "--now", "weftd-docker.socket"]);
+  const variable = quoted(`WEFTD_TAKEN_OVER=${flags.map(quoted).join(" ")}`).replaceAll("%", "%%");
+  await setDropIns([takeOverDropIn], `[Service]\nEnvironment=${variable}\n`);
   await hostUp([], () => {}, signal);
 }
 
-/** Stops weftd with its containers, and leaves Docker's socket to dockerd. */
-export async function stopWeftd(): Promise<void> {
-  await hostDown({ everything: true }, () => {}, new AbortController().signal);
-  if (!isService() || !Object.keys(units).some(existsSync)) return;
-  await run(["systemctl", "disable", "--now", "weftd-docker.socket"]);
-  for (const path of Object.keys(units)) rmSync(path, { force: true });
-  await run(["systemctl", "daemon-reload"]);
+/**
+ * Stops weftd with its containers, and leaves Docker's socket and units to dockerd. `returnFiles` runs while neither
+ * engine can be started.
+ */
+export async function stopWeftd(returnFiles: () => Promise<void>): Promise<void> {
+  // A service that requires the engine and restarts would start weftd again.
+  if (isService()) await blockStart(weftUnits, true);
+  await hostDown({ everything: true, keepsDependents: true }, () => {}, new AbortController().signal);
+  await returnFiles();
+  if (!isService()) return;
+  await setDropIns([takeOverDropIn], undefined);
+  await releaseDockerNames();
+  await blockStart(weftUnits, false);
 }

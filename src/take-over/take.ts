@@ -6,16 +6,18 @@ import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { type Log, openLog } from "../base/log.ts";
 import type { Secret } from "../base/secret.ts";
-import { hostPaths, type Say } from "../host/mod.ts";
+import { disablePurgeScript, hostPaths, purgeScript, type Say, startUnits, writeEnvironment } from "../host/mod.ts";
 import { engineId, sealKey } from "../store/mod.ts";
 import { flag } from "../wire/json/go-fields.ts";
 import { checkHost } from "./check.ts";
-import { askDockerd } from "./dockerd.ts";
+import { movedRoot, moveRoot, moveVolumes, stablePathOf } from "./docker-root.ts";
+import { askDockerd, findDockerd } from "./dockerd.ts";
+import { inheritedEnvironment } from "./environment.ts";
 import { readNetworks, writtenLayerOf } from "./formats/docker-files.ts";
 import { contextOf, type Facts, gatherFacts, listRunning } from "./host.ts";
 import { endLeftovers, removeLeftovers, removeNamespaces } from "./leftovers.ts";
 import { Links } from "./links.ts";
-import { type Note, writeNote } from "./note.ts";
+import { isInterrupted, type Note, readNote, writeNote } from "./note.ts";
 import { dockerService, startWeftd } from "./service.ts";
 import { type Converted, convertAll, markContainer, writeState } from "./state.ts";
 
@@ -35,58 +37,84 @@ export interface TakeOverOptions {
  */
 export async function takeOver({ leave, unlockKey }: TakeOverOptions, say: Say, signal: AbortSignal): Promise<void> {
   const log = openLog(() => "warn", "text");
-  const facts = await gatherFacts(unlockKey, signal);
-  if (["done", "finishing", "finished"].includes(facts.note?.phase ?? "")) {
-    const text = "this host is taken over already: start weftd with 'weft up'";
-    throw new EngineError("conflict", text);
+  const earlier = readNote(dataRoot);
+  // If dockerd runs again, the state that was prepared is out of date.
+  if (earlier?.phase === "switched" && findDockerd(earlier.dockerd).pid === undefined) {
+    await explained(() => startWeft(earlier, say));
+    say("Weft answers, and starts what ran");
+    return;
   }
+  const facts = await gatherFacts(unlockKey, signal);
   const findings = await checkHost(facts, signal);
   const stops = findings.filter(({ kind }) => kind === "stops" || (kind === "stays" && !leave));
   if (stops.length > 0) {
     const help = stops.every(({ kind }) => kind === "stays") ? "; with --leave the rest is taken over without it" : "";
     throw new EngineError("conflict", `cannot take over this host: ${stops.map(({ text }) => text).join("; ")}${help}`);
   }
-  const { dockerd, docker, converted } = facts;
+  const { dockerd, converted } = facts;
+  const root = stablePathOf(facts.docker.root);
+  const service = dockerService(dockerd);
   const began = performance.now();
   const identity = await prepareDataRoot(facts);
-  await using links = await Links.open({ root: docker.root, engineId: identity.engineId, log }, signal);
+  await using links = await Links.open({ root, engineId: identity.engineId, log }, signal);
   await links.bring(converted, signal);
   const brought = `images: ${converted.images.length}, containers: ${converted.containers.length}`;
   say(`Prepared in ${since(began)}, while Docker runs (${brought})`);
 
   // Preparing may have taken a while.
-  const ran = await listRunning(docker.root, facts.note);
+  const ran = await listRunning(root, facts.note);
   const note: Note = {
     phase: "begun",
     ran: [...ran],
     dockerd: [...dockerd.command],
-    dockerRoot: docker.root,
+    dockerRoot: root,
+    units: [...new Set([...(await service.dependents()), ...(isInterrupted(facts.note) ? facts.note.units : [])])],
     moves: [],
   };
+  if (dockerd.pid !== undefined) writeEnvironment(await inheritedEnvironment(dockerd.pid));
   await writeNote(dataRoot, note);
   crashPoint("take-over.begun");
   signal.throwIfAborted();
   const stopping = performance.now();
-  try {
+  await explained(async () => {
     say("Stopping Docker and its containers");
-    const service = dockerService(dockerd);
     await endContainers(facts, ran);
     await service.stop();
     say(`Docker has stopped after ${since(stopping)}; starting Weft`);
     crashPoint("take-over.stopped");
-    await bringRest({ ...facts, ran }, { sealKey: identity.sealKey, links, log });
+    await bringRest({ ...facts, ran }, { root, sealKey: identity.sealKey, links, log });
     await links[Symbol.asyncDispose]();
     await service.atBoot(false);
+    await writeNote(dataRoot, { ...note, phase: "switched" });
     crashPoint("take-over.switched");
-    await startWeftd(dockerd, say);
-    await writeNote(dataRoot, { ...note, phase: "done" });
+    await startWeft(note, say);
+  });
+  say(
+    `Weft answers ${since(stopping)} after Docker was asked to stop, and starts what ran (containers: ${ran.length})`,
+  );
+}
+
+/** Adds to an error what to do next. */
+async function explained(steps: () => Promise<void>): Promise<void> {
+  try {
+    await steps();
   } catch (error) {
     const help = "nothing of Docker's is lost: run 'weft take-over' again to go on, or with --back to go back";
     throw new EngineError("unavailable", `${messageOf(error)}; ${help}`, { cause: error });
   }
-  say(
-    `Weft answers ${since(stopping)} after Docker was asked to stop, and starts what ran (containers: ${ran.length})`,
-  );
+}
+
+/** The steps after Docker is disabled. Each is idempotent. */
+async function startWeft(note: Note, say: Say): Promise<void> {
+  const isMoving = note.dockerRoot === movedRoot;
+  if (existsSync(purgeScript)) await disablePurgeScript();
+  if (isMoving) await moveRoot();
+  crashPoint("take-over.root-moved");
+  await startWeftd(findDockerd(note.dockerd), say);
+  crashPoint("take-over.started");
+  if (isMoving) await moveVolumes();
+  await startUnits(note.units);
+  await writeNote(dataRoot, { ...note, phase: "done" });
 }
 
 const restoring = z.object({ LiveRestoreEnabled: flag });
@@ -122,19 +150,19 @@ async function prepareDataRoot({ dockerd, note }: Facts): Promise<{
 }
 
 /**
- * Brings what has changed since dockerd was asked to stop, and writes Weft's state. Clients wait, so an interruption is
- * not heeded: the shortest way out is the way on.
+ * Brings what has changed since dockerd was asked to stop, and writes Weft's state, whose links lead to `root`. An
+ * interruption is ignored, because clients wait and going on is faster than going back.
  */
 async function bringRest(
   { dockerd, docker, ran }: Facts,
-  own: { readonly sealKey: Uint8Array; readonly links: Links; readonly log: Log },
+  { root, ...own }: { readonly root: string; readonly sealKey: Uint8Array; readonly links: Links; readonly log: Log },
 ): Promise<Converted> {
   const signal = new AbortController().signal;
   await endLeftovers(docker.root);
   const converted = await convertAll(docker.root, contextOf(dockerd, new Set(ran)));
   await own.links.bring(converted, signal);
   for (const { record } of converted.containers) markContainer(writtenLayerOf(docker.root, record.id).upper);
-  await writeState(converted, { dataRoot, docker: { ...docker, get: undefined }, ...own }, signal);
+  await writeState(converted, { dataRoot, docker: { ...docker, root, get: undefined }, ...own }, signal);
   await removeNamespaces(dockerd.execRoot);
   await removeLeftovers(docker.root, await readNetworks(docker.root), own.log);
   return converted;

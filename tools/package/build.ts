@@ -1,10 +1,11 @@
-// `build.ts [DIRECTORY]` makes Debian packages of this checkout for amd64 and arm64, and an archive for npm. Each
+// `build.ts [DIRECTORY [ONLY]]` makes Debian packages of this checkout for amd64 and arm64, and an archive for npm. Each
 // Debian package contains all programs, each built into one file, a Node of its own, and a docker command for hosts
 // that have none. Apart from the checkout, nothing of this machine gets into the packages.
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import * as z from "zod";
 import { home, packageVersion } from "../../src/base/installation.ts";
 import { completionOf } from "./completion.ts";
 
@@ -34,13 +35,17 @@ function buildCommon(root: string): void {
     "tools/package/weftd",
     "tools/package/node.sh",
     "tools/package/environment.sh",
+    "tools/package/dpkg-hook",
     "tools/rootfs",
     "package.json",
   ];
   for (const name of files) cpSync(join(home, name), join(library, name));
-  for (const unit of ["weftd.service", "weftd.socket"]) {
+  for (const unit of ["weftd.service", "weftd.socket", "weftd-docker.socket"]) {
     cpSync(join(here, "systemd", unit), join(root, "usr/lib/systemd/system", unit));
   }
+  cpSync(join(here, "systemd/weft-generator"), join(root, "usr/lib/systemd/system-generators/weft-generator"));
+  cpSync(join(here, "debian/dpkg.cfg"), join(root, "etc/dpkg/dpkg.cfg.d/weft"));
+  mkdirSync(join(root, "etc/docker"));
   cpSync(join(here, "systemd/weft.default"), join(root, "etc/default/weft"));
   cpSync(join(home, "LICENSE"), join(root, "usr/share/doc/weft/copyright"));
   mkdirSync(join(root, "usr/bin"), { recursive: true });
@@ -72,14 +77,7 @@ function buildFor({ debian, node }: (typeof architectures)[number], common: stri
   try {
     const root = join(work, "root");
     cpSync(common, root, { recursive: true, verbatimSymlinks: true });
-    const packages = join(work, "npm");
-    mkdirSync(packages);
-    for (const name of [".npmrc", "package.json", "package-lock.json"]) cpSync(join(home, name), join(packages, name));
-    run(packages, "npm", "ci", "--omit=dev", "--include=optional", "--os=linux", `--cpu=${node}`, "--silent");
-    for (const name of modules(node)) {
-      const target = join(root, "usr/lib/weft/node_modules", name);
-      cpSync(join(packages, "node_modules", name), target, { recursive: true });
-    }
+    installModules(modules(node), join(work, "npm"), join(root, "usr/lib/weft/node_modules"));
     // Node's headers and manuals are not needed.
     for (const part of ["include", "share", "CHANGELOG.md"])
       rmSync(join(root, `usr/lib/weft/node_modules/node-linux-${node}`, part), { recursive: true });
@@ -93,8 +91,8 @@ function buildFor({ debian, node }: (typeof architectures)[number], common: stri
     const template = readFileSync(join(here, "debian/control"), "utf8");
     const text = template.replace(/@(VERSION|ARCH|SIZE)@/g, (_, name: keyof typeof fields) => fields[name]);
     writeFileSync(join(control, "control"), text);
-    writeFileSync(join(control, "conffiles"), "/etc/default/weft\n");
-    for (const script of ["postinst", "prerm", "postrm"]) {
+    for (const name of ["conffiles", "triggers"]) cpSync(join(here, "debian", name), join(control, name));
+    for (const script of ["preinst", "postinst", "prerm", "postrm"]) {
       cpSync(join(here, "debian", script), join(control, script));
       chmodSync(join(control, script), 0o755);
     }
@@ -105,6 +103,32 @@ function buildFor({ debian, node }: (typeof architectures)[number], common: stri
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
+}
+
+const lockfile = z.object({ packages: z.record(z.string(), z.looseObject({ version: z.string() })) });
+
+/**
+ * Installs modules with the versions and checksums of the lockfile, whatever processor they are for. The processor is
+ * left out of their entries, because the npm of Debian 13 does not know the option `--cpu`.
+ */
+function installModules(names: readonly string[], work: string, target: string): void {
+  const locked = lockfile.parse(JSON.parse(readFileSync(join(home, "package-lock.json"), "utf8"))).packages;
+  const entries = names.map((name) => {
+    const entry = locked[`node_modules/${name}`];
+    if (entry === undefined) throw new Error(`package-lock.json has no ${name}`);
+    return { name, version: entry.version, integrity: entry["integrity"] };
+  });
+  const manifest = { dependencies: Object.fromEntries(entries.map(({ name, version }) => [name, version])) };
+  const packages = Object.fromEntries(entries.map(({ name, ...entry }) => [`node_modules/${name}`, entry]));
+  mkdirSync(work);
+  cpSync(join(home, ".npmrc"), join(work, ".npmrc"));
+  writeFileSync(join(work, "package.json"), JSON.stringify(manifest));
+  writeFileSync(
+    join(work, "package-lock.json"),
+    JSON.stringify({ lockfileVersion: 3, packages: { "": manifest, ...packages } }),
+  );
+  run(work, "npm", "ci", "--no-audit", "--no-fund", "--loglevel=error");
+  for (const name of names) cpSync(join(work, "node_modules", name), join(target, name), { recursive: true });
 }
 
 /**
@@ -134,13 +158,14 @@ function buildForNpm(output: string): void {
   say(join(output, `weft-${packageVersion()}.tgz`));
 }
 
-const output = resolve(process.argv[2] ?? "dist");
+const [directory = "", only = ""] = process.argv.slice(2);
+const output = resolve(directory || "dist");
 mkdirSync(output, { recursive: true });
 const common = mkdtempSync(join(tmpdir(), "weft-package-"));
 try {
   buildCommon(common);
-  for (const architecture of architectures) buildFor(architecture, common, output);
-  buildForNpm(output);
+  for (const one of architectures) if (only === "" || only === one.debian) buildFor(one, common, output);
+  if (only === "" || only === "npm") buildForNpm(output);
 } finally {
   rmSync(common, { recursive: true, force: true });
 }

@@ -1,10 +1,12 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import type { Writable } from "node:stream";
 import { crashPoint } from "../../base/crash-point.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
+import { readOrUndefined } from "../../base/read-text.ts";
 import { raiseDescriptor } from "../ffi/descriptors.ts";
 import { copyDescriptors } from "../ffi/passing.ts";
 
@@ -19,11 +21,26 @@ export interface Holder {
   readonly startedAt: string;
 }
 
+/** The file that names the process. */
+export function holderFile(directory: string): string {
+  return join(directory, "socket-keeper");
+}
+
+/** The id of the living process that holds the sockets of the weftd with this exec root. */
+export function recordedHolder(directory: string): number | undefined {
+  return holderIn(holderFile(directory))?.pid;
+}
+
+function holderIn(file: string): Holder | undefined {
+  const [pid, startedAt] = (readOrUndefined(file) ?? "").trim().split(" ");
+  const holder: Holder = { pid: Number(pid), startedAt: startedAt ?? "" };
+  return isAlive(holder) ? holder : undefined;
+}
+
 /** The process named in the file, with copies of its descriptors; undefined if it is gone. */
 export async function livingHolder(file: string, log: Log) {
-  const [pid, startedAt] = (await readFile(file, "utf8").catch(() => "")).trim().split(" ");
-  const holder: Holder = { pid: Number(pid), startedAt: startedAt ?? "" };
-  if (!isAlive(holder)) return undefined;
+  const holder = holderIn(file);
+  if (holder === undefined) return undefined;
   try {
     const store = copyDescriptors("take the socket store over", holder.pid, storeDescriptors).map(raiseDescriptor);
     return { holder, store };

@@ -1,13 +1,12 @@
 import { statSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { raiseDescriptor } from "../ffi/descriptors.ts";
 import { closeFd } from "../ffi/libc.ts";
 import { receiveDescriptors, sendDescriptors, socketPair } from "../ffi/passing.ts";
 import type { Netns } from "../model.ts";
-import { endHolder, type Holder, livingHolder, startHolder } from "./holder.ts";
+import { endHolder, type Holder, holderFile, livingHolder, startHolder } from "./holder.ts";
 
 /** Keeps sockets in containers' namespaces open while no weftd runs. What is sent to them waits for the next one. */
 export interface SocketKeeper extends AsyncDisposable {
@@ -55,7 +54,7 @@ export async function openSocketKeeper(
 ): Promise<SocketKeeper | undefined> {
   signal.throwIfAborted();
   const { log } = options;
-  const file = join(options.directory, "socket-keeper");
+  const file = holderFile(options.directory);
   try {
     const found = await livingHolder(file, log);
     const store = found?.store ?? socketPair("make a socket store", storeBytes).map(raiseDescriptor);

@@ -1,0 +1,28 @@
+import { globSync } from "node:fs";
+import { cgroupParentOf, removeUnusedCgroups } from "../base/cgroup.ts";
+import { silentLog } from "../base/log.ts";
+import { openKernel } from "../kernel/mod.ts";
+import { hostPaths } from "./model.ts";
+import { unmountBelow } from "./mounts.ts";
+import { run } from "./process.ts";
+import { forgetContainers, killRemains } from "./remains.ts";
+
+/** Removes the processes, mounts, links and rules that this host's weftd has left. It must have stopped. Idempotent. */
+export async function tearDown(signal: AbortSignal): Promise<void> {
+  await killRemains(hostPaths);
+  forgetContainers(hostPaths);
+  await unmountBelow(hostPaths.execRoot);
+  // This is for volumes that are mounted. The data root itself may be a mounted disk, which stays.
+  for (const directory of globSync(`${hostPaths.dataRoot}/volumes/*/_data`)) await unmountBelow(directory);
+  removeUnusedCgroups(cgroupParentOf(hostPaths.execRoot));
+  await using kernel = await openKernel({ log: silentLog }, signal);
+  await kernel.sweep(`${hostPaths.execRoot}/netns`, signal);
+  // This module is imported only here, because it is large and other commands do not need it.
+  const { giveForwardingBack, removeForwardRule } = await import("../network/mod.ts");
+  giveForwardingBack(hostPaths.execRoot);
+  await removeForwardRule({ chains: kernel.foreignChains, log: silentLog }, signal);
+  // The administrator's table is removed only if it is empty.
+  const userTable = ["table", "inet", "user-weft"];
+  const rules = await run(["nft", "list", ...userTable]).catch(() => undefined);
+  if (rules !== undefined && rules.trim().split("\n").length === 5) await run(["nft", "delete", ...userTable]);
+}
