@@ -7,6 +7,7 @@
  * whole tier. The longest files come first.
  */
 export const firstTier: readonly string[] = [
+  "installed/first-install",
   "conformance/walkthrough",
   "integration/882-restart-weftd",
   "integration/830-dockerd-worker",
@@ -25,12 +26,13 @@ export const longFiles: readonly string[] = [
   "integration/669-build-against-dockerd",
   "integration/898-differential-cli",
   "integration/899-differential-swarm",
-  "integration/930-packages",
+  "installed/packages",
+  "installed/swarm",
   "integration/575-hosts-anywhere",
   "integration/940-http-routing",
   "integration/941-http-routing-managers",
   "integration/820-kill-sweep",
-  "integration/809-take-over-systemd",
+  "installed/take-over",
   "integration/921-cluster-store-dockerd",
   "integration/920-cluster-store",
   "integration/915-swarm-user",
@@ -64,6 +66,13 @@ export const about: Readonly<Record<string, readonly string[]>> = {
     "daemon",
     "lab",
   ],
+
+  "installed/first-install": ["host", "daemon", "engine/builds", "engine/runtime-spec"],
+  "installed/docker-host": ["host", "daemon", "cli/host.ts"],
+  "installed/swarm": ["host", "daemon"],
+  "installed/take-over": ["take-over", "host"],
+  "installed/remove-docker": ["take-over", "host"],
+  "installed/packages": ["host"],
 
   "integration/guards-archive-limits": ["engine/images", "engine/files", "engine/builds", "engine/disk-room.ts"],
   "integration/guards-host-users": ["daemon", "engine/builds", "engine/volumes"],
@@ -233,7 +242,6 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/806-take-over": ["take-over", "engine/images/linked-layers.ts", "engine/images/split-archive.ts"],
   "integration/807-take-over-killed": ["take-over", "engine/images/linked-layers.ts"],
   "integration/808-take-over-swarm-host": ["take-over", "node/kept-member.ts"],
-  "integration/809-take-over-systemd": ["take-over", "host"],
   "integration/810-terminal": ["api", "engine/streams", "engine/exec"],
   "integration/820-kill-sweep": ["network", "kernel", "engine/lifecycle"],
   "integration/830-dockerd-worker": ["node", "manager", "swarm", "gossip", "network/drivers/overlay"],
@@ -273,7 +281,6 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/alone/521-next-leader": ["manager/quorum", "swarm/connection.ts", "store/etcd", "kernel/ffi/silence.ts"],
   "integration/alone/911-no-dropped-requests": ["network/services", "network/ingress", "manager/orchestrator"],
   "integration/alone/912-twelve-hosts": ["manager/dispatcher", "gossip"],
-  "integration/930-packages": ["host", "cli"],
 
   "full-kernel/240-sctp": ["network/portmapping"],
   "full-kernel/250-machine": ["kernel"],

@@ -110,9 +110,13 @@ const checks: readonly Check[] = [
   {
     name: "shell scripts",
     run: () =>
-      ["weft", "weftd"]
+      ["weft", "weftd", "tools/package/dpkg-hook", "tools/package/systemd/weft-generator"]
         .flatMap((path) => command("sh", "-n", path))
-        .concat(["rootfs", "full-kernel", "debian-suite"].flatMap((name) => command("bash", "-n", `tools/${name}`))),
+        .concat(
+          ["rootfs", "full-kernel", "debian-suite", "booted-host"].flatMap((name) =>
+            command("bash", "-n", `tools/${name}`),
+          ),
+        ),
   },
 ];
 

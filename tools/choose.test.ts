@@ -15,13 +15,22 @@ function chosen(...words: readonly string[]) {
 
 test("without words the first tier runs, and nothing that needs a virtual machine", () => {
   const { names, files } = chosen();
-  assert.deepEqual(names, ["check", "unit", "simulation", "integration", "alone"]);
-  assert.equal(files.filter((file) => file.startsWith("test/integration")).length, firstTier.length - 1);
+  assert.deepEqual(names, ["check", "unit", "simulation", "integration", "installed", "alone"]);
+  assert.equal(files.filter((file) => /^test\/(integration|installed)/.test(file)).length, firstTier.length - 1);
 });
 
 test("all runs every part, the first tier's files too", () => {
   const all = chosen("all");
-  assert.deepEqual(all.names, ["check", "unit", "simulation", "integration", "alone", "full-kernel", "machines"]);
+  assert.deepEqual(all.names, [
+    "check",
+    "unit",
+    "simulation",
+    "integration",
+    "installed",
+    "alone",
+    "full-kernel",
+    "machines",
+  ]);
   assert.deepEqual(
     chosen().files.filter((file) => !all.files.includes(file)),
     [],

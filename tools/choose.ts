@@ -8,7 +8,15 @@ import { about, firstTier, inBrowser, longFiles, ownMachines } from "../test/fil
 import { readFailedFiles } from "./failed-files.ts";
 import { dependentsOf, readImports } from "./imports.ts";
 
-export type PartName = "check" | "unit" | "simulation" | "integration" | "alone" | "full-kernel" | "machines";
+export type PartName =
+  | "check"
+  | "unit"
+  | "simulation"
+  | "integration"
+  | "installed"
+  | "alone"
+  | "full-kernel"
+  | "machines";
 
 /** Test files that run together. The part `check` has none. */
 export interface Part {
@@ -24,6 +32,8 @@ const folders: Readonly<Record<PartName, readonly string[]>> = {
   unit: ["src/**/*.test.ts", "tools/*.test.ts", "test/faults/*.test.ts", "test/fuzz/*.test.ts"],
   simulation: ["test/simulation/**/*.test.ts"],
   integration: ["test/conformance/*.test.ts", "test/integration/*.test.ts"],
+  // These tests install the Debian package on hosts that boot with systemd.
+  installed: ["test/installed/*.test.ts"],
   // These tests run alone, because they need the whole machine, or decide by the time until an answer comes whether
   // there is one.
   alone: ["test/integration/alone/*.test.ts"],
@@ -130,7 +140,7 @@ export function testsOf(home: string, changed: readonly string[]): readonly stri
   const dependents = dependentsOf(imports, changed);
   const helpers = dependentsOf(
     imports,
-    changed.filter((path) => /^test\/(integration|full-kernel|conformance)\//.test(path)),
+    changed.filter((path) => /^test\/(integration|installed|full-kernel|conformance)\//.test(path)),
   );
   const sources = changed.filter((path) => path.startsWith("src/") && !/\.test\.ts$|\/testdata\//.test(path));
   const subjectsOf = (path: string) =>
@@ -139,12 +149,15 @@ export function testsOf(home: string, changed: readonly string[]): readonly stri
   const isFirstTier =
     changed.some((path) => shared.test(path)) || sources.some((path) => subjectsOf(path).length === 0);
   const subjects = new Set([...sources.flatMap(subjectsOf), ...(isFirstTier ? firstTier : [])].map(pathOf));
+  if (changed.some((path) => /^(tools\/package\/|tools\/booted-host$|test\/support\/booted-host\.ts$)/.test(path))) {
+    for (const file of filesOf(home, "installed")) subjects.add(file);
+  }
   return tests.filter((file) => (isPure(file) ? dependents : helpers).has(file) || subjects.has(file));
 }
 
 /** Finds test files without a line in test/files.ts, and lines without files. Returns a line for each. */
 export function findUnmappedTests(home: string): readonly string[] {
-  const files = (["integration", "alone", "full-kernel", "machines"] as const)
+  const files = (["integration", "installed", "alone", "full-kernel", "machines"] as const)
     .flatMap((name) => filesOf(home, name))
     .map(nameOf);
   const fault = (text: string) => `test/files.ts: ${text}`;
@@ -171,6 +184,7 @@ function needsOf(parts: readonly Part[]): readonly string[] {
   return [
     "first_tests",
     ...(isFirst ? [] : ["all_tests"]),
+    ...(parts.some(({ name }) => name === "installed") ? ["installed_tests"] : []),
     ...(hasPages ? ["browser"] : []),
     ...(isMachine ? ["full_kernel"] : []),
   ];

@@ -186,6 +186,12 @@ setup_first_tests() {
   unpack_packages here etcd etcd-server
 }
 
+# Installs what the tests on booted hosts use: they make Debian systems and the package, and pull from a registry.
+setup_installed_tests() {
+  need_packages mmdebstrap help2man dpkg-dev
+  unpack_packages here registry docker-registry
+}
+
 # Installs everything that any test uses.
 setup_all_tests() {
   setup_test_peers

@@ -74,7 +74,7 @@ async function runParts(parts: readonly Part[], runOne: (part: Part) => Promise<
   await inTurn("check", "unit", "simulation");
   const isBeside = availableParallelism() >= processorsForBoth;
   await Promise.all([inTurn("integration"), isBeside && inTurn("full-kernel", "machines")]);
-  await inTurn("alone");
+  await inTurn("installed", "alone");
   if (!isBeside) await inTurn("full-kernel", "machines");
 }
 

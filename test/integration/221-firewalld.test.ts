@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { silentLog } from "../../src/base/log.ts";
 import { removeForwardRule } from "../../src/network/mod.ts";
 import { testSpec } from "../../src/network/testing.ts";
-import { FreshDebian } from "../support/fresh-debian.ts";
+import { BootedHosts } from "../support/booted-host.ts";
 import { eventually } from "../support/lab.ts";
 import { hostIp, isInside, openWorld, outsideIp, runInside, shell, tcpCall, tcpServer } from "./network-world.ts";
 
@@ -15,13 +15,17 @@ const pidVariable = "WEFT_TEST_DEBIAN";
 if (isInside) insideTests();
 else
   test("on a fresh Debian 13 with firewalld", async () => {
-    await using debian = await FreshDebian.open("trixie", ["firewalld"]);
-    await debian.ok("firewall-cmd", "--state");
-    await runInside(["nsenter", `--net=/proc/${debian.pid}/ns/net`], import.meta.filename, {
+    await using hosts = await BootedHosts.open("firewalld");
+    const debian = await hosts.boot("firewalld", "trixie");
+    await debian.apt("install --no-install-recommends firewalld iproute2");
+    // The test makes its own interfaces and routes.
+    await debian.ok("systemctl start firewalld; firewall-cmd --state; ip link delete eth0");
+    const pid = await debian.pid();
+    await runInside(["nsenter", `--net=/proc/${pid}/ns/net`], import.meta.filename, {
       timeoutMs: 300_000,
       env: {
-        [pidVariable]: `${debian.pid}`,
-        DBUS_SYSTEM_BUS_ADDRESS: `unix:path=/proc/${debian.pid}/root/run/dbus/system_bus_socket`,
+        [pidVariable]: `${pid}`,
+        DBUS_SYSTEM_BUS_ADDRESS: `unix:path=/proc/${pid}/root/run/dbus/system_bus_socket`,
       },
     });
   });

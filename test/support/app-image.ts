@@ -9,7 +9,8 @@ const archive = `${home}.weft/weft-examples.tar`;
 
 export const appImage = "weft-examples:latest";
 
-export async function loadAppImage(lab: TestLab): Promise<void> {
+/** Makes the image's archive if it does not exist yet, and returns its path. */
+export async function appArchive(): Promise<string> {
   if (!existsSync(archive)) {
     await mkdir(`${home}.weft`, { recursive: true });
     const path = `${process.env["PATH"]}:${home}.weft/tools/nginx/usr/sbin`;
@@ -19,7 +20,12 @@ export async function loadAppImage(lab: TestLab): Promise<void> {
     if (made.code !== 0) throw new Error(`cannot make the examples' image: ${made.output}`);
     await rename(unfinished, archive);
   }
-  await Promise.all(lab.hosts.map(({ number }) => lab.ok(number, "import", archive, appImage)));
+  return archive;
+}
+
+export async function loadAppImage(lab: TestLab): Promise<void> {
+  const path = await appArchive();
+  await Promise.all(lab.hosts.map(({ number }) => lab.ok(number, "import", path, appImage)));
 }
 
 /** Makes the first host a manager and the others its workers. */

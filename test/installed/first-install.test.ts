@@ -1,0 +1,54 @@
+// Installs Weft on a fresh Debian 13 by the README's commands, and does what a new user does first.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { home } from "../../src/base/installation.ts";
+import { BootedHosts } from "../support/booted-host.ts";
+import { architecture, currentPackage, importToolbox } from "./weft-package.ts";
+
+/** The README's commands for each host. The tests are root already, and answer apt's question. */
+function readmeCommands(): readonly string[] {
+  const [, block = ""] = /run there:\n\n```sh\n(.*?)\n```/s.exec(readFileSync(`${home}/README.md`, "utf8")) ?? [];
+  return block.split("\n").map((line) => line.replace(/^sudo /, "").replace("amd64", architecture));
+}
+
+test("a fresh Debian 13 runs, builds and composes after the README's commands", async (t) => {
+  await using hosts = await BootedHosts.open("first");
+  const [host, file] = await Promise.all([hosts.boot("first", "trixie"), currentPackage()]);
+  const [installs = "", runsHello = ""] = readmeCommands();
+  host.copyIn(file, "/root");
+  // A mirror on the host itself stands in for Docker Hub.
+  host.write("/etc/docker/daemon.json", JSON.stringify({ "registry-mirrors": ["http://127.0.0.1:5000"] }));
+  assert.match(await host.apt(installs.replace(/^apt-get /, "")), /^Use it with: {2}docker ps$/m);
+
+  await t.test("docker run pulls and runs an image, with crun", async () => {
+    const registry = host.copyIn(`${home}/.weft/tools/registry/usr/bin/docker-registry`);
+    host.write("/opt/registry.yml", 'version: 0.1\nstorage: {inmemory: {}}\nhttp: {addr: "127.0.0.1:5000"}\n');
+    await host.ok(`systemd-run ${registry} serve /opt/registry.yml`);
+    await importToolbox(host);
+    const name = "127.0.0.1:5000/library/hello-world";
+    await host.ok(`docker commit -c 'CMD ["echo", "Hello"]' $(docker create toolbox) ${name}`);
+    await host.until(`docker push ${name}`, /digest: /);
+    await host.ok(`docker rmi ${name}`);
+    assert.equal(await host.ok(runsHello), "Hello");
+    const id = await host.ok("docker run -d toolbox");
+    assert.equal(await host.ok("docker info -f '{{.CgroupDriver}} {{.DefaultRuntime}}'"), "systemd crun");
+    // Only crun names its state so.
+    await host.ok(`test -e /run/containerd/runc/moby/${id}*/status`);
+  });
+
+  await t.test("docker build runs commands, with buildx and without", async () => {
+    host.write("/root/app/Dockerfile", 'FROM toolbox\nARG BY\nRUN echo "built $BY" >/var/www/index.html\n');
+    for (const buildkit of [0, 1]) {
+      await host.ok(`DOCKER_BUILDKIT=${buildkit} docker build --build-arg BY=${buildkit} -t app app`);
+      assert.equal(await host.ok("docker run --rm app cat /var/www/index.html"), `built ${buildkit}`);
+    }
+  });
+
+  await t.test("docker compose builds and starts a project", async () => {
+    const web = { build: ".", command: "httpd -f -h /var/www", init: true, ports: ["8080:80"] };
+    host.write("/root/app/compose.yaml", JSON.stringify({ services: { web } }));
+    await host.ok("cd app; docker compose up --build -d");
+    await host.until(`docker run --rm toolbox curl -s http://${host.address}:8080/`, "built");
+  });
+});

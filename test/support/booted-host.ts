@@ -1,0 +1,155 @@
+// Debian hosts as they are after their installation, booted with systemd in namespaces of their own
+// (tools/booted-host). The hosts of one group share a network that has no route to anywhere else.
+import { copyFileSync, existsSync, linkSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { home } from "../../src/base/installation.ts";
+import { command, eventually, type Result, succeeds, takeTurn } from "./lab.ts";
+
+export type Suite = "bookworm" | "trixie";
+
+const cache = `${home}/.weft/tools/booted`;
+const aptArchives = "var/cache/apt/archives";
+const timeoutMs = 900_000;
+
+/** A group of hosts. Disposing it shuts them down and deletes them. */
+export class BootedHosts implements AsyncDisposable {
+  readonly #directory: string;
+  readonly #turn: AsyncDisposable;
+
+  private constructor(directory: string, turn: AsyncDisposable) {
+    this.#directory = directory;
+    this.#turn = turn;
+  }
+
+  static async open(name: string): Promise<BootedHosts> {
+    const group = new BootedHosts(`/var/tmp/weft-booted-${name}`, await takeTurn(`booted-${name}`));
+    // A run that was killed has left its hosts.
+    await group.#removeAll();
+    return group;
+  }
+
+  /** Boots a new host. Hosts get their addresses in the order of the calls, which must not overlap. */
+  async boot(name: string, suite: Suite): Promise<BootedHost> {
+    const said = await succeeds(`booting ${name}`, () => this.#tool("up", name, suite));
+    const address = /[\d.]+$/.exec(said)?.[0] ?? "";
+    const tool: Tool = (verb, ...words) => this.#tool(verb, name, ...words);
+    return new BootedHost({ suite, address, root: join(this.#directory, name, "root"), tool });
+  }
+
+  #tool(...words: readonly string[]): Promise<Result> {
+    const settings = [`BOOTED_HOSTS=${this.#directory}`, `BOOTED_BASES=${cache}`];
+    return command(["env", ...settings, `${home}/tools/booted-host`, ...words], { timeoutMs });
+  }
+
+  async #removeAll(): Promise<void> {
+    const names = existsSync(this.#directory) ? readdirSync(this.#directory) : [];
+    for (const name of names) await succeeds(`removing ${name}`, () => this.#tool("down", name));
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await using _ = this.#turn;
+    await this.#removeAll();
+  }
+}
+
+type Tool = (verb: string, ...words: readonly string[]) => Promise<Result>;
+
+interface HostOptions {
+  readonly suite: Suite;
+  readonly address: string;
+  /** The directory with the host's files. */
+  readonly root: string;
+  readonly tool: Tool;
+}
+
+export class BootedHost {
+  readonly address: string;
+  readonly #options: HostOptions;
+
+  constructor(options: HostOptions) {
+    this.address = options.address;
+    this.#options = options;
+  }
+
+  /** Runs a bash script as root. It ends at the first command that fails. */
+  run(script: string): Promise<Result> {
+    return this.#options.tool("run", ...shell(script));
+  }
+
+  /** Runs a script that has to succeed. Returns its output. */
+  ok(script: string): Promise<string> {
+    return succeeds(script, () => this.run(script));
+  }
+
+  /** Runs a script that has to succeed with this machine's network, for downloads. */
+  download(script: string): Promise<string> {
+    return succeeds(script, () => this.#options.tool("fetch", ...shell(script)));
+  }
+
+  /** Waits until a script succeeds and prints this. */
+  async until(script: string, expected: string | RegExp): Promise<void> {
+    await eventually(`${script} prints ${expected}`, 180_000, async () => {
+      const { code, stdout } = await this.run(script);
+      return code === 0 && (typeof expected === "string" ? stdout.trim() === expected : expected.test(stdout));
+    });
+  }
+
+  /** Runs `apt-get -y` with these words, after downloading what it needs. Returns all its output. */
+  async apt(words: string): Promise<string> {
+    await this.prefetch(words);
+    return await this.ok(`apt-get -y ${words} 2>&1`);
+  }
+
+  /** Downloads the packages for an `apt-get` command. They are kept for other hosts of the suite. */
+  async prefetch(words: string): Promise<void> {
+    const [kept, archives] = [join(cache, this.#options.suite), this.path(aptArchives)];
+    mkdirSync(kept, { recursive: true });
+    sharePackages(kept, archives);
+    // The package lists are as old as the suite's archive.
+    await this.download(`apt-get -qy -d ${words} || { apt-get -q update; apt-get -qy -d ${words}; }`);
+    sharePackages(archives, kept);
+  }
+
+  /** The path of one of its files on this machine. /run is not there. */
+  path(inside: string): string {
+    return join(this.#options.root, inside);
+  }
+
+  write(inside: string, text: string): void {
+    mkdirSync(dirname(this.path(inside)), { recursive: true });
+    writeFileSync(this.path(inside), text);
+  }
+
+  /** Copies a file into a directory of the host. Returns its path there. */
+  copyIn(file: string, directory = "/opt"): string {
+    const inside = join(directory, basename(file));
+    mkdirSync(this.path(directory), { recursive: true });
+    copyFileSync(file, this.path(inside));
+    return inside;
+  }
+
+  /** The id of its systemd, as this machine sees it. */
+  async pid(): Promise<number> {
+    return Number(await succeeds("pid", () => this.#options.tool("pid")));
+  }
+
+  async reboot(): Promise<void> {
+    await succeeds("reboot", () => this.#options.tool("reboot"));
+  }
+}
+
+function shell(script: string): readonly string[] {
+  return ["env", "DEBIAN_FRONTEND=noninteractive", "bash", "-ec", `cd /root\n${script}`];
+}
+
+function sharePackages(from: string, to: string): void {
+  for (const name of readdirSync(from).filter((one) => one.endsWith(".deb") && !existsSync(join(to, one)))) {
+    try {
+      linkSync(join(from, name), join(to, name));
+    } catch (error) {
+      // Another test was faster, or the directories are on two disks. apt then downloads the package.
+      if (!["EEXIST", "EXDEV"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    }
+  }
+}
