@@ -5,6 +5,7 @@ import type { Clock } from "../base/clock.ts";
 import { DecodeError, EngineError, messageOf, runAll } from "../base/errors.ts";
 import { familyOf, formatHostPort, type IpAddress, parseIp } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
+import { acceptSmallSegments, connectWithSmallSegments } from "../kernel/mod.ts";
 import { Conversations } from "./conversations.ts";
 import type { StreamMessage } from "./swim/codec.ts";
 import { type Endpoint, formatEndpoint } from "./swim/model.ts";
@@ -63,6 +64,7 @@ export async function openTransport(
     await once(udp, "listening", { signal });
     tcp.listen({ port: where.port, host: where.address });
     await once(tcp, "listening", { signal });
+    acceptSmallSegments(tcp);
   } catch (error) {
     udp.close();
     tcp.close();
@@ -121,7 +123,7 @@ class SocketTransport implements Transport {
   ): Promise<StreamMessage | undefined> {
     if (this.#isClosed) return Promise.reject(new EngineError("unavailable", "the gossip transport is closed"));
     const { promise, resolve, reject } = Promise.withResolvers<StreamMessage | undefined>();
-    const socket = connect({ host: to.address, port: to.portHostOrder });
+    const socket = connectWithSmallSegments(to.address, (host) => connect({ ...host, port: to.portHostOrder }));
     this.#own(socket, options.timeoutMs ?? conversationTimeoutMs);
     socket.on("error", reject);
     socket.on("close", () => reject(new EngineError("unavailable", `${formatEndpoint(to)} closed the conversation`)));

@@ -8,6 +8,7 @@ export { type FakeKernel, openFakeKernel } from "./fake.ts";
 export { cardCounters } from "./ffi/card-counters.ts";
 export { type DatagramServer, serveDatagrams } from "./ffi/datagrams.ts";
 export { endProcess } from "./ffi/libc.ts";
+export { acceptSmallSegments, connectWithSmallSegments } from "./ffi/segments.ts";
 export { endWhenSilent } from "./ffi/silence.ts";
 export { SpareMemory } from "./ffi/spare-memory.ts";
 export { recordedHolder } from "./keeper/holder.ts";

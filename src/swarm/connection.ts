@@ -1,10 +1,11 @@
 import type { X509Certificate } from "node:crypto";
 import type { SecureClientSessionOptions } from "node:http2";
-import { connect, type TLSSocket } from "node:tls";
+import { isIP } from "node:net";
+import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import type { Interceptor, Transport } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
 import { EngineError } from "../base/errors.ts";
-import { endWhenSilent } from "../kernel/mod.ts";
+import { connectWithSmallSegments, endWhenSilent } from "../kernel/mod.ts";
 import { identityOf, intermediatesOf, verifyChain } from "./ca/chain.ts";
 import type { Identity, NodeCredentials } from "./ca/model.ts";
 import { agentHeader } from "./headers.ts";
@@ -50,23 +51,33 @@ export function dialManager(address: string, trust: Trust): ManagerConnection {
 }
 
 function tlsOptions(trust: Trust): SecureClientSessionOptions {
-  if (trust.kind === "none") return { ...common, ALPNProtocols: ["h2"], checkServerIdentity: () => undefined };
   return {
-    createConnection: ({ hostname, port }) =>
-      connectToManager({ host: hostname, port: port || "443", protocol: "h2" }, trust),
+    createConnection: ({ hostname, port }) => {
+      const place = { host: hostname, port: port || "443", protocol: "h2" };
+      if (trust.kind === "root") return connectToManager(place, trust);
+      // A load balancer in front of the managers may choose by the name.
+      return connectTls(place, !hostname.startsWith("[") && isIP(hostname) === 0 ? { servername: hostname } : {});
+    },
   };
 }
 
+interface Destination {
+  readonly host: string;
+  readonly port: string;
+  readonly protocol: string;
+}
+
+function connectTls({ host, port, protocol }: Destination, options: ConnectionOptions): TLSSocket {
+  return connectWithSmallSegments(host.replace(/^\[(.*)\]$/, "$1"), (to) =>
+    connect({ ...common, ...options, ...to, port: Number(port), ALPNProtocols: [protocol] }),
+  );
+}
+
 /** Opens a socket to a manager. It only emits `secureConnect` when the other side has proved that it is one. */
-export function connectToManager(
-  place: { readonly host: string; readonly port: string; readonly protocol: string },
-  trust: Extract<Trust, { kind: "root" }>,
-): TLSSocket {
+export function connectToManager(place: Destination, trust: Extract<Trust, { kind: "root" }>): TLSSocket {
   const { own, serverName } = trust;
   const credentials = own === undefined ? {} : { key: own.keyPem.reveal(), cert: Buffer.from(own.chainPem) };
-  const host = place.host.replace(/^\[(.*)\]$/, "$1");
-  const options = { ...common, host, port: Number(place.port), servername: serverName, ...credentials };
-  const socket = connect({ ...options, ALPNProtocols: [place.protocol] });
+  const socket = connectTls(place, { servername: serverName, ...credentials });
   endWhenSilent(socket, silenceLimits);
   onlyWhenVerified(socket, () => verifyManager(socket, trust));
   return socket;

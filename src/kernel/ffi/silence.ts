@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { descriptorOf } from "./descriptor-of.ts";
 import { setSocketOption } from "./libc.ts";
 
 /** The socket option TCP_USER_TIMEOUT of IPPROTO_TCP. */
@@ -16,9 +17,8 @@ export function endWhenSilent(
   limits: { readonly connectingMs: number; readonly silentMs: number },
 ): void {
   const limit = (ms: number) => {
-    // Node has no other way to a socket's descriptor. It has none before it connects, or when it has just ended.
-    const fd = (socket as unknown as { readonly _handle?: { readonly fd?: number } | null })._handle?.fd ?? -1;
-    if (fd >= 0) setSocketOption("limit a connection's silence", fd, userTimeout, ms);
+    const fd = descriptorOf(socket);
+    if (fd !== undefined) setSocketOption("limit a connection's silence", fd, userTimeout, ms);
   };
   const connected = () => {
     limit(limits.silentMs);

@@ -13,6 +13,7 @@ import { ConnectError, type ConnectRouter, createConnectRouter, createContextVal
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { formatHostPort } from "../../base/ip.ts";
+import { acceptSmallSegments } from "../../kernel/mod.ts";
 import { identityOf, isIssuedBy, parseBundle } from "../../swarm/ca/chain.ts";
 import type { Identity, NodeCredentials } from "../../swarm/ca/model.ts";
 import { type GrpcHandler, grpcHandler } from "../../wire/http/grpc.ts";
@@ -181,6 +182,7 @@ export class ManagerServer implements AsyncDisposable {
       });
       server.listen(options.portHostOrder, options.address, resolve);
     });
+    acceptSmallSegments(server);
     return new ManagerServer(server, callers, options);
   }
 
@@ -212,7 +214,8 @@ export class ManagerServer implements AsyncDisposable {
     this.#ipv6?.close();
     this.#ipv6 = isWanted ? createServer((socket) => this.#server.emit("connection", socket)) : undefined;
     // A host without IPv6 does without.
-    this.#ipv6?.on("error", () => {}).listen({ host: "::", port, ipv6Only: true });
+    const ipv6 = this.#ipv6?.on("error", () => {});
+    ipv6?.listen({ host: "::", port, ipv6Only: true }, () => acceptSmallSegments(ipv6));
   }
 
   /** Ends the open connections of nodes that were removed or demoted. Their requests on new connections are refused. */
