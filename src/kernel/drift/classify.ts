@@ -128,9 +128,12 @@ const forwardingKeys = {
   6: ["net.ipv6.conf.all.forwarding"],
 } as const;
 
-/** Whether the change is left alone: processes that control the inside of a namespace may change it on purpose. */
+/**
+ * Whether the change is left alone: processes that control the inside of a namespace may change it on purpose. Our
+ * tables are restored all the same, because firewall scripts begin with `flush ruleset` and do not mean them.
+ */
 function isLeftToItsUsers(event: Exclude<DriftEvent, { kind: "lost" }>, { claims }: Ours): boolean {
-  if (event.kind === "sysctl" || event.kind === "netns" || event.ns === "host") return false;
+  if (event.kind === "sysctl" || event.kind === "netns" || event.kind === "table" || event.ns === "host") return false;
   for (const { object } of claims.withKey(objectKey({ kind: "netns", path: event.ns.path }))) {
     if (object.kind === "netns" && object.yields === true) return true;
   }

@@ -1,10 +1,10 @@
-import { familyOf, type IpAddress, type IpFamily, ipToBytes, macFromIpv4, parseCidr } from "../../base/ip.ts";
+import { bitsOf, familyOf, type IpAddress, ipToBytes, macFromIpv4, parseCidr } from "../../base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
 import { hex, joined } from "../firewall/host-table.ts";
 import { wordsOf } from "../firewall/words.ts";
 import type { Endpoint, ServicePort } from "../model.ts";
 import { meshElements, meshTableName } from "./desired.ts";
-import { meshIpv6, meshNeighbour } from "./ipv6.ts";
+import { meshIpv6, meshNeighbour, returnIpv6 } from "./ipv6.ts";
 
 /** A task's interface on the ingress network. */
 export interface MeshTask {
@@ -23,13 +23,16 @@ export function meshTaskOf(endpoint: Endpoint, path: string): MeshTask | undefin
   return { path, link: endpoint.interfaceName, address, ipv6: endpoint.ipv6?.address, ports };
 }
 
-/** The upper byte of our marks and routing tables. The lower bytes identify the node where a connection entered. */
+/** The upper byte of our marks. The lower bytes identify the node where a connection entered. */
 const markBase = 0x57000000;
 const markMask = 0xff000000;
-const rulePriority = 1000;
+/** The routing table that the kernel reads before those of any rule that a task adds. */
+const localTable = 255;
 /** The priority of a rule that comes after the main table. */
 const lastPriority = 40_000;
-const everywhere = { 4: parseCidr("0.0.0.0/0"), 6: parseCidr("::/0") } as const;
+/** Priorities of chains, such that a task's own rules see the client's address and never a return address. */
+const [beforeOthers, afterOthers] = [-1000, 1000];
+const everywhere = parseCidr("::/0");
 
 /** The objects in a task's namespace that do not depend on other nodes. */
 export function taskObjects(task: MeshTask): readonly KernelObject[] {
@@ -47,7 +50,7 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
     ...tableObjects({ ...task, address: ipv6 }),
     { kind: "sysctl", ns, key: `net.ipv6.conf.${link}.accept_ra`, value: "0" },
     // An answer needs some route before it gets its mark, and most tasks have no default route for IPv6.
-    { kind: "route", ns, route: { destination: everywhere[6], link, table: markBase } },
+    { kind: "route", ns, route: { destination: everywhere, link, table: markBase } },
     { kind: "rule", ns, rule: { family: 6, mark: 0, table: markBase, priority: lastPriority } },
   ];
 }
@@ -56,6 +59,10 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
  * In a task's namespace, leads the published port to the task's own port and blocks everything else on the ingress
  * network (reference: network-data-plane 8.4). Connections from one of our nodes are marked, because the client can
  * be anywhere, and answers are routed back to that node.
+ *
+ * A routing rule cannot do that, because `ip rule add` puts a VPN's rules in front of all others. So an answer has the
+ * node's return address as its destination while it is routed, which the local table knows, and the client's again
+ * afterwards. It gets the mark too, so that wg-quick does not overwrite the connection's with its own.
  *
  * Answers over UDP and SCTP would use whatever source address leads to the client, which connection tracking would
  * not recognise. So callers are remembered, and answered from the called address.
@@ -69,13 +76,17 @@ function tableObjects({ path, link, address, ports }: MeshTask): readonly Kernel
   const family = familyOf(address);
   const { ip, address: type } = wordsOf(family);
   const refusal = family === 4 ? "" : `\n    oifname "${link}" ct state new meta l4proto tcp reject with tcp reset`;
+  const isMarked = `ct mark & ${hex(markMask)} == ${hex(markBase)}`;
+  const toEntry = `${isMarked} ct direction reply meta mark set ct mark ${ip} daddr set ct mark map @learntReturns`;
   const body = `  map redirects { type inet_proto . inet_service : ${type} . inet_service; }
   set unchanged { type inet_proto . inet_service; }
   map learntEntries { type ether_addr : mark; }
+  map learntReturns { type mark : ${type}; }
   set callers { type ${type} . inet_proto . inet_service . inet_service; size 65535; flags dynamic,timeout; timeout 3m; }
   chain entered {
-    type filter hook prerouting priority mangle; policy accept;
+    type filter hook prerouting priority ${afterOthers}; policy accept;
     iifname "${link}" ct direction original ct mark 0 ct mark set ether saddr map @learntEntries
+    ${toEntry}
   }
   chain arrive {
     type nat hook prerouting priority dstnat; policy accept;
@@ -84,7 +95,7 @@ function tableObjects({ path, link, address, ports }: MeshTask): readonly Kernel
   chain input {
     type filter hook input priority mangle; policy accept;
     iifname != "${link}" accept
-    meta l4proto { udp, sctp } ct mark & ${hex(markMask)} == ${hex(markBase)} update @callers { ${ip} saddr . meta l4proto . th sport . th dport }
+    meta l4proto { udp, sctp } ${isMarked} update @callers { ${ip} saddr . meta l4proto . th sport . th dport }
     ct state established,related accept
     ct status dnat accept
     ${ip} daddr ${address} meta l4proto . th dport @unchanged accept
@@ -95,8 +106,12 @@ function tableObjects({ path, link, address, ports }: MeshTask): readonly Kernel
     meta l4proto { udp, sctp } ${ip} saddr != ${address} ${ip} daddr . meta l4proto . th dport . th sport @callers ${ip} saddr set ${address}
   }
   chain back {
-    type route hook output priority mangle; policy accept;
-    ct mark & ${hex(markMask)} == ${hex(markBase)} meta mark set ct mark
+    type route hook output priority ${afterOthers}; policy accept;
+    ${toEntry}
+  }
+  chain routed {
+    type filter hook postrouting priority ${beforeOthers}; policy accept;
+    ${isMarked} ct direction reply ${ip} daddr set ct original ${ip} saddr
   }
   chain output {
     type filter hook output priority filter; policy accept;${refusal}
@@ -121,11 +136,17 @@ export function entryObjects({ path, link, ipv6 }: MeshTask, entry: IpAddress): 
   const ns: Netns = { path };
   const [, b = 0, c = 0, d = 0] = ipToBytes(entry);
   const mark = markBase + b * 0x10000 + c * 0x100 + d;
-  const wayBack = (family: IpFamily, gateway: IpAddress): readonly KernelObject[] => [
-    { kind: "route", ns, route: { destination: everywhere[family], gateway, link, table: mark } },
-    { kind: "rule", ns, rule: { family, mark, table: mark, priority: rulePriority } },
-    meshElements(path, family)("learntEntries", macFromIpv4(entry), hex(mark)),
-  ];
-  if (ipv6 === undefined) return wayBack(4, entry);
-  return [...wayBack(4, entry), ...wayBack(6, meshIpv6(entry).address), meshNeighbour(ns, link, entry)];
+  const wayBack = (returnAddress: IpAddress, gateway: IpAddress): readonly KernelObject[] => {
+    const family = familyOf(gateway);
+    const element = meshElements(path, family);
+    const destination = { address: returnAddress, prefix: bitsOf(family) };
+    return [
+      { kind: "route", ns, route: { destination, gateway, link, table: localTable } },
+      element("learntEntries", macFromIpv4(entry), hex(mark)),
+      element("learntReturns", hex(mark), returnAddress),
+    ];
+  };
+  if (ipv6 === undefined) return wayBack(entry, entry);
+  const overIpv6 = wayBack(returnIpv6(entry), meshIpv6(entry).address);
+  return [...wayBack(entry, entry), ...overIpv6, meshNeighbour(ns, link, entry)];
 }
