@@ -77,6 +77,16 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/guards-archive-limits": ["engine/images", "engine/files", "engine/builds", "engine/disk-room.ts"],
   "integration/guards-host-users": ["daemon", "engine/builds", "engine/volumes"],
   "integration/guards-worker-token": ["http-routing/proxy-service.ts", "manager/scheduler", "swarm/state/trust.ts"],
+  "integration/source-guard-bridges": ["network/firewall", "network/drivers/bridge"],
+  "integration/source-guard-swarm": ["network/firewall", "network/drivers/overlay", "network/ingress"],
+  "integration/mesh-return-path": ["network/ingress", "network/firewall/host-table.ts"],
+  "integration/source-guard-cli": ["network/firewall", "kernel/drift"],
+  "integration/small-mtu-path": [
+    "kernel/ffi/segments.ts",
+    "swarm/connection.ts",
+    "gossip/transport.ts",
+    "manager/control/server.ts",
+  ],
   "integration/guards-overlay": ["network/drivers/overlay", "network/firewall", "network/shared", "kernel/links.ts"],
 
   "integration/100-kernel-contract": ["kernel"],

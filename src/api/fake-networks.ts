@@ -107,6 +107,9 @@ export class FakeNetworks implements Networks {
   sandbox(id: string) {
     return this.#sandboxes.get(id);
   }
+  warnings(): readonly string[] {
+    return [];
+  }
   async encryption() {
     return { fault: undefined, keyTags: [], keysSinceMs: undefined, networks: [] };
   }

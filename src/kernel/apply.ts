@@ -9,10 +9,11 @@ import type { MessageBuilder } from "./netlink/codec.ts";
 import { deleteNeighbour, type NeighbourEntry, newNeighbour } from "./netlink/neighbour.ts";
 import { decodeRoute, deleteRoute, dumpRoutes, mainTable, newRoute, type RouteRequest } from "./netlink/route.ts";
 import { deleteRule, newRule } from "./netlink/rule.ts";
-import type { Namespaces } from "./netns/namespaces.ts";
+import { isNamespaceFile, type Namespaces } from "./netns/namespaces.ts";
 import { NftApplier } from "./nftables/apply.ts";
 import type { NftContexts } from "./nftables/contexts.ts";
 import { type Appliers, describeNetns, describeStep, type StepContext, type StepOf } from "./ops.ts";
+import { ensuresSomething } from "./plan.ts";
 import { securityAppliers } from "./security/apply.ts";
 import { ensureSysctl } from "./sysctl/sysctl.ts";
 
@@ -81,6 +82,8 @@ export function kernelAppliers(namespaces: Namespaces, contexts: NftContexts): A
     },
     ...securityAppliers(namespaces),
     "nft.apply": async (step, context) => {
+      // Tables and elements went with their namespace.
+      if (step.ns !== "host" && !ensuresSomething(step) && !isNamespaceFile(step.ns.path)) return undefined;
       await nft.apply(step, context);
       return undefined;
     },

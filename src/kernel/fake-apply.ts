@@ -14,7 +14,7 @@ import {
   type StepOf,
   withoutGroups,
 } from "./ops.ts";
-import { linkOfSysctl, mustBeMadeAnew } from "./plan.ts";
+import { ensuresSomething, linkOfSysctl, mustBeMadeAnew } from "./plan.ts";
 
 /** Applies steps to the world in memory, and refuses what the kernel refuses. */
 export function fakeAppliers(world: FakeWorld): Appliers {
@@ -236,6 +236,7 @@ function applyNft(world: FakeWorld, grouped: NftStep, context: StepContext): voi
   const step = withoutGroups(grouped);
   const { ns } = step;
   const name = describeStep(step);
+  if (!ensuresSomething(grouped) && !world.namespaces.has(nsKey(ns))) return;
   const space = world.get(ns);
   const tables = new Map(
     [...space.tables].map(([id, { body, elements }]) => [id, { body, elements: new Map(elements) }]),

@@ -173,6 +173,10 @@ class InMemoryKernel implements FakeKernel {
     this.#world.securityFault = fault;
   }
 
+  tableError(_table: NftTable): string | undefined {
+    return undefined;
+  }
+
   async nftCounters(ns: Netns, { family, name }: Pick<NftTable, "family" | "name">) {
     const elements = this.#world.get(ns).tables.get(`${family} ${name}`)?.elements.values() ?? [];
     return new Map([...elements].map(({ set, key }) => [`${set} ${key}`, { packets: 0n, bytes: 0n }]));

@@ -44,6 +44,8 @@ export interface Kernel {
   /** Reads the security associations with `reqid`. */
   securityAssociations(ns: Netns, reqid: number): readonly SecurityAssociation[];
 
+  /** Why this kernel refuses a table, in nft's words; undefined if it would load it. Changes nothing. */
+  tableError(table: NftTable): string | undefined;
   /**
    * The counters of one of our tables: named ones by name, those of set and map elements as `SET KEY` with decimal
    * numbers (`stopped 4097`). An element without a counter has zero. Empty if there is no such table.

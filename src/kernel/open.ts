@@ -35,6 +35,7 @@ import { observeSecurityAssociations } from "./security/observe.ts";
 import { openIfAble, sweepSecurity } from "./security/sweep.ts";
 import { openBoundSocket, openUnboundSocket, type SocketRequest } from "./sockets.ts";
 import { sweep, sweepPeers } from "./sweep.ts";
+import { isWithout } from "./without.ts";
 
 /** The most TCP sockets to read. Even so many take some milliseconds. */
 const mostConnections = 5000;
@@ -126,6 +127,12 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
       check: (script) => this.#checkNft(ns, script),
       family,
     });
+  }
+
+  tableError({ family, name, body }: NftTable): string | undefined {
+    if (family === "bridge" && isWithout("nft-bridge")) return "WEFT_WITHOUT";
+    // Under its own name it would be merged with a table that is already there.
+    return this.#checkNft("host", `table ${family} ${name}-trial {\n${body}\n}`);
   }
 
   nftCounters(ns: Netns, table: Pick<NftTable, "family" | "name">): Promise<ReadonlyMap<string, CounterValue>> {

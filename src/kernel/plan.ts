@@ -246,7 +246,8 @@ function nftSteps(
     .map((step) => ({ kind: "nft.apply", ...step }));
 }
 
-function ensuresSomething(step: Pick<NftStep, "ensureTables" | "ensureElements" | "groups">): boolean {
+/** Whether the step does more than remove. */
+export function ensuresSomething(step: Pick<NftStep, "ensureTables" | "ensureElements" | "groups">): boolean {
   const inGroups = step.groups?.ensured.length ?? 0;
   return step.ensureTables.length + step.ensureElements.length + inGroups > 0;
 }

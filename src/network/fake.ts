@@ -96,6 +96,7 @@ function withSockets(kernel: Kernel): Kernel {
     sweepPeers: (ns, signal) => kernel.sweepPeers(ns, signal),
     sweepSecurity: (ns, own, signal) => kernel.sweepSecurity(ns, own, signal),
     securityFault: (ns) => kernel.securityFault(ns),
+    tableError: (table) => kernel.tableError(table),
     nftCounters: (ns, table) => kernel.nftCounters(ns, table),
     securityAssociations: (ns, reqid) => kernel.securityAssociations(ns, reqid),
     links: (ns) => kernel.links(ns),

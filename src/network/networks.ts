@@ -7,6 +7,7 @@ import type { KnownNetworks } from "./catalogue/known-networks.ts";
 import type { NetworksConfig } from "./config.ts";
 import type { Driver } from "./drivers/driver.ts";
 import type { EncryptionReport } from "./drivers/overlay/encryption/model.ts";
+import { checkSourceGuardOption, type SourceGuard } from "./firewall/source-guard.ts";
 import { checkSpec, predefinedNames } from "./local/check-spec.ts";
 import { withConfigFrom } from "./local/config-from.ts";
 import { withDefaultOptions } from "./local/default-options.ts";
@@ -62,6 +63,8 @@ export interface Networks {
   firewall(signal: AbortSignal): Promise<FirewallReport>;
   /** The state of encryption between this host and others. */
   encryption(): Promise<EncryptionReport>;
+  /** Protections that this host's kernel cannot give, in words for users. */
+  warnings(): readonly string[];
   events(listener: (event: NetworkEvent) => void): Disposable;
 }
 
@@ -89,6 +92,7 @@ interface HostNetworksDeps {
   readonly sandbox: (sandboxId: string) => Sandbox | undefined;
   readonly firewall: (signal: AbortSignal) => Promise<FirewallReport>;
   readonly encryption: () => Promise<EncryptionReport>;
+  readonly sourceGuard: Pick<SourceGuard, "warning">;
   readonly events: Hub<NetworkEvent>;
   /** The lock that makes networks be created and removed one at a time. */
   readonly mutex: KeyedMutex;
@@ -129,6 +133,7 @@ export class HostNetworks implements Networks {
     const asked = withDefaultOptions({ ...spec, driver }, config.networkOptions);
     if (!asked.enableIpv4 && !asked.enableIpv6) throw new EngineError("invalid", "IPv4 or IPv6 must be enabled");
     checkAdvertising(asked);
+    checkSourceGuardOption(asked);
     return mutex.run(this.#turn(asked), async () => {
       const network = isMadeBySwarm(asked, swarm())
         ? await this.#createInSwarm(asked, signal)
@@ -194,6 +199,11 @@ export class HostNetworks implements Networks {
 
   firewall(signal: AbortSignal): Promise<FirewallReport> {
     return this.#deps.firewall(signal);
+  }
+
+  warnings(): readonly string[] {
+    const { warning } = this.#deps.sourceGuard;
+    return warning === undefined ? [] : [warning];
   }
 
   encryption(): Promise<EncryptionReport> {

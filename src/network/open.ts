@@ -23,6 +23,7 @@ import { ForwardRuleKeeper } from "./firewall/forward-rule-keeper.ts";
 import { HostForwarding } from "./firewall/forwarding.ts";
 import { hostTable } from "./firewall/host-table.ts";
 import { obeyInputObjects } from "./firewall/obey-input.ts";
+import { SourceGuard } from "./firewall/source-guard.ts";
 import { TunnelGuard } from "./firewall/tunnel-guard.ts";
 import { ephemeralPorts, filtersBridgedFrames, hostHasIpv6 } from "./host-facts.ts";
 import { NodeMesh } from "./ingress/mod.ts";
@@ -96,6 +97,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     filtersBridged: filtersBridgedFrames(),
     directRouting: config.directRouting,
     obeysInput: config.publishedPortsObeyInput,
+    hasIpv6,
   };
   const forwarding = new HostForwarding({
     kernel,
@@ -105,9 +107,10 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     isOpen: config.ipForwardNoDrop,
     ...(options.forwardingState !== undefined && { look: options.forwardingState }),
   });
-  const overlay = openOverlayDriver({ kernel, peers: peerTable, swarm, netnsDirectory, clock, log });
+  const sourceGuard = new SourceGuard({ kernel, log, controlsNetwork: (id): boolean => sandboxes.controlsNetwork(id) });
+  const overlay = openOverlayDriver({ kernel, sourceGuard, peers: peerTable, swarm, netnsDirectory, clock, log });
   const builtIn: readonly Driver[] = [
-    bridgeDriver({ kernel, defaults: bridgeDefaults, forwarding }),
+    bridgeDriver({ kernel, defaults: bridgeDefaults, forwarding, sourceGuard }),
     emptyDriver("host"),
     emptyDriver("null"),
     macvlanDriver({ kernel }),
@@ -161,6 +164,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     driverOf: (network) => driver(network.spec.driver),
     settings,
     meshTasks: mesh.tasks,
+    sourceGuard,
     openDns: options.openDns ?? ((dnsOptions, signal) => openDnsServer(dnsDeps, dnsOptions, signal)),
     findNetwork: (term) => known.tryFindFor(term),
     isBeingRemoved: (id) => local.isBeingRemoved(id),
@@ -197,6 +201,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     firewall: (signal) =>
       reportFirewall({ kernel, catalogue, config, bridgeDefaults, hostPorts, mesh, forwarding }, signal),
     encryption: () => overlay.encryption(),
+    sourceGuard,
   });
   const containers = new HostContainers({
     ...{ kernel, catalogue, known, sandboxes, shared, takeOver, swarm, events, config, meter },

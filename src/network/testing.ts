@@ -1,5 +1,9 @@
 import { type IpAddress, type MacAddress, parseCidr, parseIp } from "../base/ip.ts";
+import type { SourceGuard } from "./firewall/source-guard.ts";
 import { type Endpoint, type EndpointRequest, type Network, type NetworkSpec, plainEndpoint } from "./model.ts";
+
+/** For tests that open a driver alone. */
+export const noSourceGuard: Pick<SourceGuard, "ensure" | "remove"> = { ensure: async () => {}, remove: async () => {} };
 
 /** Builders for this room's tests. */
 export function testSpec(name: string, change: Partial<NetworkSpec> = {}): NetworkSpec {

@@ -1,5 +1,6 @@
 // One host of 330-encrypted-overlay.test.ts: a kernel and an overlay driver in a namespace. The test tells it what to
 // do over IPC.
+
 import { execFile } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { Secret } from "../../src/base/secret.ts";
 import { openKernel } from "../../src/kernel/mod.ts";
 import { openOverlayDriver } from "../../src/network/drivers/overlay/mod.ts";
 import type { Endpoint, Network, OverlayPeer, PeerTable } from "../../src/network/mod.ts";
+import { noSourceGuard } from "../../src/network/testing.ts";
 
 export type ToHost = { readonly id: number } & (
   | { readonly kind: "join" | "leave"; readonly network: Network; readonly endpoint: Endpoint }
@@ -65,6 +67,7 @@ const peers: PeerTable = {
 };
 const driver = openOverlayDriver({
   kernel,
+  sourceGuard: noSourceGuard,
   peers,
   swarm: () => ({ dataPath: { address: parseIp(address), portHostOrder: 4789 } }),
   netnsDirectory: directory,

@@ -1,5 +1,6 @@
 // One host of 310-overlay-vxlan.test.ts: a kernel and an overlay driver in a namespace. The test tells it what to do
 // over IPC.
+
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -10,6 +11,7 @@ import { openLog } from "../../src/base/log.ts";
 import { type LinkInfo, openKernel } from "../../src/kernel/mod.ts";
 import { openOverlayDriver } from "../../src/network/drivers/overlay/mod.ts";
 import type { Endpoint, Network, OverlayPeer, PeerTable } from "../../src/network/mod.ts";
+import { noSourceGuard } from "../../src/network/testing.ts";
 
 export type ToHost = { readonly id: number } & (
   | { readonly kind: "join" | "leave"; readonly network: Network; readonly endpoint: Endpoint }
@@ -52,6 +54,7 @@ const peers: PeerTable = {
 };
 const driver = openOverlayDriver({
   kernel,
+  sourceGuard: noSourceGuard,
   peers,
   swarm: () => ({ dataPath: { address: parseIp(address), portHostOrder: 4789 } }),
   netnsDirectory: directory,

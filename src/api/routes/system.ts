@@ -77,6 +77,7 @@ async function info(_call: Call, rooms: Rooms): Promise<Reply> {
       listeners: rooms.events.listeners,
       cdiDevices: [...readCdiDevices(rooms.settings().cdiDirectories).devices.keys()],
       nowMs: rooms.events.moment(rooms.clock.wall().getTime()),
+      networkWarnings: rooms.networks.warnings(),
       networkDrivers: networks.filter(({ spec }) => !spec.configOnly).map(({ spec }) => spec.driver),
     }),
   );

@@ -22,6 +22,7 @@ interface InfoFacts {
   readonly nowMs: number;
   /** The complete names of vendors' devices that containers may use. */
   readonly cdiDevices: readonly string[];
+  readonly networkWarnings: readonly string[];
   /** The drivers of existing networks, which include plugins. */
   readonly networkDrivers: readonly string[];
 }
@@ -30,7 +31,12 @@ interface InfoFacts {
 export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
   const { host, settings } = facts;
   const runtime = runtimeInUse(settings.usualRuntime, facts.crunFailure);
-  const warnings = [...settings.warnings, ...runtime.warnings, ...managerWarnings(facts.swarm)];
+  const warnings = [
+    ...settings.warnings,
+    ...runtime.warnings,
+    ...facts.networkWarnings.map((text) => `WARNING: ${text}`),
+    ...managerWarnings(facts.swarm),
+  ];
   const running = facts.containers.filter(({ state }) => state.kind === "running" && state.paused !== true).length;
   return {
     ID: host.id,

@@ -80,7 +80,7 @@ export function canonicalKey(key: string): string {
     .split(/\s+\.\s+/)
     .map((part) => {
       const bare = part.replace(/^"(.*)"$/, "$1");
-      return /^0x[0-9a-f]+$/i.test(bare) ? String(Number.parseInt(bare, 16)) : bare.toLowerCase();
+      return /^0x[0-9a-f]+$/i.test(bare) ? String(BigInt(bare)) : bare.toLowerCase();
     })
     .join(" . ");
 }

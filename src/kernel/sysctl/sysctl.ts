@@ -66,7 +66,7 @@ export function ensureSysctl(namespaceFd: number, key: string, value: string): v
     } catch (error) {
       if (!(error instanceof KernelError) || error.errno !== errno.ENOENT) throw error;
       // A link with an MTU below 1280 (RFC 8200 s5) has no IPv6 and none of its settings.
-      if (value === "1" && /^net\/ipv6\/conf\/[^/]+\/(disable_ipv6|ndisc_notify)$/.test(path)) return;
+      if (/^net\/ipv6\/conf\/[^/]+\/(disable_ipv6=1|ndisc_notify=1|accept_ra=0)$/.test(`${path}=${value}`)) return;
       if (optional.some((directory) => path.startsWith(`${directory}/`) && !exists(directory))) return;
       throw error;
     }

@@ -1,5 +1,6 @@
 import type { IpFamily } from "../../base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
+import { forgedMark, markForgedChain } from "./forged-sources.ts";
 import { obeyingInput, obeyingPostrouting, obeyingPrerouting, obeyingSets } from "./obey-input.ts";
 import { wordsOf } from "./words.ts";
 
@@ -22,6 +23,10 @@ type HostSet =
   | "icc"
   | "internal"
   | "masquerading"
+  /** Bridges that Weft has created. Router advertisements from them do not reach the host. */
+  | "created"
+  /** Those of them that masquerade, in any family. Forged sources do not leave them (forged-sources.ts). */
+  | "translated"
   /**
    * `ip . subnet`. The first part is always the same: libnftables reads a whole set of plain intervals for each
    * change, but not one with two parts.
@@ -61,6 +66,8 @@ type HostSet =
   | "tunnels"
   /** Addresses of the routing mesh's sandbox. */
   | "meshes"
+  /** `ip . subnet` of the ingress network. */
+  | "ingress"
   /**
    * The mesh's published ports: a map from `protocol . port` to `address . port` of its sandbox, and a set. Filled
    * from gossip.
@@ -83,11 +90,16 @@ export function hostTable(family: IpFamily, options: { readonly obeysInput: bool
   // network-data-plane 9.3). Traffic from ::1 cannot leave the loopback interface, so it is relayed
   // (portmapping/relay.ts).
   const skipLinkLocal = family === 4 ? "" : "\n    ip6 saddr fe80::/10 return\n    ip6 daddr ::1 return";
+  const isForged = `meta mark & ${hex(forgedMark | letThroughMark)} == ${hex(forgedMark)} iifname @translated`;
+  // Programs such as dhcpcd read advertisements whatever `accept_ra` says.
+  const noRouters = family === 4 ? "" : "\n    icmpv6 type nd-router-advert iifname @created drop";
   const body = `  set bridges { type ifname; }
   set own { type ifname . ifname; }
   set icc { type ifname . ifname; }
   set internal { type ifname; }
   set masquerading { type ifname; }
+  set created { type ifname; }
+  set translated { type ifname; }
   set subnets { type ether_type . ${address}; flags interval; }
   set published { type ${address} . inet_proto . inet_service; }
   set self { type ${address} . ${address}; }
@@ -102,6 +114,7 @@ export function hostTable(family: IpFamily, options: { readonly obeysInput: bool
   map everywhere { type inet_proto . inet_service : ${address} . inet_service; }
   map addressed { type ${address} . inet_proto . inet_service : ${address} . inet_service; }
 ${options.obeysInput ? `${obeyingSets(family)}\n` : ""}  set meshes { type ${address}; }
+  set ingress { type ether_type . ${address}; flags interval; }
   map learntMesh { type inet_proto . inet_service : ${address} . inet_service; }
   set learntMeshPorts { type ${address} . inet_proto . inet_service; }
   chain guard {
@@ -113,6 +126,7 @@ ${options.obeysInput ? `${obeyingSets(family)}\n` : ""}  set meshes { type ${add
     iifname @bridges drop
     iifname != "lo" ${ip} daddr . meta l4proto . th dport @loopback drop
   }
+${markForgedChain(family, hex(forgedMark))}
   chain prerouting {
     type nat hook prerouting priority dstnat; policy accept;${options.obeysInput ? obeyingPrerouting(family) : ""}
     fib daddr type local jump publish
@@ -137,6 +151,7 @@ ${options.obeysInput ? `${obeyingSets(family)}\n` : ""}  set meshes { type ${add
   }
   chain forward {
     type filter hook forward priority filter - 10; policy accept;
+    ${isForged} iifname . oifname != @own drop
     iifname != @bridges oifname != @bridges accept
     meta mark & ${hex(letThroughMark)} == ${hex(letThroughMark)} goto allow
     udp dport @tunnels iifname @bridges oifname != @bridges drop
@@ -157,6 +172,7 @@ ${options.obeysInput ? `${obeyingSets(family)}\n` : ""}  set meshes { type ${add
   chain toTunnels {
     type filter hook input priority filter - 10; policy accept;
     udp dport @tunnels iifname @bridges drop
+    ${isForged} meta pkttype host drop${noRouters}
   }
   chain allow {
     meta mark set meta mark or ${hex(forwardMark)} accept
@@ -166,13 +182,15 @@ ${options.obeysInput ? `${obeyingSets(family)}\n` : ""}  set meshes { type ${add
 
 /**
  * Rules for the mesh's clients on this host. The bridge's address becomes their source, because nobody else could
- * answer them.
+ * answer them. The same holds for outside clients with an address of the ingress subnet: the mesh's sandbox would send
+ * their answers into that network.
  */
 function meshPostrouting(ip: string): string {
   return `
     ${ip} daddr @meshes ct status dnat fib saddr type local masquerade
     ${ip} daddr @meshes ct status dnat iifname @bridges masquerade
-    ${ip} daddr @meshes ct status dnat meta protocol . ${ip} saddr @subnets masquerade`;
+    ${ip} daddr @meshes ct status dnat meta protocol . ${ip} saddr @subnets masquerade
+    ${ip} daddr @meshes ct status dnat meta protocol . ${ip} saddr @ingress masquerade`;
 }
 
 /** A mark as nft writes it. */

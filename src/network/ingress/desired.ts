@@ -1,4 +1,4 @@
-import { type Cidr, familyOf, formatCidr, type IpAddress, type IpFamily, overlaps } from "../../base/ip.ts";
+import { type Cidr, contains, familyOf, formatCidr, type IpAddress, type IpFamily, overlaps } from "../../base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
 import type { Balancing } from "../balancing.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
@@ -128,14 +128,16 @@ export function sandboxObjects(
 
 /** The sandbox's table in one family, and its place in the host's. */
 function tableObjects(sandbox: MeshSandbox, near: readonly Cidr[]): readonly KernelObject[] {
-  const { path, wayIn } = sandbox;
+  const { path, wayIn, ingress } = sandbox;
   const family = familyOf(wayIn.address);
   const { ip } = wordsOf(family);
   const element = meshElements(path, family);
+  const ingressSubnet = near.find((subnet) => contains(subnet, ingress.address));
   return [
     { kind: "nft-table", ns: { path }, table: { family: ip, name: meshTableName, body: sandboxTable(sandbox) } },
     ...subnetsIn(family, near).map((subnet) => element("near", joined(ip, subnet))),
     hostElement(family, "meshes", wayIn.address),
+    ...(ingressSubnet === undefined ? [] : [hostElement(family, "ingress", joined(ip, formatCidr(ingressSubnet)))]),
   ];
 }
 

@@ -63,6 +63,11 @@ export class Sandboxes {
     return this.#live.has(sandboxId);
   }
 
+  /** Whether the sandbox's processes have NET_ADMIN. */
+  controlsNetwork(sandboxId: string): boolean {
+    return this.#live.get(sandboxId)?.request.controlsNetwork === true;
+  }
+
   sandbox(sandboxId: string): Sandbox | undefined {
     const live = this.#live.get(sandboxId);
     return live === undefined ? undefined : this.#show(live);

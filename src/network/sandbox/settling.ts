@@ -5,6 +5,7 @@ import type { Log } from "../../base/log.ts";
 import type { Kernel, KernelObject } from "../../kernel/mod.ts";
 import type { NetworksConfig } from "../config.ts";
 import type { Driver } from "../drivers/driver.ts";
+import type { SourceGuard } from "../firewall/source-guard.ts";
 import type { MeshTasks } from "../ingress/mod.ts";
 import type { RemoteNetworks } from "../local/remote-networks.ts";
 import type { Endpoint, Network, NetworkEvent } from "../model.ts";
@@ -31,6 +32,7 @@ export interface SettlingDeps extends ContainerFilesDeps, SandboxResolverDeps {
   readonly hostPorts: HostPorts;
   readonly balancers: Pick<Balancers, "enter">;
   readonly meshTasks: MeshTasks;
+  readonly sourceGuard: Pick<SourceGuard, "refresh">;
   readonly clock: Clock;
   readonly log: Log;
   readonly emit: (event: NetworkEvent) => void;
@@ -103,6 +105,7 @@ export class Settling implements Disposable {
     if (live.objects === undefined) return;
     const attached = attachedOf(live, this.#deps.catalogue);
     await this.#reconcile(live, sandboxObjects(live, attached, this.#linksOf(live)), signal);
+    for (const { endpoint } of attached) await this.#deps.sourceGuard.refresh(endpoint, signal);
     this.#offerDnsChains(live);
   }
 

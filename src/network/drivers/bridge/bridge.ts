@@ -2,9 +2,17 @@ import { EngineError } from "../../../base/errors.ts";
 import { familyOf, overlaps } from "../../../base/ip.ts";
 import type { Kernel } from "../../../kernel/mod.ts";
 import type { HostForwarding } from "../../firewall/forwarding.ts";
+import type { SourceGuard } from "../../firewall/source-guard.ts";
 import type { Network, NetworkSpec } from "../../model.ts";
 import type { Driver } from "../driver.ts";
-import { type BridgeDefaults, type BridgeOwnership, bridgeName, endpointObjects, networkObjects } from "./desired.ts";
+import {
+  type BridgeDefaults,
+  type BridgeOwnership,
+  bridgeName,
+  endpointObjects,
+  guardedPort,
+  networkObjects,
+} from "./desired.ts";
 import { parseBridgeOptions } from "./options.ts";
 
 /**
@@ -14,8 +22,9 @@ export function bridgeDriver(options: {
   readonly kernel: Kernel;
   readonly defaults: BridgeDefaults;
   readonly forwarding: Pick<HostForwarding, "ensure">;
+  readonly sourceGuard: Pick<SourceGuard, "ensure" | "remove">;
 }): Driver {
-  const { kernel, defaults, forwarding } = options;
+  const { kernel, defaults, forwarding, sourceGuard } = options;
   const ownerships = new Map<string, BridgeOwnership>();
   return {
     name: "bridge",
@@ -34,9 +43,15 @@ export function bridgeDriver(options: {
       await kernel.reconcile(`network/${network.id}`, [], signal);
       ownerships.delete(network.id);
     },
-    join: (network, endpoint, path, signal) =>
-      kernel.reconcile(`endpoint/${endpoint.id}`, endpointObjects(network, endpoint, path, defaults), signal),
-    leave: (_network, endpoint, signal) => kernel.reconcile(`endpoint/${endpoint.id}`, [], signal),
+    async join(network, endpoint, path, signal) {
+      const port = guardedPort(network, endpoint, ownerships.get(network.id) ?? ownershipOf(kernel, network, defaults));
+      if (port !== undefined) await sourceGuard.ensure(endpoint, port, signal);
+      await kernel.reconcile(`endpoint/${endpoint.id}`, endpointObjects(network, endpoint, path, defaults), signal);
+    },
+    async leave(_network, endpoint, signal) {
+      await kernel.reconcile(`endpoint/${endpoint.id}`, [], signal);
+      await sourceGuard.remove(endpoint.id, signal);
+    },
   };
 }
 

@@ -12,6 +12,7 @@ const defaults = {
   filtersBridged: true,
   directRouting: false,
   obeysInput: false,
+  hasIpv6: true,
 };
 
 /** One line for each object: its key, and the properties that are not in the key. */
@@ -38,6 +39,11 @@ test("networkObjects() of a plain network: bridge, gateway, one element a set", 
     'nft-element host ip weft own "br-66726f6e7400" . "br-66726f6e7400"',
     'nft-element host ip weft icc "br-66726f6e7400" . "br-66726f6e7400"',
     'nft-element host ip weft masquerading "br-66726f6e7400"',
+    'nft-element host ip6 weft created "br-66726f6e7400"',
+    "sysctl host net.ipv6.conf.br-66726f6e7400.accept_ra 0",
+    'nft-element host ip weft translated "br-66726f6e7400"',
+    'nft-element host ip6 weft translated "br-66726f6e7400"',
+    'nft-element host ip6 weft own "br-66726f6e7400" . "br-66726f6e7400"',
     "sysctl host net.ipv4.conf.br-66726f6e7400.route_localnet 1",
   ]);
 });
@@ -54,6 +60,10 @@ test("networkObjects() of an internal network without ICC: no masquerade, no icc
       'nft-element host ip weft bridges "br0x"',
       'nft-element host ip weft own "br0x" . "br0x"',
       'nft-element host ip weft internal "br0x"',
+      'nft-element host ip6 weft created "br0x"',
+      'nft-element host ip weft translated "br0x"',
+      'nft-element host ip6 weft translated "br0x"',
+      'nft-element host ip6 weft own "br0x" . "br0x"',
     ],
   );
 });

@@ -9,8 +9,10 @@ import {
 } from "../../../base/ip.ts";
 import type { KernelObject, Netns } from "../../../kernel/mod.ts";
 import { hostElement, joined, quoted } from "../../firewall/host-table.ts";
+import { asksForSourceGuard, type GuardedPort } from "../../firewall/source-guard.ts";
 import type { Endpoint, Network, PortBinding } from "../../model.ts";
 import { endpointSysctls } from "../endpoint-options.ts";
+import { isGatewayBridge } from "./gateway-bridge.ts";
 import { type BridgeOptions, parseBridgeOptions } from "./options.ts";
 
 export interface BridgeDefaults {
@@ -23,6 +25,8 @@ export interface BridgeDefaults {
   readonly directRouting: boolean;
   /** Whether the host's own input rules decide who reaches published ports. */
   readonly obeysInput: boolean;
+  /** Whether the host has IPv6, and so a table for it. */
+  readonly hasIpv6: boolean;
 }
 
 export function bridgeName(network: Network, defaults: BridgeDefaults): string {
@@ -64,11 +68,42 @@ export function networkObjects(
   }
   for (const family of families)
     objects.push(...familyElements({ name, family, internal: network.spec.internal }, options));
+  if (bridge.isOurs) objects.push(...hostProtection(network, name, defaults));
   // Connections to 127.0.0.1:PORT are sent on to a container, and their replies must be accepted.
   if (families.includes(4)) {
     objects.push({ kind: "sysctl", ns: "host", key: `net.ipv4.conf.${name}.route_localnet`, value: "1" });
   }
   return objects;
+}
+
+/**
+ * The objects that keep router advertisements from the host, and forged sources inside a masqueraded network. They
+ * cover a family that the network lacks too, because a container can send raw frames of any. A user's own bridge does
+ * not get them: it may be the host's uplink.
+ */
+function hostProtection(network: Network, name: string, { hasIpv6 }: BridgeDefaults): readonly KernelObject[] {
+  const { masquerade, gatewayMode } = parseBridgeOptions(network.spec.options);
+  const families = familiesOf(network);
+  const objects: KernelObject[] = [];
+  if (hasIpv6) objects.push(hostElement(6, "created", quoted(name)));
+  if (!families.includes(6)) objects.push(ignoreAdvertisements(name));
+  for (const family of hasIpv6 ? ([4, 6] as const) : ([4] as const)) {
+    if (!masquerade || gatewayMode[family] === "routed") continue;
+    objects.push(hostElement(family, "translated", quoted(name)));
+    if (!families.includes(family)) objects.push(hostElement(family, "own", joined(quoted(name), quoted(name))));
+  }
+  return objects;
+}
+
+/** How the source guard treats an endpoint's port; undefined if it has nothing to do there. */
+export function guardedPort(network: Network, endpoint: Endpoint, bridge: BridgeOwnership): GuardedPort | undefined {
+  const port = vethName(endpoint.id);
+  const { icc } = parseBridgeOptions(network.spec.options);
+  if (!icc || isGatewayBridge(network) || asksForSourceGuard(network.spec)) {
+    return { ns: "host", port, checks: "unprivileged" };
+  }
+  // On a user's own bridge, only the port tells a container's router advertisement from a real router's.
+  return bridge.isOurs ? undefined : { ns: "host", port, checks: "none" };
 }
 
 /** Parts of the bridge that belong to the user. */
@@ -119,11 +154,15 @@ function familyElements(
 export function ipv6Sysctls(name: string): readonly KernelObject[] {
   return [
     { kind: "sysctl", ns: "host", key: `net.ipv6.conf.${name}.disable_ipv6`, value: "0" },
-    { kind: "sysctl", ns: "host", key: `net.ipv6.conf.${name}.accept_ra`, value: "0" },
+    ignoreAdvertisements(name),
     // The bridge sends neighbour questions from its link-local address, which must not first wait a second for
     // duplicate detection.
     { kind: "sysctl", ns: "host", key: `net.ipv6.conf.${name}.accept_dad`, value: "0" },
   ];
+}
+
+function ignoreAdvertisements(name: string): KernelObject {
+  return { kind: "sysctl", ns: "host", key: `net.ipv6.conf.${name}.accept_ra`, value: "0" };
 }
 
 /** The objects for one endpoint: the veth pair, its addresses, and its published ports. */

@@ -10,6 +10,7 @@ import {
   macFromBytes,
 } from "../../../base/ip.ts";
 import type { KernelObject, Netns } from "../../../kernel/mod.ts";
+import { asksForSourceGuard, type GuardedPort } from "../../firewall/source-guard.ts";
 import type { Endpoint, IpamPool, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
 import { ipv6Pool } from "./ipv6.ts";
@@ -102,6 +103,20 @@ function bridgeMac(network: Network, vtep: IpAddress, index: number): MacAddress
   return macFromBytes(Uint8Array.from([0x02, ...digest.subarray(0, 5)]));
 }
 
+function vethName(endpoint: Endpoint): string {
+  return `veth${endpoint.id.slice(0, 11)}`;
+}
+
+/**
+ * How the source guard treats an endpoint's port; undefined if the network has no guard. On ingress no task has a use
+ * for other addresses, whatever its capabilities.
+ */
+export function guardedPort(network: Network, endpoint: Endpoint, netnsDirectory: string): GuardedPort | undefined {
+  if (!network.spec.ingress && !asksForSourceGuard(network.spec)) return undefined;
+  const checks = network.spec.ingress ? "all" : "unprivileged";
+  return { ns: overlayNamespace(network, netnsDirectory), port: vethName(endpoint), checks };
+}
+
 /**
  * The objects of one endpoint: interface, addresses and routes. @throws {EngineError} `invalid` if its address is in
  * none of the network's subnets.
@@ -133,7 +148,7 @@ export function endpointObjects(
       ns: overlayNamespace(network, netnsDirectory),
       link: {
         type: "veth",
-        name: `veth${endpoint.id.slice(0, 11)}`,
+        name: vethName(endpoint),
         mtuBytes: parseOverlayOptions(network.spec.options).mtuBytes,
         master: own.bridge,
         isBound: true,

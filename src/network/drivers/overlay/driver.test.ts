@@ -6,6 +6,7 @@ import { silentLog } from "../../../base/log.ts";
 import { type Kernel, type KernelObject, objectKey } from "../../../kernel/mod.ts";
 import { type Endpoint, type Network, plainEndpoint } from "../../model.ts";
 import type { OverlayPeer, PeerTable } from "../../swarm.ts";
+import { noSourceGuard } from "../../testing.ts";
 import { openOverlayDriver } from "./mod.ts";
 
 const signal = new AbortController().signal;
@@ -125,7 +126,15 @@ function world(options: { dataPath?: boolean; refuse?: (unit: string) => boolean
   };
   const host = { address: here };
   const swarm = () => ({ dataPath: options.dataPath === false ? undefined : { ...host, portHostOrder: 4789 } });
-  const driver = openOverlayDriver({ kernel, peers, swarm, netnsDirectory, clock, log: silentLog });
+  const driver = openOverlayDriver({
+    kernel,
+    sourceGuard: noSourceGuard,
+    peers,
+    swarm,
+    netnsDirectory,
+    clock,
+    log: silentLog,
+  });
   const tell = async (endpointId: string, value: OverlayPeer | undefined) => {
     listener?.(endpointId, value);
     await driver.settle();

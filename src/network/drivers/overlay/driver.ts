@@ -6,11 +6,20 @@ import { familyOf, formatCidr, isMulticast, isUnspecified, macToBytes } from "..
 import type { Log } from "../../../base/log.ts";
 import { seldom } from "../../../base/seldom.ts";
 import type { Kernel, KernelObject } from "../../../kernel/mod.ts";
+import type { SourceGuard } from "../../firewall/source-guard.ts";
 import type { Endpoint, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
 import { type OverlayPeer, type PeerTable, type SwarmNetworks, sweepDelayMs } from "../../swarm.ts";
 import type { Driver } from "../driver.ts";
-import { endpointObjects, networkObjects, overlayNamespace, type Subnet, subnetFor, subnetsOf } from "./desired.ts";
+import {
+  endpointObjects,
+  guardedPort,
+  networkObjects,
+  overlayNamespace,
+  type Subnet,
+  subnetFor,
+  subnetsOf,
+} from "./desired.ts";
 import { Encryption, type NetworkSecurity } from "./encryption/mod.ts";
 import type { EncryptionKey, EncryptionReport } from "./encryption/model.ts";
 import { ipv6For } from "./ipv6.ts";
@@ -22,6 +31,7 @@ import { tuningObjects } from "./tuning.ts";
 export interface OverlayDeps {
   readonly kernel: Kernel;
   readonly peers: PeerTable;
+  readonly sourceGuard: Pick<SourceGuard, "ensure" | "remove">;
   readonly swarm: () => Pick<SwarmNetworks, "dataPath">;
   /** The directory for namespace files, `<exec root>/netns`. Sandboxes have theirs there too. */
   readonly netnsDirectory: string;
@@ -275,6 +285,8 @@ class Overlays implements OverlayDriver {
       const { mac, ipv4 } = endpoint;
       if (mac === undefined || ipv4 === undefined) return;
       try {
+        const port = guardedPort(network, endpoint, netnsDirectory);
+        if (port !== undefined) await this.#deps.sourceGuard.ensure(endpoint, port, signal);
         await kernel.reconcile(`endpoint/${endpoint.id}`, objects, signal);
         crashPoint("overlay.endpoint");
       } catch (error) {
@@ -300,6 +312,7 @@ class Overlays implements OverlayDriver {
       this.#deps.peers.withdrawPeer(network.id, endpoint.id);
       crashPoint("overlay.withdraw");
       await this.#deps.kernel.reconcile(`endpoint/${endpoint.id}`, [], signal);
+      await this.#deps.sourceGuard.remove(endpoint.id, signal);
       crashPoint("overlay.endpoint");
       const installed = this.#installed.get(network.id);
       if (installed === undefined) return;

@@ -1,4 +1,5 @@
 // A host with encrypted networks in memory, for this folder's tests.
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type Clock, systemClock } from "../../../../base/clock.ts";
@@ -8,6 +9,7 @@ import { Secret } from "../../../../base/secret.ts";
 import { type FakeKernel, type Kernel, openFakeKernel } from "../../../../kernel/mod.ts";
 import { type Endpoint, type Network, plainEndpoint } from "../../../model.ts";
 import type { OverlayPeer, PeerTable } from "../../../swarm.ts";
+import { noSourceGuard } from "../../../testing.ts";
 import { type OverlayDriver, openOverlayDriver } from "../mod.ts";
 import type { EncryptionKey } from "./model.ts";
 import { spiOf } from "./spi.ts";
@@ -227,6 +229,7 @@ export class EncryptedWorld implements AsyncDisposable {
       sweepPeers: (...args) => kernel.sweepPeers(...args),
       sweepSecurity: (...args) => kernel.sweepSecurity(...args),
       securityFault: (ns) => kernel.securityFault(ns),
+      tableError: (table) => kernel.tableError(table),
       securityAssociations: (ns, reqid) => kernel.securityAssociations(ns, reqid),
       nftCounters: (ns, table) => kernel.nftCounters(ns, table),
       links: (ns) => kernel.links(ns),
@@ -234,6 +237,7 @@ export class EncryptedWorld implements AsyncDisposable {
     };
     return openOverlayDriver({
       kernel: watched as Kernel,
+      sourceGuard: noSourceGuard,
       peers: this.#peers(),
       swarm: () => ({ dataPath: { address: this.address, portHostOrder: 4789 } }),
       netnsDirectory: "/x/netns",

@@ -1,0 +1,110 @@
+// The source guard: a table of the bridge family that lets a container's port pass only frames with the container's own
+// addresses (reference: network-policy 1). Rules that trust a source address belong behind it.
+import { familyOf, type IpAddress, ipFromBytes, ipToBytes, type MacAddress, macToBytes } from "../../base/ip.ts";
+import type { KernelObject, Netns, NftTable } from "../../kernel/mod.ts";
+import type { Endpoint } from "../model.ts";
+import { joined, quoted } from "./host-table.ts";
+
+/** The mode decides which frames the guard lets through a port. */
+export type PortMode =
+  /** Only the endpoint's own addresses. */
+  | "strict"
+  /** Any address, but no claim to the IPv4 or hardware address of a strict or trusted port. */
+  | "router"
+  /** Everything. For the routing mesh, which forwards with its clients' addresses. */
+  | "trusted"
+  /** Everything but router advertisements to the host. */
+  | "open";
+
+const tableName = "weft-guard";
+
+/**
+ * The table for one namespace. On the host it sees other programs' bridges too, so it looks only at listed ports. In an
+ * overlay's namespace it also drops tagged frames from other hosts.
+ *
+ * Tags are dropped because a frame with VLAN 0 skips br_netfilter, and its receiver takes it as untagged. `@th,64,128`
+ * is the target of a neighbour advertisement (RFC 4861 s4.4), for which nft 1.0.6 has no name. `meta protocol` is the
+ * type behind a frame's first tag.
+ */
+export function guardTable(ns: Netns): NftTable {
+  const [listed, untagged] = ["iifname != @ports accept", "ether type != { ip, ip6, arp } drop"];
+  const body = `  set ports { type ifname; }
+  set routers { type ifname; }
+  set open { type ifname; }
+  set own4 { type ifname . ether_addr . ipv4_addr; }
+  set own6 { type ifname . ether_addr . ipv6_addr; }
+  set targets { typeof iifname . @th,64,128; }
+  set protected4 { type ipv4_addr; }
+  set protectedMacs { type ether_addr; }
+  chain prerouting {
+    type filter hook prerouting priority -300; policy accept;
+    ${ns === "host" ? listed : untagged}
+    ${ns === "host" ? untagged : listed}
+    iifname . ether saddr . ip saddr @own4 accept
+    iifname . ether saddr . arp saddr ip @own4 iifname . arp saddr ether . arp saddr ip @own4 accept
+    icmpv6 type { nd-router-advert, nd-redirect } drop
+    iifname @routers goto router
+    icmpv6 type nd-neighbor-advert iifname . @th,64,128 != @targets drop
+    iifname . ether saddr . ip6 saddr @own6 accept
+    drop
+  }
+  chain router {
+    ether saddr @protectedMacs drop
+    arp saddr ip @protected4 drop
+  }
+  chain input {
+    type filter hook input priority -300; policy accept;
+    meta protocol ip accept
+    iifname != @open accept
+    meta protocol ip6 icmpv6 type nd-router-advert drop
+    meta protocol { 8021q, 8021ad } drop
+  }`;
+  return { family: "bridge", name: tableName, body };
+}
+
+/** The elements for an endpoint whose veth pair has the end `port` on a bridge in `ns`. */
+export function portElements(
+  endpoint: Endpoint,
+  { ns, port, mode }: { readonly ns: Netns; readonly port: string; readonly mode: PortMode },
+): readonly KernelObject[] {
+  const { mac } = endpoint;
+  if (mac === undefined) return [];
+  const element = (set: string, ...key: readonly string[]): KernelObject => ({
+    kind: "nft-element",
+    ns,
+    element: { family: "bridge", table: tableName, set, key: joined(...key) },
+  });
+  const name = quoted(port);
+  const { 4: ipv4, 6: ipv6 } = addressesOf(endpoint, mac);
+  const checked = [element("ports", name), ...ipv4.map((address) => element("own4", name, mac, address))];
+  const protectedFromRouters = [element("protectedMacs", mac), ...ipv4.map((one) => element("protected4", one))];
+  switch (mode) {
+    case "strict":
+      return [
+        ...checked,
+        ...protectedFromRouters,
+        ...ipv6.map((address) => element("own6", name, mac, address)),
+        ...ipv6.map((address) => element("targets", name, `0x${Buffer.from(ipToBytes(address)).toString("hex")}`)),
+      ];
+    case "router":
+      return [...checked, element("routers", name)];
+    case "trusted":
+      return protectedFromRouters;
+    case "open":
+      return [element("open", name)];
+  }
+}
+
+/** All addresses of the endpoint's interface. With IPv6 the kernel adds a link-local one. */
+function addressesOf({ ipv4, ipv6, request }: Endpoint, mac: MacAddress): Record<4 | 6, readonly IpAddress[]> {
+  const given = [ipv4?.address, ipv6?.address, ...(request.linkLocal ?? [])].filter((one) => one !== undefined);
+  const inFamily = (family: 4 | 6) => given.filter((address) => familyOf(address) === family);
+  return { 4: inFamily(4), 6: inFamily(6).length === 0 ? [] : [...inFamily(6), linkLocalOf(mac)] };
+}
+
+/** RFC 4291 appendix A. */
+function linkLocalOf(mac: MacAddress): IpAddress {
+  const [first = 0, ...rest] = macToBytes(mac);
+  const identifier = [first ^ 0x02, ...rest.slice(0, 2), 0xff, 0xfe, ...rest.slice(2)];
+  return ipFromBytes(Uint8Array.of(0xfe, 0x80, 0, 0, 0, 0, 0, 0, ...identifier));
+}
