@@ -245,6 +245,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/710-api-daemon": ["daemon"],
   "integration/720-daemon-options": ["daemon"],
   "integration/721-daemon-process": ["daemon", "api"],
+  "integration/mounted-socket": ["daemon/mounted-sockets.ts", "kernel/keeper", "api/listener.ts"],
   "integration/722-left-out": ["api"],
   "integration/730-services-cli": ["api", "manager"],
   "integration/800-lab": ["lab", "cli"],

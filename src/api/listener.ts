@@ -7,7 +7,8 @@ import { findHostGroup } from "../base/host-group.ts";
 import { formatHostPort } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import { serviceVariables } from "../base/service-variables.ts";
-import { activatedDescriptors, isUnixSocket } from "./socket-activation.ts";
+import type { SocketFiles } from "../kernel/mod.ts";
+import { activatedDescriptors, unixSocketPath } from "./socket-activation.ts";
 
 /** The parsed value of one `-H` option. */
 export type Listener =
@@ -39,27 +40,53 @@ const defaultGroup = "docker";
 /** Makes the server for a socket. If it is not local, processes of other hosts can reach it. */
 type Front = (tls: TlsOptions | undefined, isLocal: boolean) => Server;
 
-/** Starts to listen. A unix socket that nobody uses is replaced; one in use is refused. */
-export async function listen(listener: Listener, front: Front, log: Log): Promise<readonly Listening[]> {
-  if (listener.kind !== "unix" && listener.tls !== undefined) await checkKeyFile(listener.tls.keyFile, log);
-  switch (listener.kind) {
-    case "unix":
-      return [await listenUnix(listener, front)];
-    case "tcp":
-      return [await listenTcp(listener, front)];
-    case "fd": {
-      const descriptors = activatedDescriptors(listener.wanted, serviceVariables(), process.pid);
-      return Promise.all(descriptors.map((descriptor) => listenHandedOver(descriptor, listener, front)));
+interface ListenContext {
+  readonly front: Front;
+  readonly socketFiles: SocketFiles;
+  readonly log: Log;
+}
+
+/**
+ * Starts to listen, and yields each socket as soon as it must be closed again. A unix socket that nobody uses is
+ * replaced, and one in use is refused. One that several listeners name is served once.
+ */
+export async function* listenAll(listeners: readonly Listener[], context: ListenContext): AsyncGenerator<Listening> {
+  const { front, log } = context;
+  const served: string[] = [];
+  // Sockets from systemd come first, so that a path can be recognised as one of them.
+  const ordered = listeners.toSorted((a, b) => Number(b.kind === "fd") - Number(a.kind === "fd"));
+  for (const listener of ordered) {
+    if (listener.kind !== "unix" && listener.tls !== undefined) await checkKeyFile(listener.tls.keyFile, log);
+    switch (listener.kind) {
+      case "unix":
+        if (await isAmong(listener.path, served)) break;
+        yield await listenUnix(listener, context);
+        served.push(listener.path);
+        break;
+      case "tcp":
+        yield await listenTcp(listener, front);
+        break;
+      case "fd":
+        for (const descriptor of activatedDescriptors(listener.wanted, serviceVariables(), process.pid)) {
+          const path = await unixSocketPath(descriptor);
+          yield await listenHandedOver({ descriptor, isUnix: path !== undefined }, listener, front);
+          if (path !== undefined) served.push(path);
+        }
     }
   }
 }
 
+/** Whether one of the other paths leads to the same file, as /var/run/docker.sock and /run/docker.sock do. */
+async function isAmong(path: string, others: readonly string[]): Promise<boolean> {
+  const [file, ...files] = await Promise.all([path, ...others].map((one) => stat(one).catch(() => undefined)));
+  return file !== undefined && files.some((other) => other?.dev === file.dev && other.ino === file.ino);
+}
+
 async function listenHandedOver(
-  descriptor: number,
+  { descriptor, isUnix }: { readonly descriptor: number; readonly isUnix: boolean },
   { tls, allowsPlainTcp }: Extract<Listener, { kind: "fd" }>,
   front: Front,
 ): Promise<Listening> {
-  const isUnix = await isUnixSocket(descriptor);
   if (!isUnix && tls?.clientCaFile === undefined && !allowsPlainTcp) {
     throw new EngineError(
       "invalid",
@@ -80,25 +107,26 @@ async function listenTcp(listener: Extract<Listener, { kind: "tcp" }>, front: Fr
   return { address: `tcp://${formatHostPort(listener.host, port)}`, close: () => closed(server) };
 }
 
-async function listenUnix(listener: Extract<Listener, { kind: "unix" }>, front: Front): Promise<Listening> {
+async function listenUnix(
+  listener: Extract<Listener, { kind: "unix" }>,
+  { front, socketFiles }: ListenContext,
+): Promise<Listening> {
   const groupId = await findHostGroup(listener.group);
   if (groupId === undefined && listener.group !== "" && listener.group !== defaultGroup) {
     // compat: only the default group may be missing.
     throw new EngineError("invalid", `cannot listen on ${listener.path}: group ${listener.group} not found`);
   }
-  await clearStaleSocket(listener.path);
-  const server = front(undefined, true);
-  // The socket must never be open to others, not even for a moment, so it is created with 0600 and opened to the group
-  // afterwards.
-  const mask = process.umask(0o177);
-  try {
-    await listening(server, { path: listener.path });
-  } finally {
-    process.umask(mask);
-  }
+  if (!socketFiles.has(listener.path)) await clearStaleSocket(listener.path);
+  const socket = socketFiles.open(listener.path);
   if (groupId !== undefined) await chown(listener.path, 0, groupId).catch(() => {});
   await chmod(listener.path, 0o660);
-  return { address: `unix://${listener.path}`, close: () => closed(server) };
+  const server = front(undefined, true);
+  await listening(server, { fd: socket.descriptor });
+  const close = () => {
+    socket[Symbol.dispose]();
+    return closed(server);
+  };
+  return { address: `unix://${listener.path}`, close };
 }
 
 async function clearStaleSocket(path: string): Promise<void> {
@@ -178,10 +206,7 @@ function holdsCertificate(pem: Buffer): boolean {
   }
 }
 
-function listening(
-  server: Server,
-  where: { path: string } | { host: string; port: number } | { fd: number },
-): Promise<void> {
+function listening(server: Server, where: { host: string; port: number } | { fd: number }): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once("error", reject);
     server.listen(where, () => {

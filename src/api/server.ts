@@ -11,13 +11,14 @@ import type { TlsOptions } from "node:tls";
 import { discardBody } from "../base/discard.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
+import { SocketFiles } from "../kernel/mod.ts";
 import { acceptHijack, type Hijacked, openFront, readUpgradeBody, refuseHijack } from "../wire/http/mod.ts";
 import { type Authorizers, authorized } from "./authorization.ts";
 import { isJsonType, jsonBytes, maximumJsonBytes, parseJson, readBody } from "./body.ts";
 import { browserRefusal } from "./browsers.ts";
 import type { Call, Reply, Route } from "./call.ts";
 import { answerFor } from "./errors.ts";
-import { type Listener, type Listening, listen } from "./listener.ts";
+import { type Listener, type Listening, listenAll } from "./listener.ts";
 import { Query } from "./query.ts";
 import { bodyOf, drain, mostDiscardedBytes } from "./request-body.ts";
 import type { Rooms } from "./rooms.ts";
@@ -34,6 +35,8 @@ const answerAfterPauseMs = 250;
 export interface ApiOptions {
   readonly rooms: Rooms;
   readonly listeners: readonly Listener[];
+  /** The owner of the unix sockets' files, if they may outlive the API. */
+  readonly socketFiles?: SocketFiles;
   readonly log: Log;
   /** Called when a request was answered. `route` is its method and path with placeholders. */
   readonly onAnswer?: (request: { readonly route: string; readonly status: number; readonly ms: number }) => void;
@@ -58,14 +61,16 @@ export async function openApi(options: ApiOptions, signal: AbortSignal): Promise
   const stop = new AbortController();
   const server = new ApiServer(options, AbortSignal.any([stop.signal, signal]));
   const opened: Listening[] = [];
+  const socketFiles = options.socketFiles ?? new SocketFiles();
   const close = async () => {
     stop.abort(new Error("the daemon is stopping"));
     await Promise.all(opened.map((one) => one.close()));
+    if (options.socketFiles === undefined) socketFiles[Symbol.dispose]();
     await server.drain();
   };
   try {
-    for (const listener of options.listeners)
-      opened.push(...(await listen(listener, (tls, isLocal) => server.front(tls, isLocal), options.log)));
+    const context = { front: server.front.bind(server), socketFiles, log: options.log };
+    for await (const listening of listenAll(options.listeners, context)) opened.push(listening);
   } catch (error) {
     await close();
     throw error;

@@ -31,10 +31,15 @@ export function activatedDescriptors(
   return chosen;
 }
 
-/** Whether a descriptor is a unix socket. Other sockets can be reached from the network. */
-export async function isUnixSocket(descriptor: number): Promise<boolean> {
+/**
+ * The path that a unix socket is bound to, which begins with `@` for an abstract one. Undefined for other sockets, which
+ * can be reached from the network.
+ */
+export async function unixSocketPath(descriptor: number): Promise<string | undefined> {
   const inode = /^socket:\[(\d+)\]$/.exec(await readlink(`/proc/self/fd/${descriptor}`).catch(() => ""))?.[1];
   if (inode === undefined) throw new EngineError("invalid", `descriptor ${descriptor} is not a socket`);
   const lines = (await readFile("/proc/net/unix", "utf8")).split("\n");
-  return lines.some((line) => line.split(/\s+/)[6] === inode);
+  // The seventh column is the inode, and the rest of the line is the path.
+  const found = lines.map((line) => /^(?:\S+ +){6}(\d+) ?(.*)$/.exec(line)).find((match) => match?.[1] === inode);
+  return found?.[2];
 }

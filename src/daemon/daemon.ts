@@ -78,7 +78,13 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   const onAnswer = metrics && { onAnswer: metrics.answered };
   const api: Api = stack.use(
     await openApi(
-      { rooms: apiRooms(rooms, host, events, options), listeners: config().listeners, log, ...onAnswer },
+      {
+        rooms: apiRooms(rooms, host, events, options),
+        listeners: config().listeners,
+        socketFiles: rooms.socketFiles,
+        log,
+        ...onAnswer,
+      },
       signal,
     ),
   );

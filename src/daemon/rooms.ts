@@ -14,7 +14,7 @@ import {
 } from "../engine/mod.ts";
 import type { GossipMember } from "../gossip/mod.ts";
 import { HeardRoutes, withProxyImage } from "../http-routing/mod.ts";
-import { openKernel, openSocketKeeper } from "../kernel/mod.ts";
+import { openKernel, openSocketKeeper, SocketFiles } from "../kernel/mod.ts";
 import {
   type ContainerNetworks,
   type NetworkRoom,
@@ -25,6 +25,7 @@ import {
 import type { OpenSwarm, TaskEngine } from "../node/mod.ts";
 import { aesSeal, openSqliteStore } from "../store/mod.ts";
 import { containerDefaults } from "./container-defaults.ts";
+import { MountedSockets } from "./mounted-sockets.ts";
 import { openRuntime, type Runtime } from "./rooms/containerd.ts";
 import type { RoomContext, RoomsOptions } from "./rooms/context.ts";
 import { openBuildRoom, openEngine, openImageStore } from "./rooms/engine.ts";
@@ -44,6 +45,8 @@ export interface OpenedRooms extends AsyncDisposable {
   readonly members: () => readonly GossipMember[];
   readonly backups: Backups;
   readonly doctor: Doctor;
+  /** The unix sockets of the API. */
+  readonly socketFiles: SocketFiles;
   readonly runtime: Pick<Runtime, "containerdAddress" | "runtimes">;
 }
 
@@ -68,6 +71,9 @@ export async function openRooms(options: RoomsOptions, signal: AbortSignal): Pro
   const context: RoomContext = { options, base, log };
 
   const socketKeeper = stack.use(await openSocketKeeper({ directory: execRoot, log: log("kernel") }, signal));
+  const socketPaths = config().listeners.flatMap((listener) => (listener.kind === "unix" ? listener.path : []));
+  const socketFiles = stack.use(new SocketFiles(socketKeeper, socketPaths));
+  const mountedSockets = stack.use(new MountedSockets(socketFiles));
   const volumes = await openVolumes({ ...base, dataRoot, log: log("volumes") }, signal);
   const images = stack.use(await openImageStore(context, containerd.client, signal));
 
@@ -102,7 +108,9 @@ export async function openRooms(options: RoomsOptions, signal: AbortSignal): Pro
   await swarm.resume(signal);
 
   const parts = { images, volumes, containerd: containerd.client, networks: network.containers };
-  const containers = stack.use(await openEngine(context, parts, signal));
+  const onStarting = mountedSockets.starting.bind(mountedSockets);
+  const containers = stack.use(await openEngine(context, { ...parts, onStarting }, signal));
+  mountedSockets.follow(containers);
   const builds = stack.use(await openBuildRoom(context, { images, containers, networks: network.containers }));
   outliving.some = () => containers.list().some(({ state }) => state.kind === "running");
   engine.resolve({
@@ -132,6 +140,7 @@ export async function openRooms(options: RoomsOptions, signal: AbortSignal): Pro
   const owned = stack.move();
   return {
     ...{ containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor, runtime: containerd },
+    socketFiles,
     members: () => swarm.gossip()?.members() ?? [],
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };

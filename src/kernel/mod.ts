@@ -13,6 +13,7 @@ export { endWhenSilent } from "./ffi/silence.ts";
 export { SpareMemory } from "./ffi/spare-memory.ts";
 export { recordedHolder } from "./keeper/holder.ts";
 export { type KeptSockets, openSocketKeeper, type SocketKeeper } from "./keeper/keeper.ts";
+export { type SocketFile, SocketFiles } from "./keeper/socket-files.ts";
 export * from "./kernel.ts";
 export * from "./model.ts";
 export { hostNamespaceId, namespaceId } from "./netns/identity.ts";

@@ -1,4 +1,5 @@
 import type { Socket } from "node:dgram";
+import { fchmodSync } from "node:fs";
 import { familyOf, type HostPort, type IpAddress, ipFromBytes, ipToBytes } from "../base/ip.ts";
 import { raiseDescriptor } from "./ffi/descriptors.ts";
 import { AF, bindSocket, closeFd, listenSocket, openSocketFd, SOCK, setSocketOption } from "./ffi/libc.ts";
@@ -36,6 +37,29 @@ export function openBoundSocket(request: SocketRequest): number {
     throw error;
   }
   return fd;
+}
+
+/**
+ * Binds a unix stream socket that does not listen yet. Its file has mode 0600 from the first moment, and stays when the
+ * socket is closed, unlike the file of a socket that Node has bound.
+ */
+export function bindUnixSocket(path: string): number {
+  const step = `listen on ${path}`;
+  const fd = raiseDescriptor(openSocketFd(step, AF.unix, SOCK.stream | SOCK.nonBlocking, 0));
+  try {
+    // Linux creates the file with the mode of the socket.
+    fchmodSync(fd, 0o600);
+    bindSocket(step, fd, unixAddress(path));
+  } catch (error) {
+    closeFd(fd);
+    throw error;
+  }
+  return fd;
+}
+
+/** struct sockaddr_un: u16 family (host order), then the path. Pure. */
+export function unixAddress(path: string): Uint8Array {
+  return Buffer.concat([Uint8Array.of(AF.unix, 0), Buffer.from(path)]);
 }
 
 /**

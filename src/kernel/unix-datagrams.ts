@@ -1,8 +1,7 @@
 import { errno } from "./ffi/errno.ts";
-import { closeFd, openSocketFd, SOCK, sendBytesTo } from "./ffi/libc.ts";
+import { AF, closeFd, openSocketFd, SOCK, sendBytesTo } from "./ffi/libc.ts";
 import { KernelError } from "./kernel.ts";
-
-const AF_UNIX = 1;
+import { unixAddress } from "./sockets.ts";
 
 const outcomes = new Map<number, "full" | "too-large" | "is-stream">([
   [errno.EAGAIN, "full"],
@@ -18,8 +17,8 @@ export class UnixDatagrams implements Disposable {
 
   constructor(path: string) {
     this.#step = `write unixgram ${path}`;
-    this.#address = Buffer.concat([Uint8Array.of(AF_UNIX, 0), Buffer.from(path)]);
-    this.#fd = openSocketFd(this.#step, AF_UNIX, SOCK.datagram | SOCK.nonBlocking, 0);
+    this.#address = unixAddress(path);
+    this.#fd = openSocketFd(this.#step, AF.unix, SOCK.datagram | SOCK.nonBlocking, 0);
   }
 
   /** @throws {KernelError} if nobody listens there. */

@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { toolboxArchive } from "../../src/lab/mod.ts";
 import { DaemonHost, skipReason } from "../support/daemon-host.ts";
 import { eventually } from "../support/lab.ts";
+import { withActivatedSockets } from "../support/socket-activation.ts";
 import { makeTlsFiles } from "../support/tls-files.ts";
 
 // This test runs weftd as a service: TLS, sockets and notices of systemd, signals, reload, several runtimes.
@@ -69,19 +70,6 @@ async function servesTls(host: DaemonHost): Promise<void> {
   assert.equal(await host.signal("SIGINT"), 0);
 }
 
-/**
- * A script that does what systemd does before it becomes the program: it listens, numbers the sockets, and names
- * itself.
- */
-const activate = `
-import os, socket, sys
-unix = socket.socket(socket.AF_UNIX); unix.bind(sys.argv[1]); unix.listen()
-tcp = socket.socket(); tcp.bind(("127.0.0.1", 2399)); tcp.listen()
-for fd, s in ((20, unix), (21, tcp)): os.dup2(s.fileno(), fd)
-for fd in (3, 4): os.dup2(fd + 17, fd, inheritable=True)
-os.environ.update(LISTEN_PID=str(os.getpid()), LISTEN_FDS=sys.argv[2], LISTEN_FDNAMES="docker.socket:lan")
-os.execv(sys.argv[3], sys.argv[3:])
-`;
 const listen = `
 import socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind(sys.argv[1]); print("listening", flush=True)
@@ -98,7 +86,7 @@ async function underServiceManager(host: DaemonHost): Promise<void> {
   try {
     await eventually("the manager listens", 10_000, async () => heard !== "");
     host.environment = { NOTIFY_SOCKET: at("notify"), WATCHDOG_USEC: "1000000" };
-    host.prefix = ["/usr/bin/python3", "-c", activate, at("activated"), "1"];
+    host.prefix = withActivatedSockets(at("activated"), 1);
     await host.start("-H", "fd://");
     await eventually("READY=1", 10_000, async () => heard.includes("READY=1"));
     const { stdout } = await run("docker", ["-H", `unix://${at("activated")}`, "version", "-f", "{{.Server.Os}}"]);
@@ -113,7 +101,7 @@ async function underServiceManager(host: DaemonHost): Promise<void> {
     await eventually("STOPPING=1", 10_000, async () => /STOPPING=1\nEXTEND_TIMEOUT_USEC=75000000\n/.test(heard));
     assert.ok((await stat(at("activated"))).isSocket(), "the socket is systemd's to remove");
     host.environment = {};
-    host.prefix = ["/usr/bin/python3", "-c", activate, at("activated2"), "2"];
+    host.prefix = withActivatedSockets(at("activated2"), 2);
     const refused = await host.second("-H", "fd://lan");
     assert.match(refused.said, /cannot serve descriptor 4: it is not a unix socket, and without --tlsverify everybody/);
   } finally {

@@ -4,6 +4,7 @@ import { packageVersion } from "../../base/installation.ts";
 import {
   type Builds,
   type Containerd,
+  type ContainerRecord,
   type HostContainers,
   type HostVolumes,
   type Images,
@@ -56,6 +57,7 @@ export async function openEngine(
     readonly images: Images;
     readonly volumes: HostVolumes;
     readonly networks: ContainerNetworks;
+    readonly onStarting: (record: ContainerRecord) => void;
   },
   signal: AbortSignal,
 ): Promise<HostContainers & AsyncDisposable> {

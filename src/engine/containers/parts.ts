@@ -53,6 +53,8 @@ export interface ContainersOptions {
    * as a mount.
    */
   readonly listening?: Promise<void>;
+  /** Called before a container's process is created, when the sources of its binds exist. */
+  readonly onStarting?: StepContext["onStarting"];
   readonly networks: ContainerNetworks;
   readonly images: Pick<Images, "toRun">;
   readonly volumes: HostVolumes;
@@ -240,6 +242,7 @@ function stepContextOf(
   const { engineId, containerd, networks, volumes, log, snapshotter = "overlayfs" } = options;
   return {
     store: options.store,
+    onStarting: options.onStarting,
     ...kept,
     imageViews: new ImageViews({ containerd, snapshotter, engineId }),
     engineId,

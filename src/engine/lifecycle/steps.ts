@@ -51,6 +51,7 @@ export interface StepContext extends HoldContext {
   readonly scratchDirectory: string;
   /** The other containers, for shared namespaces. */
   readonly directory: Pick<ContainerDirectory, "find" | "linked" | "writes">;
+  readonly onStarting?: ((record: ContainerRecord) => void) | undefined;
   readonly sandboxRequest: (container: LiveContainer) => SandboxRequest;
 }
 
@@ -243,6 +244,7 @@ export class StepRunner {
     refuseStoppedLinks(record, this.#context);
     for (const mount of record.spec.host.mounts) if (mount.type === "bind") ensureBindSource(mount);
     checkSources(record, dirname(dirname(container.dataDirectory)));
+    this.#context.onStarting?.(record);
     const rootfs = await this.rootfsOf(container);
     const cgroupDriver = cgroupDriverFor(this.#context.runtime, record.spec.host.cgroupParent);
     const requests = record.spec.host.deviceRequests ?? [];

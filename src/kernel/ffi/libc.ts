@@ -152,7 +152,7 @@ export function unmount(step: string, target: string): boolean {
   throw systemError(step, number);
 }
 
-export const AF = { inet: 2, inet6: 10, netlink: 16, packet: 17 } as const;
+export const AF = { unix: 1, inet: 2, inet6: 10, netlink: 16, packet: 17 } as const;
 export const SOCK = { stream: 1, datagram: 2, raw: 3, nonBlocking: 0o4000, closeOnExec: O_CLOEXEC } as const;
 
 export function openSocketFd(step: string, domain: number, type: number, protocol: number): number {

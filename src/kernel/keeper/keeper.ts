@@ -8,7 +8,10 @@ import { receiveDescriptors, sendDescriptors, socketPair } from "../ffi/passing.
 import type { Netns } from "../model.ts";
 import { endHolder, type Holder, holderFile, livingHolder, startHolder } from "./holder.ts";
 
-/** Keeps sockets in containers' namespaces open while no weftd runs. What is sent to them waits for the next one. */
+/**
+ * Keeps sockets open while no weftd runs. What is sent to them waits for the next one. They are kept under the file of
+ * their network namespace, or a unix socket under its own file.
+ */
 export interface SocketKeeper extends AsyncDisposable {
   /**
    * Returns the sockets that were kept for this namespace, if it is still the same one. Each socket is returned once.
@@ -189,8 +192,8 @@ class Store implements SocketKeeper {
 }
 
 /**
- * Identifies a namespace by its path and inode. It exists as long as it has open sockets, so another one at the same
- * path has another inode.
+ * Identifies a namespace or a socket's file by its path and inode. The inode exists as long as the sockets are open, so
+ * another file at the same path has another one.
  */
 function labelOf(ns: Netns): string | undefined {
   if (ns === "host") return undefined;
