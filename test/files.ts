@@ -138,6 +138,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/340-keys-doctor": ["network/drivers/overlay/encryption", "manager", "cli", "doctor"],
   "integration/341-keys-dockerd": ["gossip", "manager", "node/agent", "swarm"],
   "integration/345-doctor": ["doctor", "cli/doctor.ts"],
+  "integration/missing-files": ["doctor/host/missing-files.ts", "engine/containers/missing-files.ts", "engine/volumes"],
   "integration/347-doctor-causes": ["doctor", "gossip/troubles.ts", "network/examine.ts"],
   "integration/348-doctor-swarm": ["doctor", "node/agent/agent.ts", "network/examine.ts"],
   "integration/346-metrics": ["metrics", "daemon", "api/server.ts"],

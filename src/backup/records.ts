@@ -39,7 +39,11 @@ export async function adoptRecords(
     }
   }
   for (const { key, value } of await store.list("volume/")) {
-    const next = edited<Volume>(value, (volume) => ({ ...volume, mountpoint: moved(volume.mountpoint) }));
+    // The backup may lack the volume's files. The next start then makes an empty directory.
+    const next = edited<Volume>(value, ({ isDirectoryMade: _, ...volume }) => ({
+      ...volume,
+      mountpoint: moved(volume.mountpoint),
+    }));
     changes.push({ kind: "put", key, value: next.bytes });
   }
   if (changes.length > 0) await store.commit(changes);

@@ -20,7 +20,7 @@ test("a volume that was removed meanwhile is left out, and the rest is there", a
       const mountpoint = join(dataRoot, "volumes", name, "_data");
       return { name, mountpoint, driver: "local", labels: {}, options: {}, anonymous: true, createdAt: "" };
     };
-    const volumes = ["first", "gone", "last"].map(volumeOf);
+    let volumes = ["first", "gone", "last"].map(volumeOf);
     for (const directory of ["weft", "volumes/first/_data", "volumes/last/_data"]) {
       await mkdir(join(dataRoot, directory), { recursive: true });
     }
@@ -34,6 +34,7 @@ test("a volume that was removed meanwhile is left out, and the rest is there", a
     };
     const backups = openBackups(deps as unknown as BackupDeps);
     const { chunks } = await backups.take({ volumes: "all", images: false }, never);
+    volumes = volumes.filter(({ name }) => name !== "gone");
     const contents = await backups.read(chunks, undefined);
     assert.deepEqual(
       contents.volumes.map(({ name }) => name),

@@ -109,7 +109,9 @@ async function write(
   for (const volume of plan.volumes) {
     const { name } = volume;
     const bytes = plan.withFiles.has(name) ? await writeVolume(volume, archive, signal) : null;
-    if (bytes !== undefined) volumes.push({ name, bytes });
+    // A volume that exists but has lost its directory is listed among those whose files were not saved.
+    const isRemoved = bytes === undefined && !(await deps.volumes.list()).some((one) => one.name === name);
+    if (!isRemoved) volumes.push({ name, bytes: bytes ?? null });
   }
   const contents = {
     weftVersion: deps.weftVersion,
@@ -200,7 +202,7 @@ async function writeLayer(
   }
 }
 
-/** Writes the files of a volume; undefined if it was removed meanwhile. */
+/** Writes the files of a volume; undefined if its directory is gone. */
 async function writeVolume(
   { name, mountpoint }: Volume,
   archive: ArchiveWriter,

@@ -6,6 +6,7 @@ import type { ClusterStore } from "../cluster-store/mod.ts";
 import { type Doctor, openDoctor } from "../doctor/mod.ts";
 import {
   type Builds,
+  findMissingFiles,
   type HostContainers,
   type HostVolumes,
   type Images,
@@ -131,6 +132,7 @@ export async function openRooms(options: RoomsOptions, signal: AbortSignal): Pro
     openDoctor({
       ...{ node: hostname(), dataRoot, kernel, networks, swarm, clock, random, containers, log: log("doctor") },
       ...{ runtimes: containerd.runtimes, examiner: network.examiner, gossip: () => swarm.gossip() },
+      missingFiles: (until) => findMissingFiles({ containerd: containerd.client, containers, images, volumes }, until),
       dnsServers: () => config().networks.dns.servers,
       dataPath: () => swarm.networks.dataPath,
     }),

@@ -38,6 +38,8 @@ export const causes = {
   WEFT314: "the disk of the data root is nearly full",
   WEFT315: "runc or containerd has a known vulnerability",
   WEFT316: "a volume has other options than a container asks for",
+  WEFT317: "the directory of a volume is gone",
+  WEFT318: "layers of images or files of containers are gone",
   WEFT401: "two hosts' clocks differ",
   WEFT402: "this node cannot take part in its swarm",
   WEFT403: "no manager answers",

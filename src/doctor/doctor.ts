@@ -1,8 +1,10 @@
 import type { Instant } from "../base/clock.ts";
+import type { MissingFiles } from "../engine/mod.ts";
 import type { Gossip } from "../gossip/mod.ts";
 import type { NetworkExaminer } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import { hostChecks } from "./host/checks.ts";
+import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
 import { type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Looks } from "./host/readings.ts";
@@ -19,6 +21,8 @@ const lookApartMs = 1000;
  * costly.
  */
 const firewallAgeMs = 300_000;
+/** Limits the search for missing files, so that the other findings are reported even if containerd hangs. */
+const missingFilesTimeoutMs = 10_000;
 
 /** The result of a regular look: what is wrong, and how full the kernel's tables are. */
 export interface Glance extends Pick<HostReadings, "connections" | "neighbours"> {
@@ -47,6 +51,7 @@ type Shared = "containers" | "examiner" | "gossip" | "networks";
 export interface DoctorOptions extends Omit<ReadOptions, Shared>, Omit<AnswersOptions, Shared | "swarm"> {
   readonly examiner: NetworkExaminer;
   readonly gossip: () => Gossip | undefined;
+  readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
   readonly containers: AnswersOptions["containers"];
   readonly networks: ReadOptions["networks"] & AnswersOptions["networks"];
   readonly swarm: ReadOptions["swarm"] & Pick<Swarm, "askNode">;
@@ -72,14 +77,16 @@ export function openDoctor(options: DoctorOptions): Doctor {
     examineHost: async (only, signal) => {
       const startedMs = clock.now();
       const isTrying = hostChecks.some((check) => check.isTrying && (only.length === 0 || only.includes(check.name)));
-      const [first, tries] = await Promise.all([
+      const checksFiles = only.length === 0 || only.includes(missingFilesCheck.name);
+      const [first, tries, missingFiles] = await Promise.all([
         readHost(options, signal),
         isTrying ? tryHost(options, signal) : undefined,
+        checksFiles ? options.missingFiles(AbortSignal.any([signal, clock.timeout(missingFilesTimeoutMs)])) : undefined,
       ]);
       const isOver = !needsAnotherLook(first);
       if (!isOver) await clock.sleep(lookApartMs, signal);
       const second = isOver ? first : await readHost(options, signal);
-      const { findings, checks } = judgeHost([first, { ...second, tries }], only);
+      const { findings, checks } = judgeHost([first, { ...second, tries, missingFiles }], only);
       return {
         node: options.node,
         time: clock.wall().toISOString(),

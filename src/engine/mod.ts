@@ -51,6 +51,7 @@ export {
 } from "./containerd/mod.ts";
 export { checkSettings } from "./containers/check-settings.ts";
 export type { HostContainers } from "./containers/host-containers.ts";
+export { findMissingFiles, type MissingFiles } from "./containers/missing-files.ts";
 export { generateName, parseContainerName } from "./containers/names.ts";
 export { openContainers } from "./containers/open.ts";
 export type { ContainersOptions } from "./containers/parts.ts";

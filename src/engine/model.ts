@@ -335,6 +335,8 @@ export interface Volume {
   readonly labels: Readonly<Record<string, string>>;
   readonly options: Readonly<Record<string, string>>;
   readonly anonymous: boolean;
+  /** Set once the directory has been made. If it is missing after that, data was lost. */
+  readonly isDirectoryMade?: true;
 }
 
 export type { PortBinding };

@@ -66,6 +66,7 @@ function claim(endpointId: string, ip: string, mac: string) {
 }
 const allowance = "pps_allowance_exceeded of eth0";
 const counters = { reversePath: 5, backlog: 5, beyondAllowance: { [allowance]: 7 } };
+const complete = { volumes: [], containers: [], images: [], failure: undefined };
 const healthy: HostReadings = {
   node: "host1",
   swarm,
@@ -89,6 +90,7 @@ const healthy: HostReadings = {
   disk: { used: 10, limit: 100 },
   counters,
   volumeRemarks: [],
+  missingFiles: complete,
   runtimes: [
     { name: "runc", version: "1.1.5+ds1", source: "1.1.5+ds1-1+deb12u1" },
     { name: "containerd", version: "1.6.20~ds1", source: "1.6.20~ds1-1+deb12u3", pid: 7 },
@@ -127,6 +129,16 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   ["WEFT204", back(0, 1450), /^containers here do not reach those on host2 \(10\.30\.10\.112\): VXLAN/],
   ["WEFT208", back(1450, 100), /^packets of 1450 bytes between containers here and those on 10\.30\.10\.113 get lost/],
   ["WEFT301", { counters: { ...counters, reversePath: 9 } }, /answers to them would leave through another interface/],
+  [
+    "WEFT317",
+    { missingFiles: { ...complete, volumes: [{ name: "db", directory: "/v/db/_data", users: ["pg"] }] } },
+    /^the data of 1 volume is gone/,
+  ],
+  [
+    "WEFT318",
+    { missingFiles: { ...complete, containers: [{ name: "pg", directory: "/l/1" }], failure: "timeout" } },
+    /^files of 1 container are gone/,
+  ],
   ["WEFT302", { isForwarding: false }, /does not forward packets/],
   [
     "WEFT304",

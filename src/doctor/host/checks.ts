@@ -3,6 +3,7 @@ import type { CauseCode } from "../causes.ts";
 import { cause, type HostCheck } from "./check.ts";
 import { findEncryptionFaults } from "./encryption.ts";
 import { holeCheck } from "./holes.ts";
+import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
 import type { Fill, HostReadings } from "./readings.ts";
 import { findOldEncryption, findSwarmFaults } from "./swarm.ts";
@@ -129,6 +130,7 @@ export const hostChecks: readonly HostCheck[] = [
     },
     nearlyFullDisk,
   ),
+  missingFilesCheck,
   holeCheck,
   {
     name: "volumes",

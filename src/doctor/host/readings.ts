@@ -1,4 +1,5 @@
 import type { Cidr, IpAddress } from "../../base/ip.ts";
+import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipTroubles } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport } from "../../network/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
@@ -39,6 +40,8 @@ export interface HostReadings {
   readonly runtimes: readonly Runtime[];
   /** Messages about volumes that exist with other options than their containers request. */
   readonly volumeRemarks: readonly { readonly of: string; readonly remark: string }[];
+  /** Missing in regular checks, for which it costs too much. */
+  readonly missingFiles?: MissingFiles | undefined;
   /** Undefined for regular looks, which send nothing. */
   readonly tries: HostTries | undefined;
 }

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { mkdir, readdir, rm } from "node:fs/promises";
+import { mkdir, readdir, rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { Hub, KeyedMutex } from "../../base/async.ts";
@@ -12,6 +12,7 @@ import { Collection, type Seal, type Store } from "../../store/mod.ts";
 import type { EngineEvent, Volumes } from "../engine.ts";
 import type { Volume } from "../model.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
+import { checkDirectory, makeDirectory } from "./directories.ts";
 import { checkDriverOptions, isMountedVolume } from "./driver-options.ts";
 import { fillVolume } from "./fill.ts";
 import { checkVolumeName, isOtherwiseMade, volumeCodec } from "./model.ts";
@@ -60,7 +61,30 @@ export async function openVolumes(options: VolumesOptions, signal: AbortSignal):
   const collection = new Collection<Volume>({ ...options, prefix: "volume", codec: volumeCodec });
   const volumes = new Map((await collection.list()).map(({ id, value }) => [id, value]));
   await mkdir(join(options.dataRoot, "volumes"), { recursive: true, mode: 0o710 });
+  for (const volume of await completeCreations([...volumes.values()], collection, options)) {
+    volumes.set(volume.name, volume);
+  }
   return new LocalVolumes(options, collection, volumes);
+}
+
+/**
+ * Makes the directories that were never made: after an interrupted creation, after the restore of a backup without the
+ * volumes' files, and for records of earlier releases. Returns the changed records.
+ */
+async function completeCreations(
+  volumes: readonly Volume[],
+  collection: Collection<Volume>,
+  { store, log }: VolumesOptions,
+): Promise<readonly Volume[]> {
+  const results = await Promise.allSettled(volumes.filter((one) => one.isDirectoryMade !== true).map(makeDirectory));
+  // A directory that cannot be made is reported to whoever uses the volume.
+  const made = results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+  try {
+    if (made.length > 0) await store.commit(made.map((volume) => collection.putChange(volume.name, volume)));
+  } catch (error) {
+    log.warn("cannot record the directories of volumes; the next start does", { error });
+  }
+  return made;
 }
 
 class LocalVolumes implements HostVolumes {
@@ -112,7 +136,7 @@ class LocalVolumes implements HostVolumes {
 
   async acquire(name: string, user: string, attributes?: Readonly<Record<string, string>>): Promise<Volume> {
     const volume = await this.find(name);
-    await mkdir(volume.mountpoint, { recursive: true, mode: 0o755 });
+    await checkDirectory(volume);
     await this.#mounted.acquire(volume, user);
     if (attributes !== undefined) this.#emit("mount", name, attributes);
     return volume;
@@ -174,13 +198,16 @@ class LocalVolumes implements HostVolumes {
       }
       const mountpoint = join(this.#directory(name), "_data");
       const createdAt = this.#options.clock.wall().toISOString();
-      const volume: Volume = { ...wanted, driver: "local", mountpoint, createdAt };
-      // The record is stored before the directory is made, because a directory without a record would stay for ever. A
-      // missing directory is made by whoever uses the volume.
+      let volume: Volume = { ...wanted, driver: "local", mountpoint, createdAt };
+      // The record is stored before the directory is made, because a directory without a record would stay for ever.
+      // After a crash in between, the next start makes it.
       await this.#collection.put(name, volume);
       try {
-        await mkdir(mountpoint, { recursive: true, mode: 0o755 });
+        volume = await makeDirectory(volume);
+        await this.#collection.put(name, volume);
       } catch (error) {
+        // Only empty directories are removed: one with files was there before.
+        for (const path of [mountpoint, this.#directory(name)]) await rmdir(path).catch(() => {});
         await this.#collection.delete(name);
         throw error;
       }

@@ -6,17 +6,19 @@ import { test } from "node:test";
 import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { seededRandom } from "../../base/random.ts";
-import { aesSeal, MemoryStore } from "../../store/mod.ts";
+import { aesSeal, Collection, MemoryStore } from "../../store/mod.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import { resolveMounts, wantedMounts } from "../lifecycle/mounts.ts";
 import { planForget } from "../lifecycle/plan.ts";
 import { containerCodec } from "../lifecycle/record.ts";
 import { type StepContext, StepRunner } from "../lifecycle/steps.ts";
 import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint } from "../model.ts";
-import { volumeRemarks } from "./model.ts";
+import { volumeCodec, volumeRemarks } from "./model.ts";
 import { type HostVolumes, openVolumes } from "./open.ts";
 
 const never = new AbortController().signal;
+const seal = aesSeal(new Uint8Array(32));
+const sources = { seal, clock: systemClock, random: seededRandom(1) };
 const unnamed = { name: undefined, driver: "local", labels: {}, options: {} };
 
 async function withVolumes(
@@ -26,8 +28,7 @@ async function withVolumes(
   const dataRoot = await mkdtemp(join(tmpdir(), "weft-volumes-"));
   try {
     const store = new MemoryStore();
-    const parts = { store, seal: aesSeal(new Uint8Array(32)), clock: systemClock, random: seededRandom(1) };
-    await act(await openVolumes({ ...parts, dataRoot, log }, never), store);
+    await act(await openVolumes({ ...sources, store, dataRoot, log }, never), store);
   } finally {
     await rm(dataRoot, { recursive: true, force: true });
   }
@@ -147,6 +148,23 @@ test("a volume is recorded before its directory is made, which nobody would remo
     store.commit = () => Promise.reject(new Error("the disk is full"));
     await assert.rejects(volumes.create({ ...unnamed, name: "second" }), /the disk is full/);
     assert.deepEqual(await readdir(join(mountpoint, "../..")), ["first"]);
+  });
+});
+
+test("a directory that was never made is made at the next start, but not one that has vanished", async () => {
+  await withVolumes(async (volumes, store) => {
+    const lost = await volumes.create({ ...unnamed, name: "lost" });
+    const { isDirectoryMade: _, ...unfinished } = await volumes.create({ ...unnamed, name: "unfinished" });
+    await new Collection({ store, seal, prefix: "volume", codec: volumeCodec }).put("unfinished", unfinished);
+    const dataRoot = join(lost.mountpoint, "../../..");
+    const reopen = async () => {
+      await rm(join(dataRoot, "volumes"), { recursive: true });
+      return await openVolumes({ ...sources, store, dataRoot, log: silentLog }, never);
+    };
+    const second = await reopen();
+    await second.acquire("unfinished", "user");
+    await assert.rejects(second.acquire("lost", "user"), /cannot mount volume lost: .*no such file/);
+    await assert.rejects((await reopen()).acquire("unfinished", "user"), /no such file/);
   });
 });
 
