@@ -5,6 +5,14 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { placeRestored } from "./place.ts";
 
+test("a start that was killed while it removed the emptied restore does not block the next one", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "weft-place-"));
+  t.after(() => rmSync(root, { recursive: true }));
+  for (const name of ["weft", "restore/volumes"]) mkdirSync(join(root, name), { recursive: true });
+  assert.equal(await placeRestored(root), true);
+  assert.equal(await placeRestored(root), false);
+});
+
 test("a restore replaces the node's certificates, and nothing that others have in the data root", async (t) => {
   const root = mkdtempSync(join(tmpdir(), "weft-place-"));
   t.after(() => rmSync(root, { recursive: true }));

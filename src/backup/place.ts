@@ -29,7 +29,7 @@ export async function placeRestored(dataRoot: string): Promise<boolean> {
   await rm(stagingDirectory(dataRoot), { recursive: true, force: true });
   for (const name of await readdir(own)) if (temporaryPattern.test(name)) await rm(join(own, name), { force: true });
   if (!existsSync(ready)) return false;
-  const names = await readdir(join(ready, "weft"));
+  const names = await namesIn(join(ready, "weft"));
   // The write-ahead log belongs to the old database. SQLite would apply it to the new one.
   if (names.includes("weft.db"))
     for (const log of ["wal", "shm"]) await rm(join(own, `weft.db-${log}`), { force: true });
@@ -46,11 +46,16 @@ export async function placeRestored(dataRoot: string): Promise<boolean> {
     ["volumes", 0o701],
   ] as const) {
     await mkdir(join(dataRoot, kind), { recursive: true, mode });
-    for (const name of await readdir(join(ready, kind)).catch(() => [])) {
+    for (const name of await namesIn(join(ready, kind))) {
       await rename(join(ready, kind, name), join(dataRoot, kind, name));
       crashPoint(`restore.${kind}`);
     }
   }
   await rm(ready, { recursive: true });
   return true;
+}
+
+/** The entries of a directory of the restore. An interrupted start may have removed it already. */
+async function namesIn(directory: string): Promise<readonly string[]> {
+  return existsSync(directory) ? await readdir(directory) : [];
 }

@@ -1,5 +1,5 @@
 import { createReadStream, createWriteStream, existsSync } from "node:fs";
-import { mkdir, rename, rm } from "node:fs/promises";
+import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -18,6 +18,9 @@ import { predefined } from "./take.ts";
 import { unpackDirectory } from "./volume-files.ts";
 
 type Take = Parameters<typeof readArchive>[1];
+
+/** A file in the data root with a sentence about the last restore. */
+const restoredNote = "weft/restored";
 
 /** Reads a backup file to the end. */
 export async function readBackup(
@@ -81,7 +84,9 @@ export async function restoreBackup(
   const occupants = await occupantsOf(deps);
   if (occupants.length > 0) {
     const text = `nothing was restored, because this host is not empty: it has ${occupants.join(", ")}`;
-    throw new EngineError("conflict", text);
+    // A client that has missed the answer to its restore must learn that it has worked.
+    const earlier = await readFile(join(deps.dataRoot, restoredNote), "utf8").catch(() => undefined);
+    throw new EngineError("conflict", earlier === undefined ? text : `${text}; ${earlier}`);
   }
   const { dataRoot, log } = deps;
   const staging = stagingDirectory(dataRoot);
@@ -100,15 +105,18 @@ export async function restoreBackup(
     for (const name of ["images", "layers"]) await rm(join(staging, name), { recursive: true, force: true });
     const own = { path: join(staging, "weft/weft.db"), directory: join(staging, "containers") };
     await adoptRecords({ ...own, dataRoot, contents, log }, signal);
+    const note = `the backup of ${contents.hostname} from ${contents.createdAt} was restored here completely`;
+    await writeFile(join(staging, restoredNote), `${note} at ${deps.clock.wall().toISOString()}`, { mode: 0o600 });
     // Volumes may have thousands of files, so the whole file system is synced once.
     await syncFileSystem(staging);
     signal.throwIfAborted();
     await rename(staging, readyDirectory(dataRoot));
+    await syncFileSystem(dataRoot);
     crashPoint("restore.ready");
     return { contents, warnings };
   } catch (error) {
     for (const id of made) await deps.layers.remove(id);
-    await rm(staging, { recursive: true, force: true });
+    for (const path of [readyDirectory(dataRoot), staging]) await rm(path, { recursive: true, force: true });
     throw error;
   }
 }

@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
-import { createReadStream, createWriteStream } from "node:fs";
-import { type FileHandle, open, readFile, rename, rm, stat } from "node:fs/promises";
+import { createReadStream, createWriteStream, existsSync } from "node:fs";
+import { type FileHandle, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
-import { dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { BackupContents, RestoreReport } from "../api/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
@@ -89,13 +89,14 @@ async function writeWhole<T>(
   write: (target: NodeJS.WritableStream, signal: AbortSignal) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {
-  const part = `${file}.part-${randomBytes(4).toString("hex")}`;
+  const part = `${file}.part-${process.pid}-${randomBytes(4).toString("hex")}`;
   const stop = new AbortController();
   const end = () => stop.abort(new Error("interrupted"));
   for (const name of ["SIGTERM", "SIGHUP"] as const) process.once(name, end);
   try {
     const there = await stat(file).catch(() => undefined);
     if (there !== undefined && !there.isFile()) throw new Error("it exists and is not a regular file");
+    await removeAbandonedParts(file);
     const handle = await open(part, "wx", 0o600);
     const result = await write(
       createWriteStream(part, { fd: handle, flush: true }),
@@ -108,6 +109,16 @@ async function writeWhole<T>(
     await rm(part, { force: true });
     if (error instanceof EngineError) throw error;
     throw new Error(`cannot write the backup ${file}: ${messageOf(error)}`, { cause: error });
+  }
+}
+
+/** Removes what killed commands have written of this file. It takes the space that the new backup needs. */
+async function removeAbandonedParts(file: string): Promise<void> {
+  const prefix = `${basename(file)}.part-`;
+  // The user may be allowed to write to a directory, but not to list it or to remove others' files.
+  for (const name of await readdir(dirname(file)).catch(() => [])) {
+    const pid = name.startsWith(prefix) ? /^(\d+)-[0-9a-f]{8}$/.exec(name.slice(prefix.length))?.[1] : undefined;
+    if (pid !== undefined && !existsSync(`/proc/${pid}`)) await rm(join(dirname(file), name)).catch(() => {});
   }
 }
 

@@ -96,6 +96,8 @@ test("a host is backed up while it runs, and restored on another", { timeout: 1_
         if (signal !== "SIGKILL") assert.equal(await isUnderWay(), false, signal);
       }
       await lab.ok(1, "exec", "db", "rm", "/data/large");
+      await ok(lab, 1, "backup", "--volumes", file);
+      assert.ok(!readdirSync(directory).some((name) => name.includes(".part-")), "the next one clears up after a kill");
       const isClean = async () => !readdirSync(join(directory, "weft")).some((name) => name.startsWith("backup-"));
       await eventually("weftd has given up", 30_000, isClean);
     });
