@@ -192,6 +192,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
     "cli/underlay.ts",
     "doctor/host/underlay.ts",
   ],
+  "integration/interrupted-commands": ["backup", "api/routes/weft-http.ts", "api/routes/weft-http-account.ts"],
   "integration/585-backup": [
     "backup",
     "cli/backup.ts",

@@ -87,7 +87,7 @@ export class FakeSwarm implements Swarm {
     return [this.#manager(), ...this.workers];
   }
   async findNode(term: string) {
-    const node = this.#manager();
+    const node = this.workers.find(({ id }) => id === term) ?? this.#manager();
     if (!node.id.startsWith(term) && node.description?.hostname !== term) {
       throw new EngineError("not-found", `node ${term} not found`);
     }

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { accountSecretName, choiceOf, settingsOfProxy } from "../http-routing/mod.ts";
+import { EngineError } from "../base/errors.ts";
+import { accountSecretName, choiceOf, settingsOfProxy, thumbprintOf } from "../http-routing/mod.ts";
+import { isTrusted } from "../swarm/mod.ts";
 import { NodeSchema } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeRole, NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import { type ApiFixture, openFixture } from "./fixture.ts";
@@ -90,6 +92,82 @@ test("nodes that join after weft http enable get no proxy until a manager trusts
   assert.deepEqual(await untrusted(), ["late"]);
   const { placement } = (await swarm.services.findService("weft-http-inner")).spec?.task ?? {};
   assert.deepEqual(placement?.constraints, ["engine.labels.weft.http==haproxy", "node.trusted==true"]);
+});
+
+/** Lets the `failing`-th write to the swarm fail, before or after it has taken effect. Returns whether it came. */
+function failWrite(t: TestContext, { rooms: { swarm } }: ApiFixture, failing: number, when: "before" | "after") {
+  let writes = 0;
+  const failable =
+    <A extends unknown[], R>(write: (...args: A) => Promise<R>) =>
+    async (...args: A) => {
+      if (++writes !== failing) return await write(...args);
+      if (when === "after") await write(...args);
+      throw new EngineError("unavailable", "the leader is gone");
+    };
+  const { services } = swarm;
+  t.mock.method(swarm, "updateNode", failable(swarm.updateNode.bind(swarm)));
+  t.mock.method(services, "createService", failable(services.createService.bind(services)));
+  t.mock.method(services, "updateService", failable(services.updateService.bind(services)));
+  t.mock.method(services, "createSecret", failable(services.createSecret.bind(services)));
+  t.mock.method(services, "updateSecret", failable(services.updateSecret.bind(services)));
+  t.mock.method(services, "removeSecret", failable(services.removeSecret.bind(services)));
+  return () => writes >= failing;
+}
+
+const plainWorker = (id: string, labels = {}) =>
+  create(NodeSchema, { id, role: NodeRole.WORKER, spec: { annotations: { labels } } });
+
+for (const [name, earlier, body] of [
+  ["the first one", "never", all],
+  ["another authority", "enabled", { authority: { directoryUrl: "staging" } }],
+  ["a binding", "enabled", { authority: { binding: { keyId: "id", macKey: "key" } } }],
+  ["another address", "enabled", { authority: { email: "new@a.test" } }],
+  ["no authority", "enabled", { authority: null }],
+  ["the defaults after disable", "disabled", {}],
+  ["the default authority after disable", "disabled", { authority: { email: "new@a.test" } }],
+] as const) {
+  test(`weft http enable is completed by the next one after a failure at any write: ${name}`, async (t) => {
+    const outcome = async (failing: number, when: "before" | "after") => {
+      await using api = await manager();
+      const { swarm } = api.rooms;
+      if (earlier !== "never") await enable(api, all);
+      if (earlier === "disabled") await api.request("POST", "/weft/http/disable", {});
+      swarm.workers.push(plainWorker("one"), plainWorker("two"));
+      const hasFailed = failWrite(t, api, failing, when);
+      await api.request("POST", "/weft/http/enable", body);
+      const isInterrupted = hasFailed();
+      if (isInterrupted) await enable(api, body);
+      const { thumbprint, ...state } = await inForce(api);
+      const [key = ""] = (await swarm.services.secrets()).map(({ spec }) => new TextDecoder().decode(spec?.data));
+      assert.equal(thumbprint, key && thumbprintOf(key));
+      return {
+        isInterrupted,
+        state: { ...state, hasBinding: /binding/.test(key), trusted: swarm.workers.map(isTrusted) },
+      };
+    };
+    const whole = await outcome(Number.POSITIVE_INFINITY, "before");
+    for (const when of ["before", "after"] as const) {
+      for (let failing = 1, goesOn = true; goesOn; failing++) {
+        const { isInterrupted, state } = await outcome(failing, when);
+        assert.deepEqual(state, whole.state, `${when} write ${failing}`);
+        assert.ok(isInterrupted || failing > 2);
+        goesOn = isInterrupted;
+      }
+    }
+  });
+}
+
+test("a refused weft http enable leaves the nodes' labels as they were", async (t) => {
+  await using api = await manager();
+  const { swarm } = api.rooms;
+  const labels = [{ zone: "a" }, { "weft.trusted": "false" }];
+  swarm.workers.push(plainWorker("one", labels[0]), plainWorker("two", labels[1]));
+  t.mock.method(swarm.services, "createService", () => Promise.reject(new EngineError("invalid", "port in use")));
+  assert.equal((await api.request("POST", "/weft/http/enable", {})).status, 400);
+  assert.deepEqual(
+    swarm.workers.map(({ spec }) => spec?.annotations?.labels),
+    labels,
+  );
 });
 
 test("after weft http disable, and for another set of proxies, the defaults hold", async () => {

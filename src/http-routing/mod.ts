@@ -14,8 +14,10 @@ export {
   accountSecretName,
   authorities,
   choiceOf,
+  choiceOfService,
   failuresOf,
   withBinding,
+  withChoice,
 } from "./orders/account.ts";
 export { newAccountKey, thumbprintOf } from "./orders/account-key.ts";
 export { runOrders } from "./orders/orders.ts";

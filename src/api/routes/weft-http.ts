@@ -1,15 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
+import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import {
-  type AuthorityChoice,
   ableLabel,
-  accountSecret,
   accountSecretName,
-  authorities,
   type CertificateFacts,
-  choiceOf,
   defaultSettings,
   failuresOf,
   settingsFields as fields,
@@ -17,7 +14,6 @@ import {
   isRouted,
   KnownCertificates,
   needsTrust,
-  newAccountKey,
   type ProxySettings,
   proxyService,
   proxyServiceName,
@@ -27,17 +23,17 @@ import {
   type SwarmFacts,
   settingsOfProxy,
   swarmFacts,
-  thumbprintOf,
-  withBinding,
+  withChoice,
 } from "../../http-routing/mod.ts";
 import { isTrusted, type ServiceChanges, type ServiceRecords, trustLabel } from "../../swarm/mod.ts";
 import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { SecretSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
+import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { decodeBody } from "../parse/go-json.ts";
 import type { Rooms } from "../rooms.ts";
 import { serviceStatus } from "../shapes/service.ts";
+import { authorityBody, chooseAccount } from "./weft-http-account.ts";
 
 /** Weft's own API for `weft http`: the proxies are a service too, and its spec keeps their settings. */
 export const weftHttpRoutes: readonly Route[] = [
@@ -47,18 +43,6 @@ export const weftHttpRoutes: readonly Route[] = [
 ];
 
 const clusterBody = z.object({ cluster: fields.cluster.default("") });
-const authorityBody = z.object({
-  directoryUrl: z
-    .union([z.enum(["production", "staging"]).transform((name) => authorities[name]), z.url({ protocol: /^https$/ })])
-    .optional(),
-  email: z.union([z.literal(""), z.email()]).optional(),
-  rootPem: z.string().optional(),
-  dnsProgram: z.union([z.literal(""), z.string().regex(/^\/[^\0]{1,1000}$/)]).optional(),
-  binding: z
-    .object({ keyId: z.string().regex(/^\S{1,500}$/), macKey: z.string().regex(/^[\w-]{1,1000}={0,2}$/) })
-    .optional(),
-});
-
 /** The settings in a request. A field that is missing keeps its current value. */
 const settingsBody = (kept: ProxySettings, constraints: readonly string[]) =>
   z.object({
@@ -86,22 +70,32 @@ async function enable(call: Call, { swarm }: Rooms): Promise<Reply> {
     const why = `there is already another service named ${name}; remove or rename it`;
     throw new EngineError("conflict", `cannot enable HTTP routing: ${why}`);
   }
-  const { thumbprint: _earlier, ...kept } = before === undefined ? { ...defaultSettings, cluster } : settingsOf(before);
+  const { thumbprint: earlier, ...kept } = before === undefined ? { ...defaultSettings, cluster } : settingsOf(before);
   const placement = before?.spec?.task?.placement?.constraints ?? [];
   const { authority, constraints, ...given } = decodeBody(settingsBody(kept, placement), body, about);
-  const account = await chooseAccount(control, { cluster, given: authority, isNew: before === undefined });
+  const account = await chooseAccount(control, {
+    cluster,
+    given: authority,
+    service: earlier === undefined ? undefined : before,
+  });
   const { thumbprint } = account;
   const settings: ProxySettings = { ...kept, ...given, ...(thumbprint !== undefined && { thumbprint }) };
-  const spec = proxyService(settings, constraints);
-  const hasTrust = (await control.services()).some((one) => isOurs(one) && one.spec && needsTrust(one.spec));
-  if (before === undefined) await control.createService(spec);
-  else {
-    const version = before.meta?.version?.index ?? 0n;
-    await control.updateService(before.id, version, spec, { rollback: "", registryAuthFrom: "spec" });
+  const spec = withChoice(proxyService(settings, constraints), account.choice);
+  // The nodes that are there when HTTP routing is turned on are trusted. Those that join later are not, because they may
+  // use a stolen token. The service tells that this was done, so it is written afterwards.
+  const newlyTrusted = (await hasTrustedNodes(control)) ? [] : (await swarm.nodes()).filter((node) => !isTrusted(node));
+  await labelNodes(swarm, newlyTrusted, () => trustLabel.value);
+  try {
+    await putService(control, spec, before);
+  } catch (error) {
+    // If the leader was lost, the service may still be stored.
+    const isRefused = !hasCode(error, "unavailable") && !(await hasTrustedNodes(control));
+    if (isRefused) await labelNodes(swarm, newlyTrusted, trustLabelOf);
+    throw error;
   }
-  // This comes after the service, so that nothing changes if the service was refused.
+  crashPoint("http.service");
+  // This comes after the service, so that the account stays if the service was refused.
   await account.store();
-  if (!hasTrust) await trustNodes(swarm);
   const nodes = await swarm.nodes();
   const unread = settings.readsTraefik
     ? []
@@ -115,81 +109,40 @@ async function enable(call: Call, { swarm }: Rooms): Promise<Reply> {
   });
 }
 
-/**
- * Trusts all nodes that are there when HTTP routing is turned on. Nodes that join later are not trusted, because they
- * may use a stolen token.
- */
-async function trustNodes(swarm: Rooms["swarm"]): Promise<void> {
-  for (const { id, meta, spec } of (await swarm.nodes()).filter((node) => !isTrusted(node))) {
+/** Whether the nodes were trusted when an existing set of proxies was enabled. */
+async function hasTrustedNodes(control: ServiceRecords): Promise<boolean> {
+  return (await control.services()).some((one) => isOurs(one) && one.spec !== undefined && needsTrust(one.spec));
+}
+
+async function putService(control: ServiceChanges, spec: ServiceSpec, before: Service | undefined): Promise<void> {
+  if (before === undefined) await control.createService(spec);
+  else {
+    const version = before.meta?.version?.index ?? 0n;
+    await control.updateService(before.id, version, spec, { rollback: "", registryAuthFrom: "spec" });
+  }
+}
+
+/** Sets the trust label of each node, or removes it if the value is undefined. */
+async function labelNodes(
+  swarm: Rooms["swarm"],
+  nodes: readonly Node[],
+  labelValue: (node: Node) => string | undefined,
+): Promise<void> {
+  for (const node of nodes) {
+    // Each node is read again, because its version changes whenever it reports something.
+    const { meta, spec } = await swarm.findNode(node.id);
     if (spec === undefined) continue;
-    const labels = { ...spec.annotations?.labels, [trustLabel.name]: trustLabel.value };
+    const { [trustLabel.name]: _, ...others } = spec.annotations?.labels ?? {};
+    const value = labelValue(node);
+    const labels = value === undefined ? others : { ...others, [trustLabel.name]: value };
     const annotations = { ...(spec.annotations ?? create(AnnotationsSchema)), labels };
-    await swarm.updateNode(id, meta?.version?.index ?? 0n, { ...spec, annotations });
+    await swarm.updateNode(node.id, meta?.version?.index ?? 0n, { ...spec, annotations });
+    crashPoint("http.node-labelled");
   }
 }
 
-interface ChosenAccount {
-  readonly thumbprint: string | undefined;
-  readonly store: () => Promise<unknown>;
-}
-
-type GivenAuthority = z.infer<typeof authorityBody> | null | undefined;
-
-/**
- * Decides about the account at the authority. Its key stays as long as the authority does. Only the first set of
- * proxies can change the authority.
- */
-async function chooseAccount(
-  control: ServiceRecords & ServiceChanges,
-  options: { readonly cluster: string; readonly given: GivenAuthority; readonly isNew: boolean },
-): Promise<ChosenAccount> {
-  const { cluster, given, isNew } = options;
-  if (cluster !== "" && given !== undefined) {
-    const why = "all sets of proxies share the certificate authority: set it without --cluster";
-    throw new EngineError("invalid", why);
-  }
-  const account = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === accountSecretName);
-  const before = account && choiceOf(account);
-  const choice = changedChoice(isNew ? undefined : before, given);
-  const binding = given?.binding;
-  const isKept = cluster !== "" || (before?.directoryUrl === choice?.directoryUrl && binding === undefined);
-  if (account !== undefined && isKept) {
-    const key = new TextDecoder().decode((await control.secretData(account.id)).reveal());
-    const isSame = choice === undefined || JSON.stringify(before) === JSON.stringify(choice);
-    const update = async () => {
-      if (isSame) return;
-      const { annotations } = accountSecret(choice, key);
-      const spec = create(SecretSpecSchema, { annotations });
-      await control.updateSecret(account.id, account.meta?.version?.index ?? 0n, spec);
-    };
-    return { thumbprint: thumbprintOf(key), store: update };
-  }
-  const ownKey = choice === undefined ? undefined : newAccountKey();
-  const key = ownKey === undefined || binding === undefined ? ownKey : withBinding(ownKey, binding);
-  const replace = async () => {
-    if (account !== undefined) await control.removeSecret(account.id);
-    if (choice !== undefined && key !== undefined) await control.createSecret(accountSecret(choice, key));
-  };
-  return { thumbprint: key === undefined ? undefined : thumbprintOf(key), store: replace };
-}
-
-function changedChoice(before: AuthorityChoice | undefined, given: GivenAuthority): AuthorityChoice | undefined {
-  if (given === undefined) return before;
-  if (given === null) return undefined;
-  const { email = before?.email } = given;
-  const usual = email === undefined ? undefined : authorities.production;
-  const directoryUrl = given.directoryUrl ?? before?.directoryUrl ?? usual;
-  if (directoryUrl === undefined) {
-    throw new EngineError("invalid", "these options need a certificate authority: add --email, or --ca URL");
-  }
-  // The root certificate belongs to one authority, so it is only kept if the authority stays.
-  const rootPem = given.rootPem ?? (directoryUrl === before?.directoryUrl ? before.rootPem : undefined);
-  const { dnsProgram = before?.dnsProgram ?? "" } = given;
-  return {
-    ...{ directoryUrl, email: email ?? "" },
-    ...(rootPem !== undefined && { rootPem }),
-    ...(dnsProgram !== "" && { dnsProgram }),
-  };
+function trustLabelOf({ spec }: Node): string | undefined {
+  return spec?.annotations?.labels[trustLabel.name];
 }
 
 async function disable(call: Call, { swarm }: Rooms): Promise<Reply> {

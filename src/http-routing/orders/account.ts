@@ -1,8 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { Secret } from "../../base/secret.ts";
-import type { Secret as SecretObject } from "../../wire/gen/swarm_objects_pb.ts";
-import { type SecretSpec, SecretSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
+import type { Secret as SecretObject, Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { type SecretSpec, SecretSpecSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { countField, messageOf } from "../../wire/json/fields.ts";
 import { certificateLabel } from "../node-messages.ts";
 import type { AcmeAccount } from "./authority.ts";
@@ -14,6 +14,8 @@ import type { Failure } from "./schedule.ts";
  */
 export const accountSecretName = "weft-http-account";
 const accountLabel = "weft.http.account";
+/** It is outside `weft.http.`, which holds the options of routes on services. */
+const serviceChoiceLabel = "weft.http-authority";
 const failurePrefix = "weft.http.failed.";
 const orderedLabel = "weft.http.ordered";
 const trialLabel = "weft.http.staging";
@@ -59,6 +61,22 @@ export function accountSecret(choice: AuthorityChoice, keyPem: string): SecretSp
 export function choiceOf({ spec }: SecretObject): AuthorityChoice | undefined {
   const text = spec?.annotations?.labels[accountLabel];
   return text === undefined ? undefined : choiceMessage.parse(JSON.parse(text));
+}
+
+/** The proxies' service with the choice in a label, so that both change in one write. */
+export function withChoice(spec: ServiceSpec, choice: AuthorityChoice | undefined): ServiceSpec {
+  if (choice === undefined || spec.annotations === undefined) return spec;
+  const labels = { ...spec.annotations.labels, [serviceChoiceLabel]: JSON.stringify(z.encode(choiceMessage, choice)) };
+  return { ...spec, annotations: { ...spec.annotations, labels } };
+}
+
+/** Reads the label of `withChoice`. Earlier releases do not write it, and users may have damaged it. */
+export function choiceOfService({ spec }: Service): AuthorityChoice | undefined {
+  try {
+    return choiceMessage.parse(JSON.parse(spec?.annotations?.labels[serviceChoiceLabel] ?? ""));
+  } catch {
+    return undefined;
+  }
 }
 
 const bindingLine = /^binding: (\S+) (\S+)$/m;

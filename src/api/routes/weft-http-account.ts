@@ -1,0 +1,100 @@
+import { create } from "@bufbuild/protobuf";
+import * as z from "zod";
+import { crashPoint } from "../../base/crash-point.ts";
+import { EngineError } from "../../base/errors.ts";
+import {
+  type AuthorityChoice,
+  accountSecret,
+  accountSecretName,
+  authorities,
+  choiceOf,
+  choiceOfService,
+  newAccountKey,
+  thumbprintOf,
+  withBinding,
+} from "../../http-routing/mod.ts";
+import type { ServiceChanges, ServiceRecords } from "../../swarm/mod.ts";
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { SecretSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
+
+export const authorityBody = z.object({
+  directoryUrl: z
+    .union([z.enum(["production", "staging"]).transform((name) => authorities[name]), z.url({ protocol: /^https$/ })])
+    .optional(),
+  email: z.union([z.literal(""), z.email()]).optional(),
+  rootPem: z.string().optional(),
+  dnsProgram: z.union([z.literal(""), z.string().regex(/^\/[^\0]{1,1000}$/)]).optional(),
+  binding: z
+    .object({ keyId: z.string().regex(/^\S{1,500}$/), macKey: z.string().regex(/^[\w-]{1,1000}={0,2}$/) })
+    .optional(),
+});
+
+interface ChosenAccount {
+  /** Undefined without an authority, and for other sets of proxies than the first. */
+  readonly choice: AuthorityChoice | undefined;
+  readonly thumbprint: string | undefined;
+  /** Makes the account's secret agree with the choice. */
+  readonly store: () => Promise<unknown>;
+}
+
+type GivenAuthority = z.infer<typeof authorityBody> | null | undefined;
+
+/**
+ * Decides about the account at the authority. Its key stays as long as the authority does. Only the first set of
+ * proxies can change the authority.
+ * @param options.service that set's service, if it exists and has an account. The choice in force is the service's: the
+ * secret is written after it, and may be missing or outdated after an interruption.
+ */
+export async function chooseAccount(
+  control: ServiceRecords & ServiceChanges,
+  options: { readonly cluster: string; readonly given: GivenAuthority; readonly service: Service | undefined },
+): Promise<ChosenAccount> {
+  const { cluster, given, service } = options;
+  if (cluster !== "" && given !== undefined) {
+    const why = "all sets of proxies share the certificate authority: set it without --cluster";
+    throw new EngineError("invalid", why);
+  }
+  const account = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === accountSecretName);
+  const before = account && choiceOf(account);
+  const choice = cluster === "" ? changedChoice(service && (choiceOfService(service) ?? before), given) : undefined;
+  const binding = given?.binding;
+  const isKept = cluster !== "" || (before?.directoryUrl === choice?.directoryUrl && binding === undefined);
+  if (account !== undefined && isKept) {
+    const key = new TextDecoder().decode((await control.secretData(account.id)).reveal());
+    const isSame = choice === undefined || JSON.stringify(before) === JSON.stringify(choice);
+    const update = async () => {
+      if (isSame) return;
+      const { annotations } = accountSecret(choice, key);
+      const spec = create(SecretSpecSchema, { annotations });
+      await control.updateSecret(account.id, account.meta?.version?.index ?? 0n, spec);
+    };
+    return { choice, thumbprint: thumbprintOf(key), store: update };
+  }
+  const ownKey = choice === undefined ? undefined : newAccountKey();
+  const key = ownKey === undefined || binding === undefined ? ownKey : withBinding(ownKey, binding);
+  const replace = async () => {
+    if (account !== undefined) await control.removeSecret(account.id);
+    crashPoint("http.account-removed");
+    if (choice !== undefined && key !== undefined) await control.createSecret(accountSecret(choice, key));
+  };
+  return { choice, thumbprint: key === undefined ? undefined : thumbprintOf(key), store: replace };
+}
+
+function changedChoice(before: AuthorityChoice | undefined, given: GivenAuthority): AuthorityChoice | undefined {
+  if (given === undefined) return before;
+  if (given === null) return undefined;
+  const { email = before?.email } = given;
+  const usual = email === undefined ? undefined : authorities.production;
+  const directoryUrl = given.directoryUrl ?? before?.directoryUrl ?? usual;
+  if (directoryUrl === undefined) {
+    throw new EngineError("invalid", "these options need a certificate authority: add --email, or --ca URL");
+  }
+  // The root certificate belongs to one authority, so it is only kept if the authority stays.
+  const rootPem = given.rootPem ?? (directoryUrl === before?.directoryUrl ? before.rootPem : undefined);
+  const { dnsProgram = before?.dnsProgram ?? "" } = given;
+  return {
+    ...{ directoryUrl, email: email ?? "" },
+    ...(rootPem !== undefined && { rootPem }),
+    ...(dnsProgram !== "" && { dnsProgram }),
+  };
+}
