@@ -213,6 +213,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/601-engine-streams": ["engine/streams", "engine/exec", "engine/logs", "engine/lifecycle"],
   "integration/605-containerd-hangs": ["engine/containerd"],
   "integration/606-waiting-shim": ["engine/containerd", "engine/streams/shim.ts"],
+  "integration/build-clients": ["engine/builds", "api/buildkit"],
   "integration/build-tolerated": ["engine/builds", "engine/dockerfile"],
   "integration/607-crun": ["engine/runtime-spec", "engine/lifecycle"],
   "integration/608-engine-outages": ["engine/lifecycle", "engine/containers", "engine/volumes"],

@@ -47,6 +47,8 @@ export interface ContainerSpec {
   readonly host: HostSpec;
   /** `HostConfig.NetworkMode` as typed: `default`, `bridge`, `host`, `none`, `container:ID`, a network. */
   readonly networkMode: string;
+  /** The mode that the API shows while `networkMode` is `none` because the last network was disconnected. */
+  readonly disconnectedMode?: string | undefined;
   readonly endpoints: readonly EndpointRequest[];
   /** Set only for containers that run a task of a service. */
   readonly task?: TaskIdentity;

@@ -58,6 +58,17 @@ test("what becomes of a build", { timeout: 900_000 }, async (t) => {
         });
       }
 
+      await t.test("the metadata of a pushed image have the digest of its manifest", async () => {
+        await write("FROM scratch\nCOPY file /\n");
+        await docker("build", "-t", `${name}:one`, "--push", "--metadata-file", "about", ".");
+        const accept = ["-H", "Accept: application/vnd.oci.image.manifest.v1+json"];
+        const manifest = await registry.curl(...accept, `http://${registry.host}/v2/app/manifests/one`);
+        assert.match(
+          await readFile(join(context, "about"), "utf8"),
+          new RegExp(`"containerimage.digest": "sha256:${hash("sha256", manifest)}"`),
+        );
+      });
+
       await t.test("images for several platforms are pushed as one, and only this host's stays", async () => {
         await write("FROM scratch\nARG TARGETARCH\nLABEL for=$TARGETARCH\nCOPY file /for-$TARGETARCH\n");
         const before = await lab.ok(1, "images", "-qa", "--filter", "dangling=true");

@@ -192,7 +192,11 @@ class BuildService {
     const signal = AbortSignal.any([context.signal, this.#signal]);
     const platforms = platformsOf(options);
     const isOneOfSeveral = platforms.length > 1;
-    const listener = (event: BuildEvent) => progress.tell(event);
+    let pushed: string | undefined;
+    const listener = (event: BuildEvent) => {
+      if (event.kind === "pushed") pushed = event.digest;
+      return progress.tell(event);
+    };
     const buildFor = async (platform: string) => {
       const own = { options: { ...options, platform }, results, isOneOfSeveral };
       const { asked, session } = await this.#asked(build, own, signal);
@@ -209,7 +213,8 @@ class BuildService {
         return undefined;
       }
       const id = await builds.build(one.request, one.context, one.tell, signal);
-      if (id !== undefined) build.described = { "containerimage.config.digest": id, ...describe(id, one.request.tags) };
+      if (id !== undefined)
+        build.described = { "containerimage.config.digest": id, ...describe(pushed ?? id, one.request.tags) };
       return id;
     } catch (error) {
       build.failure = error;

@@ -20,7 +20,7 @@ const ownExporters = ["", "moby", "image"];
  */
 export function outputsOf(
   exporters: readonly Exporter[],
-  session: ClientSession,
+  session: ClientSession | undefined,
   isOneOfSeveral = false,
 ): readonly BuildOutput[] {
   const holdsSeveral = ({ type, attributes }: Exporter) =>
@@ -32,6 +32,7 @@ export function outputsOf(
   if (exporters.length === 0) return ["image"];
   return exporters.map(({ type, attributes }, index) => {
     if (ownExporters.includes(type)) return "image";
+    if (session === undefined) throw new EngineError("invalid", `an output of type ${type} needs a session`);
     const file = (path: string, signal: AbortSignal) => session.takeFile(path, index, signal);
     if (type === "local") {
       return { form: type, isOneOfSeveral, take: (path, signal) => session.takeFiles(path, index, signal) };

@@ -1,6 +1,8 @@
 import { toBinary } from "@bufbuild/protobuf";
 import * as z from "zod";
 import {
+  type BuildClient,
+  type BuildContext,
   type BuildEvent,
   type BuildRequest,
   checkUlimits,
@@ -40,10 +42,9 @@ const textList = z.array(z.string()).nullable();
 async function build(call: Call, rooms: Rooms): Promise<Reply> {
   const { query } = call;
   refuseOthers(call);
-  if (query.text("version") === "2") return await buildWithSession(call, rooms);
+  if (query.text("version") === "2") return await buildAsBuildKit(call, rooms);
   const request = requestOf(call, rooms);
-  const remote = query.text("remote");
-  const context = remote === "" ? { archive: call.body } : { address: remote };
+  const context = sentContext(call);
   const isQuiet = query.flag("q");
   return await withProgress(async (progress) => {
     const told = (step: Parameters<typeof progress>[0]) => (isQuiet ? undefined : progress(step));
@@ -53,27 +54,30 @@ async function build(call: Call, rooms: Rooms): Promise<Reply> {
 }
 
 /**
- * A build by BuildKit as docker 20.10 requests it without the plugin. The files come from the client's session, and the
- * progress is sent in BuildKit's own form.
+ * A build by BuildKit without the plugin buildx. The progress is sent in BuildKit's own form. docker 20.10 serves the
+ * files from its session. Libraries send them as the body, and may have no session.
  */
-async function buildWithSession(call: Call, rooms: Rooms): Promise<Reply> {
+async function buildAsBuildKit(call: Call, rooms: Rooms): Promise<Reply> {
   const { query, gone } = call;
   const remote = query.text("remote");
   if (remote === "upload-request") {
     throw invalid("this build cannot read an archive from standard input: use DOCKER_BUILDKIT=0");
   }
-  const session = await rooms.buildClients.find(query.text("session"), gone);
+  const hasSession = query.text("session") !== "";
+  const session = hasSession ? await rooms.buildClients.find(query.text("session"), gone) : undefined;
+  if (session === undefined && remote === "client-session") throw invalid("a context from the client needs a session");
   const outputs = (parameter(call, "outputs", outputList) ?? []).map(({ Type, Attrs }) => ({
     type: Type,
     attributes: Attrs ?? {},
   }));
+  const plain = requestOf(call, rooms);
   const request: BuildRequest = {
-    ...requestOf(call, rooms),
-    credentials: (registry, signal) => session.credentials(registry, signal),
-    client: session,
+    ...plain,
+    credentials: async (registry, signal) =>
+      (await plain.credentials(registry, signal)) ?? (await session?.credentials(registry, signal)),
+    client: session ?? withoutSession,
     outputs: outputsOf(outputs, session),
   };
-  const context = remote === "client-session" ? "" : remote;
   return await withProgress(async (told) => {
     const progress = new TaskProgress(rooms.clock, query.text("session"));
     const drawn = (async () => {
@@ -84,7 +88,10 @@ async function buildWithSession(call: Call, rooms: Rooms): Promise<Reply> {
     })();
     try {
       const tell = (event: BuildEvent) => progress.tell(event);
-      const files = contextOf({ filename: request.dockerfile, context }, { session, tell }, gone);
+      const files =
+        remote === "client-session" && session !== undefined
+          ? contextOf({ filename: request.dockerfile }, { session, tell }, gone)
+          : sentContext(call);
       const id = await rooms.builds.build(request, files, tell, gone);
       if (id !== undefined) told({ id: "moby.image.id", aux: { ID: id } });
     } finally {
@@ -93,6 +100,18 @@ async function buildWithSession(call: Call, rooms: Rooms): Promise<Reply> {
     }
   });
 }
+
+function sentContext({ query, body }: Call): BuildContext {
+  const remote = query.text("remote");
+  return remote === "" ? { archive: body } : { address: remote };
+}
+
+/** A client of BuildKit that has no secrets and no SSH agents to give. */
+const withoutSession: BuildClient = {
+  secret: async () => undefined,
+  hasAgent: async () => false,
+  connectAgent: async () => {},
+};
 
 /** Refuses options of other builders and other systems. */
 function refuseOthers({ query }: Call): void {

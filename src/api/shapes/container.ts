@@ -69,7 +69,10 @@ export function containerSummary(
     Labels: record.spec.labels,
     State: statusName(record.state),
     Status: statusText(record.state, facts.nowMs) + healthText(record),
-    HostConfig: { NetworkMode: record.spec.networkMode, ...annotationsOf(record, facts.version) },
+    HostConfig: {
+      NetworkMode: record.spec.disconnectedMode ?? record.spec.networkMode,
+      ...annotationsOf(record, facts.version),
+    },
     NetworkSettings: { Networks: endpointSettings(record, facts) },
     Mounts: record.mounts.map(mountOf),
   };

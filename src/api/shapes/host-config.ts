@@ -84,7 +84,7 @@ export function completeHostConfig(record: ContainerRecord, facts: { readonly cg
     IpcMode: host.ipcMode,
     Links: isLinked ? host.links.map((link) => linkPath(link, record.name)) : null,
     LogConfig: { Type: host.logDriver, Config: host.logOptions },
-    NetworkMode: networkMode,
+    NetworkMode: record.spec.disconnectedMode ?? networkMode,
     OomScoreAdj: host.oomScoreAdjustment,
     PidMode: host.pidMode,
     Privileged: host.privileged,

@@ -164,7 +164,9 @@ class EngineBuilds implements Builds, AsyncDisposable {
     if (id === undefined) return undefined;
     const tags = request.tags.map((tag) => familiarString(withDefaultTag(parseReference(tag))));
     await tell({ kind: "built", id, tags });
-    for (const name of request.pushed ?? []) await this.#outputs.push(name, { request, tell }, signal);
+    for (const name of request.pushed ?? []) {
+      await tell({ kind: "pushed", digest: await this.#outputs.push(name, { request, tell }, signal) });
+    }
     return id;
   }
 

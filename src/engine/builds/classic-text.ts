@@ -29,6 +29,7 @@ export class ClassicText {
   tell(event: BuildEvent): readonly Progress[] {
     switch (event.kind) {
       case "dockerfile":
+      case "pushed":
         return [];
       case "advice":
         return adviceText(event.advice);

@@ -145,7 +145,11 @@ export function findDockerfile(
   name: string,
 ): { readonly path: string; readonly text: string } {
   const path = dockerfile ?? pathIn(recipe, name);
-  const text = readFileSync(path, "utf8");
+  const bytes = readFileSync(path);
+  if (["fffe", "feff"].includes(bytes.toString("hex", 0, 2))) {
+    throw new EngineError("invalid", `the Dockerfile (${name}) is encoded in UTF-16: save it as UTF-8`);
+  }
+  const text = bytes.toString("utf8");
   if (text.trim() === "") {
     throw new BuildError(`the Dockerfile (${name}) cannot be empty`, "the Dockerfile cannot be empty");
   }

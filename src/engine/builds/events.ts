@@ -30,7 +30,9 @@ export type BuildEvent =
   /** Text for the user that belongs to no task. */
   | { readonly kind: "warning"; readonly text: string; readonly lines?: Lines }
   /** The image is complete. `tags` are its new names, in the form that people write. */
-  | { readonly kind: "built"; readonly id: string; readonly tags: readonly string[] };
+  | { readonly kind: "built"; readonly id: string; readonly tags: readonly string[] }
+  /** The image is in a registry, with a manifest of this digest. */
+  | { readonly kind: "pushed"; readonly digest: string };
 
 /** Something that takes time and is shown to the user: a step of the plan, or work around it. */
 export interface BuildTask {

@@ -2,7 +2,9 @@ import { createWriteStream } from "node:fs";
 import { mkdir, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import * as z from "zod";
 import { hasCode } from "../../base/errors.ts";
+import type { Progress } from "../engine.ts";
 import {
   type BuiltImage,
   type BuiltLayer,
@@ -24,6 +26,9 @@ import type { BuildRequest, CacheExport, FilesOutput } from "./request.ts";
 import type { BuiltStage, HistoryLine, StageFiles } from "./stages.ts";
 import type { DoneStep, StepStore } from "./step-store.ts";
 import { TemporaryImages } from "./temporary-images.ts";
+
+/** The last progress of a push, as Docker's clients read it. */
+const pushedSchema = z.object({ Digest: z.string() });
 
 /** The result of a build, while its files are still open. */
 export interface Made {
@@ -150,9 +155,18 @@ export class Outputs {
     }
   }
 
-  /** Pushes an image with the client's login. */
-  push(name: string, pusher: Pusher, signal: AbortSignal): Promise<void> {
-    return pushing(name, pusher, (to, options) => this.#deps.images.push(to, options, signal), signal);
+  /** Pushes an image with the client's login. @returns the digest of its manifest. */
+  async push(name: string, pusher: Pusher, signal: AbortSignal): Promise<string> {
+    let digest = "";
+    const push: Parameters<typeof pushing>[2] = (to, options) => {
+      const progress = (step: Progress) => {
+        digest = pushedSchema.safeParse(step.aux).data?.Digest ?? digest;
+        options.progress(step);
+      };
+      return this.#deps.images.push(to, { ...options, progress }, signal);
+    };
+    await pushing(name, pusher, push, signal);
+    return digest;
   }
 
   /** Pushes images as one for several platforms. @returns the digest of the index. */

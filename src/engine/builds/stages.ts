@@ -226,6 +226,8 @@ export class Stages {
   ): Promise<{ readonly files: StageFiles; readonly step: DoneStep; readonly isCached: boolean }> {
     const { store, work, random, clock } = this.#deps;
     const { key, isRepeatable, make } = wanted;
+    // The targets of `buildx bake` are builds that run at once, and must get the same result of a stage that they share.
+    using _claim = this.#request.isCacheUsed ? await store.claim(key, this.#signal) : undefined;
     const find = async () => store.find(key) ?? (await this.#deps.imported.find(key, this.#signal));
     const earlier = this.#request.isCacheUsed ? await find() : undefined;
     if (earlier !== undefined) return { files: withStep(files, earlier), step: earlier, isCached: true };

@@ -12,7 +12,7 @@ import {
 import { readdir, readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { KeyedMutex } from "../../base/async.ts";
+import { KeyedMutex, withSignal } from "../../base/async.ts";
 import { ownBytes } from "../../base/disk-usage.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -67,6 +67,8 @@ export class StepStore {
   readonly #log: Log;
   readonly #boot: string;
   readonly #keeping = new KeyedMutex();
+  /** The steps that builds are doing now, by key. The promises never reject. */
+  readonly #running = new Map<string, Promise<void>>();
   #builds = 0;
   /** Whether there may be layers that no step has. An interrupted build leaves them too. */
   #hasOldLayers = true;
@@ -100,6 +102,21 @@ export class StepStore {
         this.#tidying = undefined;
       });
     }
+  }
+
+  /** Waits until no other build does this step. Those that come later wait until the result is disposed. */
+  async claim(key: string, signal: AbortSignal): Promise<Disposable> {
+    for (let other = this.#running.get(key); other !== undefined; other = this.#running.get(key)) {
+      await withSignal(other, signal);
+    }
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#running.set(key, promise);
+    return {
+      [Symbol.dispose]: () => {
+        this.#running.delete(key);
+        resolve();
+      },
+    };
   }
 
   find(key: string): DoneStep | undefined {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ContainerNetworks } from "../../network/mod.ts";
-import type { ContainerRecord } from "../model.ts";
-import { connectNetwork } from "./network-changes.ts";
+import { type ContainerNetworks, plainEndpoint } from "../../network/mod.ts";
+import type { ContainerRecord, ContainerSpec } from "../model.ts";
+import { connectNetwork, disconnectNetwork } from "./network-changes.ts";
 
 const drivers: Readonly<Record<string, string>> = { host: "host", none: "null", front: "bridge" };
 const networks = {
@@ -33,4 +33,17 @@ test("a container that is on the network already is told so, whatever kind of ne
   assert.match(await connect("host", "front"), /^container sharing network namespace with another container or host/);
   assert.match(await connect("none", "front"), /with one of the networks in private \(none\) mode$/);
   assert.match(await connect("front", "host"), /^cannot connect container to host network/);
+});
+
+test("a container that loses its last network keeps its mode, and has it again with the next one", async () => {
+  let spec = { networkMode: "front", endpoints: [], host: { publish: [] } } as unknown as ContainerSpec;
+  const record = () => ({ id: "c", state: { kind: "exited" }, spec }) as ContainerRecord;
+  const save = async (change: Partial<ContainerSpec>) => {
+    spec = { ...spec, ...change };
+  };
+  const { signal } = new AbortController();
+  await disconnectNetwork({ networks, save }, record(), { network: "front", force: false }, signal);
+  assert.deepEqual([spec.networkMode, spec.disconnectedMode, spec.endpoints], ["none", "front", []]);
+  await connectNetwork({ networks, save }, record(), plainEndpoint("front"), signal);
+  assert.deepEqual([spec.networkMode, spec.disconnectedMode, spec.endpoints.length], ["front", undefined, 1]);
 });

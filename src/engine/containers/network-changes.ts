@@ -45,12 +45,17 @@ export async function connectNetwork(
   if (network === undefined || container.state.kind !== "running" || container.sandboxId === undefined) {
     await checkChanged(networks, container, [request]);
   }
-  await save({ endpoints: [...before, toStore(request, network)] });
+  const { networkMode, disconnectedMode, endpoints } = container.spec;
+  await save({
+    networkMode: disconnectedMode ?? networkMode,
+    disconnectedMode: undefined,
+    endpoints: [...before, toStore(request, network)],
+  });
   if (container.state.kind !== "running" || container.sandboxId === undefined) return;
   try {
     await networks.connect(container.sandboxId, request, signal);
   } catch (error) {
-    await save({ endpoints: container.spec.endpoints });
+    await save({ networkMode, disconnectedMode, endpoints });
     throw error;
   }
 }
@@ -121,8 +126,8 @@ export async function disconnectNetwork(
   }
   // Without this, the network mode would still name the network that was just removed, and bring it back at the next
   // start.
-  const networkMode = endpoints.length === 0 ? "none" : container.spec.networkMode;
-  await save({ networkMode, endpoints });
+  const { networkMode, disconnectedMode = networkMode } = container.spec;
+  await save(endpoints.length === 0 ? { networkMode: "none", disconnectedMode, endpoints } : { endpoints });
   if (network === undefined || container.state.kind !== "running" || container.sandboxId === undefined) return;
   await networks.disconnect(container.sandboxId, network.id, signal);
 }

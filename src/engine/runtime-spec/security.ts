@@ -26,6 +26,10 @@ export function parseSecurityOptions(options: readonly string[]): SecurityOption
       noNewPrivileges = true;
       continue;
     }
+    if (option === "writable-cgroups") {
+      writableCgroups = true;
+      continue;
+    }
     // `:` is the old separator, used if there is no `=`.
     const at = option.indexOf("=") >= 0 ? option.indexOf("=") : option.indexOf(":");
     const key = at < 0 ? option : option.slice(0, at);

@@ -183,6 +183,7 @@ test("writable-cgroups opens the cgroups, or closes a privileged container's", (
   assert.equal(isWritable({}), false);
   assert.equal(isWritable({ privileged: true }), true);
   assert.equal(isWritable({ privileged: true, readonlyRootfs: true }), true);
+  assert.equal(isWritable({}, "writable-cgroups"), true);
   assert.equal(isWritable({}, "writable-cgroups=true"), true);
   assert.equal(isWritable({ readonlyRootfs: true }, "writable-cgroups=true"), true);
   assert.equal(isWritable({ privileged: true }, "writable-cgroups=false"), false);
