@@ -9,7 +9,7 @@ import { type Log, openLog, RecentLines } from "../base/log.ts";
 import { takeTurns } from "../base/priority.ts";
 import { systemRandom } from "../base/random.ts";
 import { serviceVariables, takeServiceVariables } from "../base/service-variables.ts";
-import { endProcess, SpareMemory } from "../kernel/mod.ts";
+import { endProcess } from "../kernel/mod.ts";
 import { parseCommandLine } from "./command-line.ts";
 import { buildConfig, type DaemonConfig, reloaded, settingsForRestart } from "./config.ts";
 import { readConfigFile } from "./config-file.ts";
@@ -17,10 +17,8 @@ import { findCrun } from "./crun.ts";
 import { openDaemon } from "./daemon.ts";
 import { helpText } from "./help.ts";
 import { isHostShuttingDown, tellServiceManager } from "./service-manager.ts";
+import { staySmall } from "./stay-small.ts";
 import type { Given } from "./values.ts";
-
-const settledMs = 10_000;
-const releaseEveryMs = 60_000;
 
 /** Runs weftd. The log, or the reason why it could not start, goes to standard error. */
 async function main(args: readonly string[]): Promise<number> {
@@ -117,20 +115,6 @@ async function run(flags: Given, started: ReadConfig): Promise<number> {
   // next connection.
   if (isRestarted && config.listeners.every(({ kind }) => kind !== "fd")) beginAnew();
   return 0;
-}
-
-/**
- * Gives memory back to the system: first the 50 MB that only the start needed, which would otherwise stay for minutes
- * or for good, and then, from time to time, the memory of earlier requests.
- */
-function staySmall(): void {
-  const spare = new SpareMemory();
-  spare.release();
-  setTimeout(() => {
-    globalThis.gc?.();
-    spare.release();
-  }, settledMs).unref();
-  setInterval(() => spare.release(), releaseEveryMs).unref();
 }
 
 /** Replaces this process by one with the same program and arguments. To its parent it looks as if it had not ended. */
