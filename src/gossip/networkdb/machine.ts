@@ -1,6 +1,5 @@
 import type { Instant } from "../../base/clock.ts";
 import { assertNever, DecodeError } from "../../base/errors.ts";
-import { shuffled } from "../../base/random.ts";
 import { limits } from "../limits.ts";
 import { type Endpoint, isSameEndpoint } from "../swim/model.ts";
 import { announceSelf, networkEventKey } from "./announce.ts";
@@ -64,8 +63,9 @@ import { entryId } from "./tables.ts";
 // Nodes with Weft's extensions send each other much less: see delivery.ts and sync.ts.
 
 export function nextDeadline(db: NetworkDb): Instant {
-  const deadlines = [db.bulkSyncAt, db.reapAt, db.reconnectAt, nextDelivery(db.deliveries), ...db.syncSoon.values()];
+  const deadlines = [db.bulkSyncAt, db.reapAt, nextDelivery(db.deliveries), ...db.syncSoon.values()];
   for (const at of [db.flushAt, db.returnAt]) if (at !== undefined) deadlines.push(at);
+  if (db.failed.size > 0) deadlines.push(db.reconnectAt);
   if (db.missed.size > 0) deadlines.push(db.catchUpAt);
   for (const network of db.own.values()) {
     if (network.own.length + network.relayed.length > 0) deadlines.push(db.gossipAt);
@@ -193,12 +193,9 @@ function tick(turn: Turn): void {
     db.reapAt = now + dbTiming.reapIntervalMs;
     reap(turn);
   }
-  if (db.reconnectAt <= now) {
+  if (db.failed.size > 0 && db.reconnectAt <= now) {
     db.reconnectAt = now + dbTiming.reconnectIntervalMs;
-    const [node] = shuffled(
-      [...db.nodes.values()].filter(({ state }) => state.kind === "failed"),
-      db.config.random,
-    );
+    const [node] = db.failed.draw(1, db.config.random);
     if (node !== undefined) out.push({ kind: "reconnect", endpoint: node });
   }
 }
@@ -222,7 +219,10 @@ function reap(turn: Turn): void {
     const isCrowded = db.nodes.size > limits.nodes && !node.isMember;
     const isForgotten = node.state.kind === "failed" && now - node.state.since > dbTiming.tombstoneMs;
     if ((isForgotten || isCrowded) && node.networks.size > 0) dropState(turn, node);
-    if (isCrowded || (now - node.state.since > dbTiming.forgetNodeMs && !node.isMember)) db.nodes.delete(node.name);
+    if (isCrowded || (now - node.state.since > dbTiming.forgetNodeMs && !node.isMember)) {
+      db.nodes.delete(node.name);
+      db.failed.delete(node.name);
+    }
   }
 }
 

@@ -102,6 +102,7 @@ export interface NetworkDb {
   readonly nodes: Map<string, RemoteNode>;
   /** Other active nodes, by the networks that they are on. */
   readonly peers: Map<string, Pool<RemoteNode>>;
+  readonly failed: Pool<RemoteNode>;
   /** The names of active nodes without Weft's extensions. */
   readonly gossipOnly: Set<string>;
   readonly deliveries: Deliveries;
@@ -195,6 +196,7 @@ export function createNetworkDb(config: NetworkDbConfig, now: Instant): NetworkD
     tableClock: new LamportClock(BigInt(Math.floor(config.startedMs))),
     nodes: new Map(),
     peers: new Map(),
+    failed: new Pool(),
     gossipOnly: new Set(),
     deliveries: { outboxes: new Map(), sequence: 0n, sendAt: now, pausedUntil: now },
     own: new Map(),
@@ -246,10 +248,12 @@ export function peersOf(db: NetworkDb, networkId: string): Pool<RemoteNode> {
 }
 
 /**
- * Updates `db.peers` and `db.gossipOnly`. Must be called after each change of a node's state, or of what it says about a
+ * Updates the indexes of `db.nodes`. Must be called after each change of a node's state, or of what it says about a
  * network.
  */
 export function notePeer(db: NetworkDb, node: RemoteNode, networkIds: Iterable<string> = node.networks.keys()): void {
+  if (node.state.kind === "failed") db.failed.put(node);
+  else db.failed.delete(node.name);
   if (isActive(node) && !node.hasExtensions) db.gossipOnly.add(node.name);
   else db.gossipOnly.delete(node.name);
   for (const networkId of networkIds) {

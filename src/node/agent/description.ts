@@ -41,6 +41,9 @@ const plugins = [
   { type: "Volume", name: "local" },
 ];
 
+/** The description is made every few seconds, and parsing the certificates would be most of that work. */
+const issuers = new WeakMap<NodeCredentials, ReturnType<typeof issuerOf>>();
+
 /** The description that this node sends in each session (reference: swarm-control-plane 8.6). */
 export function describeNode(facts: EngineFacts, credentials: NodeCredentials, faults: NodeFaults): NodeDescription {
   const labels = {
@@ -49,7 +52,8 @@ export function describeNode(facts: EngineFacts, credentials: NodeCredentials, f
       ? {}
       : { [encryptionLabel]: "none", [encryptionFaultLabel]: faults.encryption }),
   };
-  const issuer = issuerOf(credentials.chainPem, credentials.rootPem);
+  const issuer = issuers.get(credentials) ?? issuerOf(credentials.chainPem, credentials.rootPem);
+  issuers.set(credentials, issuer);
   return create(NodeDescriptionSchema, {
     hostname: facts.hostname,
     platform: { architecture: machine(), os: "linux" },
