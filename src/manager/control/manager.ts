@@ -14,7 +14,7 @@ import { type Random, shuffled } from "../../base/random.ts";
 import { managerServerName, type NodeCredentials } from "../../swarm/ca/model.ts";
 import { dialManager, namingOurselves } from "../../swarm/connection.ts";
 import { hostOf } from "../../swarm/host-of.ts";
-import type { ObjectStore } from "../../swarm/state/objects.ts";
+import type { ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   type ManagerStatus,
@@ -77,6 +77,8 @@ export class Manager implements AsyncDisposable {
   readonly #turns = new KeyedMutex();
   readonly #closed = new AbortController();
   #credentials: NodeCredentials;
+  /** Each message to a node names them, so they are only looked up again after a change. */
+  #otherManagers: readonly Peer[] | undefined;
   #server: ManagerServer | undefined;
   readonly #listening = new DisposableStack();
   readonly #demotions: Demotions;
@@ -108,6 +110,7 @@ export class Manager implements AsyncDisposable {
     manager.#listening.use(manager.#standing.changes.listen(() => void manager.#settle())); // logs its failures
     manager.#listening.use(
       manager.objects.changes.listen((changes) => {
+        if (changes.some(concernsManager)) manager.#otherManagers = undefined;
         if (changes.some(({ kind, after }) => kind === "cluster" && after)) manager.#followCluster();
       }),
     );
@@ -266,7 +269,7 @@ export class Manager implements AsyncDisposable {
 
   #managers(): readonly WeightedPeer[] {
     const { nodeId } = this.#options;
-    const others = this.objects
+    this.#otherManagers ??= this.objects
       .list("node")
       .filter(
         ({ id, role, managerStatus }) => id !== nodeId && role === NodeRole.MANAGER && managerStatus !== undefined,
@@ -274,7 +277,7 @@ export class Manager implements AsyncDisposable {
       .map(({ id, managerStatus }) => create(PeerSchema, { nodeId: id, addr: managerStatus?.addr ?? "" }));
     return [
       create(WeightedPeerSchema, { peer: this.peer, weight: leaderWeight }),
-      ...others.map((peer) => create(WeightedPeerSchema, { peer, weight: 0n })),
+      ...this.#otherManagers.map((peer) => create(WeightedPeerSchema, { peer, weight: 0n })),
     ];
   }
 
@@ -295,4 +298,8 @@ export class Manager implements AsyncDisposable {
 
 async function refuseManagers(): Promise<void> {
   throw new ConnectError("this manager stays alone", Code.FailedPrecondition);
+}
+
+function concernsManager(change: ObjectChange): boolean {
+  return change.kind === "node" && [change.before, change.after].some((node) => node?.role === NodeRole.MANAGER);
 }

@@ -17,6 +17,9 @@ import { allSharedAssignments, sharedAssignment } from "./shared-assignments.ts"
  * its node's address (T16) and does not reorder them.
  */
 const foreignBatchMs = 100;
+/** After a message to each of many nodes, the next such messages wait. That limits them to 500 a second in all. */
+const sharedPausePerStreamMs = 2;
+const maxUnpausedStreams = 10;
 
 export interface StreamReceiver {
   readonly nodeId: string;
@@ -40,6 +43,7 @@ export class AssignmentStreams {
   readonly #objects: ClaimsView;
   readonly #clock: Clock;
   readonly #open = new Map<string, Set<OpenStream>>();
+  #isSharedPaused = false;
 
   constructor(objects: ClaimsView, clock: Clock) {
     this.#objects = objects;
@@ -92,11 +96,21 @@ export class AssignmentStreams {
   }
 
   #noteShared(id: string, change: AssignmentChange): void {
-    for (const { shared, wakeup } of [...this.#open.values()].flatMap((streams) => [...streams])) {
-      if (shared === undefined) continue;
-      shared.set(id, change);
-      wakeup.ring();
-    }
+    for (const streams of this.#open.values()) for (const { shared } of streams) shared?.set(id, change);
+    this.#sendShared();
+  }
+
+  /** Wakes the streams that have shared assignments to send. In a large swarm the changes of a moment share a message. */
+  #sendShared(): void {
+    if (this.#isSharedPaused) return;
+    const waiting = [...this.#open.values()].flatMap((streams) => [...streams]).filter(({ shared }) => shared?.size);
+    for (const { wakeup } of waiting) wakeup.ring();
+    if (waiting.length <= maxUnpausedStreams) return;
+    this.#isSharedPaused = true;
+    this.#clock.after(waiting.length * sharedPausePerStreamMs, () => {
+      this.#isSharedPaused = false;
+      this.#sendShared();
+    });
   }
 
   #noteFor(nodeId: string, taskId: string): void {

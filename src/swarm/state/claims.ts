@@ -118,8 +118,15 @@ function portClaim({ publishMode, protocol, publishedPort }: PortConfig): Claim 
   return claim(protocol, publishedPort);
 }
 
-function addressesOf({ network, addresses }: NetworkAttachment): readonly Claim[] {
-  return network === undefined ? none : addresses.flatMap((text) => addressIn(network.id, text));
+/** Attachments never change, and outlive many versions of their task or node. */
+const attachmentClaims = new WeakMap<NetworkAttachment, readonly Claim[]>();
+
+function addressesOf(attachment: NetworkAttachment): readonly Claim[] {
+  const { network, addresses } = attachment;
+  if (network === undefined) return none;
+  const claims = attachmentClaims.get(attachment) ?? addresses.flatMap((text) => addressIn(network.id, text));
+  attachmentClaims.set(attachment, claims);
+  return claims;
 }
 
 function addressIn(networkId: string, text: string): readonly Claim[] {
