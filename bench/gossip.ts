@@ -1,84 +1,88 @@
-// Measures what gossip costs one node, by the size of the cluster: node --expose-gc bench/gossip.ts. The other members exist in name only: they answer
-// what they are asked, and the clock is virtual. Counted is what this node works, with packing and sealing.
+// Measures what gossip costs one node, by the size of the cluster: node --expose-gc bench/gossip.ts [MEMBERS...]. The
+// other members are simulated: they respond to what they get, and have the same entries as this node. The clock is
+// virtual. Only this node's work is counted, with packing and encryption.
 
 import { parseIp } from "../src/base/ip.ts";
 import { seededRandom } from "../src/base/random.ts";
 import { keyringOf } from "../src/gossip/keyring.ts";
 import * as machine from "../src/gossip/machine.ts";
-import { encodeDbMessage } from "../src/gossip/networkdb/codec.ts";
+import { type DbMessage, decodeDbMessage, encodeDbMessage } from "../src/gossip/networkdb/codec.ts";
 import { entriesOf } from "../src/gossip/networkdb/model.ts";
-import { encodeMessage, type PushPull } from "../src/gossip/swim/codec.ts";
+import { encodeMessage, type PacketMessage, type StreamMessage } from "../src/gossip/swim/codec.ts";
 import type { Endpoint, Member } from "../src/gossip/swim/model.ts";
 import { decodePacket, encodePackets } from "../src/gossip/swim/packet.ts";
-import { membersOf } from "../src/gossip/swim/state.ts";
+import { membersOf, self } from "../src/gossip/swim/state.ts";
 import { encodeStream, StreamDecoder } from "../src/gossip/swim/stream.ts";
-import { quantile } from "./figures.ts";
 
-const sizes = [100, 1_000, 10_000];
-const changes = 50;
+const sizes = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [100, 300, 1000];
+/** A member has 30 tasks, each with a peer record and a name. All are on one network, like tasks behind the mesh. */
+const entriesPerMember = 60;
+const valueBytes = 100;
+const changes = 20;
+/** This is the longest time between two exchanges of the member list at these sizes. */
+const idleMs = 180_000;
 const table = "overlay_peer_table";
 const networkId = "n1";
 
 const random = seededRandom(1);
 const keyring = keyringOf([{ key: random.bytes(16), lamportTime: 1n }]);
+const packing = { keyring, random, withCrc: true };
 
 class Cluster {
-  readonly members: readonly Member[];
   /** This node's processor time in milliseconds. */
   cpuMs = 0;
+  sentBytes = 0;
+  readonly #members: readonly Member[];
   readonly #node: machine.GossipNode;
-  readonly #state: Uint8Array;
+  readonly #memberList: Uint8Array;
+  readonly #hasExtensions: boolean;
   #now = 0;
-  #due: { readonly at: number; readonly run: () => void }[] = [];
+  /** The responses that arrive a millisecond later. */
+  #responses: (() => void)[] = [];
 
-  constructor(count: number) {
-    const versions = [1, 5, 2, 0, 0, 0] as const;
-    this.members = Array.from({ length: count }, (_, index) => {
-      const address = parseIp(`10.${index >> 16}.${(index >> 8) & 255}.${index & 255}`);
-      const name = `node${index}`;
-      return { name, address, portHostOrder: 7946, meta: new Uint8Array(), versions, incarnation: 1, state: "alive" };
-    });
-    const attachments = this.members.map(({ name }) => ({ networkId, node: name, time: 1n, isLeaving: false }));
-    const userState = encodeDbMessage({ kind: "push-pull", time: 1n, node: "node0", attachments });
-    const state: PushPull = { kind: "push-pull", isJoin: false, members: this.members, userState };
-    this.#state = encodeStream(state, keyring, random);
+  constructor(count: number, others: "weft" | "dockerd") {
+    const advertise = { address: parseIp("10.255.0.1"), portHostOrder: 7946 };
     this.#node = machine.createNode(
-      {
-        ...{
-          name: "self",
-          advertise: { address: parseIp("10.255.0.1"), portHostOrder: 7946 },
-          startedMs: 0,
-          delegateVersions: [0, 0, 0],
-        },
-        ...{ isEncrypted: true, random },
-      },
+      { name: "self", advertise, startedMs: 0, delegateVersions: [0, 0, 0], isEncrypted: true, random },
       0,
     );
-    this.feed({ kind: "join-network", networkId });
-    this.feed({ kind: "join", endpoints: this.members.slice(0, 1) });
-    this.runFor(10_000);
-    const messages = this.members.map(({ name }) => entry(name, "first", 1n));
-    const all = {
-      kind: "bulk-sync",
-      time: 1n,
-      isRequest: false,
-      node: "node0",
-      networkIds: [networkId],
-      messages,
-    } as const;
-    this.hear([encodeDbMessage(all)]);
-    // Some of them are told on.
-    this.runFor(600_000);
-    const known = membersOf(this.#node.swim).filter(({ state }) => state === "alive").length;
-    const entries = entriesOf(this.#node.db, table, networkId).length;
-    if (known !== count + 1 || entries !== count) throw new Error(`${known} members and ${entries} entries are known`);
+    this.#hasExtensions = others === "weft";
+    const meta = this.#hasExtensions ? self(this.#node.swim).meta : new Uint8Array();
+    this.#members = Array.from({ length: count }, (_, index): Member => {
+      const address = parseIp(`10.0.${index >> 8}.${index & 255}`);
+      const versions = [1, 5, 2, 0, 0, 0] as const;
+      return { name: `node${index}`, address, portHostOrder: 7946, meta, versions, incarnation: 1, state: "alive" };
+    });
+    const attachments = this.#members.map(({ name }) => ({ networkId, node: name, time: 1n, isLeaving: false }));
+    const userState = encodeDbMessage({ kind: "push-pull", time: 1n, node: "node0", attachments });
+    const list: StreamMessage = { kind: "push-pull", isJoin: false, members: this.#members, userState };
+    this.#memberList = encodeStream(list, keyring, random);
   }
 
-  /** News by gossip, in packets as they come. */
-  hear(payloads: readonly Uint8Array[]): void {
-    for (const payload of payloads) {
-      this.feed({ kind: "packet", from: this.#anyone(), messages: [{ kind: "user", payload }] });
+  /** Joins the cluster and the network, and gets all entries once. */
+  join(): void {
+    this.feed({ kind: "join", endpoints: this.#members.slice(0, 1) });
+    this.runFor(10);
+    this.feed({ kind: "join-network", networkId });
+    const messages = this.#members.flatMap(({ name }) =>
+      Array.from({ length: entriesPerMember }, (_, index) => entry(name, `${name}.${index}`, 1n)),
+    );
+    this.#receiveStream({ kind: "bulk-sync", time: 1n, isRequest: false, node: "node0", networkIds: [], messages });
+    this.runFor(10_000);
+    const known = membersOf(this.#node.swim).filter(({ state }) => state === "alive").length - 1;
+    const entries = entriesOf(this.#node.db, table, networkId).length;
+    if (known !== this.#members.length || entries !== messages.length) {
+      throw new Error(`${known} members and ${entries} entries are known`);
     }
+  }
+
+  /** A member delivers a new entry. */
+  receiveEntry(index: number): void {
+    const owner = this.#members[index % this.#members.length] as Member;
+    const event = entry(owner.name, `new${index}`, 2n);
+    const route = { sender: owner.name, receiver: "self", relay: "", sequence: 1n };
+    const payload = encodeDbMessage({ kind: "delivery", ...route, messages: [event] });
+    this.#receivePacket(owner, { kind: "user", payload });
   }
 
   feed(input: machine.NodeInput): void {
@@ -86,21 +90,13 @@ class Cluster {
   }
 
   runFor(ms: number): void {
-    const end = this.#now + ms;
-    for (;;) {
-      const next = this.#due[0];
-      const tickAt = Math.max(this.#now, machine.nextDeadline(this.#node));
-      if (Math.min(next?.at ?? end, tickAt) >= end) break;
-      if (next !== undefined && next.at <= tickAt) {
-        this.#due.shift();
-        this.#now = next.at;
-        next.run();
-      } else {
-        this.#now = tickAt;
-        this.feed({ kind: "tick" });
-      }
+    for (const end = this.#now + ms; this.#now < end; ) {
+      const responses = this.#responses.splice(0);
+      const tickAt = machine.nextDeadline(this.#node);
+      this.#now = responses.length > 0 ? this.#now + 1 : Math.min(end, Math.max(this.#now, tickAt));
+      for (const respond of responses) respond();
+      if (tickAt <= this.#now) this.feed({ kind: "tick" });
     }
-    this.#now = end;
   }
 
   #count<T>(work: () => T): T {
@@ -113,88 +109,112 @@ class Cluster {
 
   #perform(output: machine.NodeOutput): void {
     if (output.kind === "packet") {
-      const options = { keyring, random, withCrc: output.withCrc };
-      for (const bytes of this.#count(() => encodePackets(output.parts, options))) {
-        for (const message of decodePacket(bytes, keyring).messages) {
-          if (message.kind !== "ping") continue;
-          const ack = encodePackets(
-            [encodeMessage({ kind: "ack", sequence: message.sequence })],
-            options,
-          )[0] as Uint8Array;
-          this.#after(1, () => {
-            const { messages } = this.#count(() => decodePacket(ack, keyring));
-            this.feed({ kind: "packet", from: output.to, messages });
-          });
-        }
+      for (const bytes of this.#count(() => encodePackets(output.parts, packing))) {
+        this.sentBytes += bytes.length;
+        for (const message of decodePacket(bytes, keyring).messages) this.#respond(output.to, message);
       }
-    }
-    if (output.kind === "push-pull") {
-      const { isJoin } = output.message;
-      this.#count(() => encodeStream(output.message, keyring, random));
-      this.#after(2, () => {
-        const message = this.#count(() => new StreamDecoder(keyring).push(this.#state));
-        if (message?.kind === "push-pull") this.feed({ kind: "push-pull-answer", isJoin, message });
+    } else if (output.kind === "push-pull") {
+      this.#sendStream(output.message);
+      this.#responses.push(() => {
+        const message = this.#count(() => new StreamDecoder(keyring).push(this.#memberList));
+        if (message?.kind !== "push-pull") throw new Error("the member list cannot be read");
+        this.feed({ kind: "push-pull-answer", isJoin: output.message.isJoin, message });
       });
+    } else if (output.kind === "user-stream") {
+      this.#sendStream({ kind: "user", payload: output.payload });
+      const sync = decodeDbMessage(output.payload);
+      if (sync.kind !== "bulk-sync" || !sync.isRequest) return;
+      // A member with the same entries responds with what it got, but without digests.
+      this.#responses.push(() => this.#receiveStream({ ...sync, node: output.to, isRequest: false, digests: [] }));
     }
   }
 
-  #after(ms: number, run: () => void): void {
-    this.#due.push({ at: this.#now + ms, run });
-    this.#due.sort((a, b) => a.at - b.at);
-  }
-
-  #anyone(): Endpoint {
-    return this.members[random.below(this.members.length)] as Endpoint;
-  }
-}
-
-/** Somebody else's entry. */
-function entry(owner: string, value: string, time: bigint): Uint8Array {
-  const about = { networkId, table, key: owner, value: Buffer.from(value), residualSeconds: 0 };
-  const change = time === 1n ? "create" : "update";
-  return encodeDbMessage({ kind: "table", change, time, node: owner, ...about });
-}
-
-/**
- * The cost of one act, with all that follows in the next ten seconds, beyond what idling costs. Medians, since every half
- * minute all entries are exchanged with one member.
- */
-function costOf(cluster: Cluster, act: (round: number, index: number) => void): number {
-  const measure = (work: (round: number) => void) => {
-    const rounds = Array.from({ length: 9 }, (_, round) => {
-      const before = cluster.cpuMs;
-      work(round);
-      cluster.runFor(10_000);
-      return cluster.cpuMs - before;
+  #respond(from: Endpoint, message: PacketMessage): void {
+    const respond = (response: PacketMessage) => this.#responses.push(() => this.#receivePacket(from, response));
+    if (message.kind === "ping") respond({ kind: "ack", sequence: message.sequence });
+    const delivery = message.kind === "user" && this.#hasExtensions ? decodeDbMessage(message.payload) : undefined;
+    if (delivery?.kind !== "delivery") return;
+    const sender = delivery.receiver;
+    respond({
+      kind: "user",
+      payload: encodeDbMessage({ ...delivery, kind: "delivery-ack", sender, receiver: "self" }),
     });
-    return quantile(rounds, 0.5);
-  };
-  const idle = measure(() => {});
-  const busy = measure((round) => {
-    for (let index = 0; index < changes; index++) act(round, index);
+  }
+
+  #sendStream(message: StreamMessage): void {
+    this.sentBytes += this.#count(() => encodeStream(message, keyring, random)).length;
+  }
+
+  #receivePacket(from: Endpoint, message: PacketMessage): void {
+    for (const bytes of encodePackets([encodeMessage(message)], packing)) {
+      this.feed({ kind: "packet", from, messages: this.#count(() => decodePacket(bytes, keyring)).messages });
+    }
+  }
+
+  #receiveStream(sync: DbMessage): void {
+    const bytes = encodeStream({ kind: "user", payload: encodeDbMessage(sync) }, keyring, random);
+    const message = this.#count(() => new StreamDecoder(keyring).push(bytes));
+    if (message !== undefined) this.feed({ kind: "stream", message });
+  }
+}
+
+const value = Buffer.alloc(valueBytes, "10.0.0.1/24 02:42:0a:00:00:01");
+
+function entry(node: string, key: string, time: bigint): Uint8Array {
+  return encodeDbMessage({
+    kind: "table",
+    change: "create",
+    time,
+    node,
+    networkId,
+    table,
+    key,
+    value,
+    residualSeconds: 0,
   });
-  return (busy - idle) / changes;
+}
+
+function heldBytes(): number {
+  // The memory of array buffers is freed one collection later.
+  for (const _ of [1, 2]) globalThis.gc?.();
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
+}
+
+function measure(size: number, others: "weft" | "dockerd"): string {
+  const cluster = new Cluster(size, others);
+  const costOf = (work: () => void) => {
+    const { cpuMs, sentBytes } = cluster;
+    work();
+    return { ms: cluster.cpuMs - cpuMs, bytes: cluster.sentBytes - sentBytes };
+  };
+  const eachChange = (change: (index: number) => void) => () => {
+    for (let index = 0; index < changes; index++) {
+      change(index);
+      cluster.runFor(100);
+    }
+  };
+  const before = heldBytes();
+  const join = costOf(() => cluster.join());
+  const mebibytes = (heldBytes() - before) / 2 ** 20;
+  // The news of the join is gossiped on for a while.
+  cluster.runFor(idleMs);
+  const idle = costOf(() => cluster.runFor(idleMs));
+  const idleSeconds = idleMs / 1000;
+  const figures = [join.ms, idle.ms / idleSeconds, idle.bytes / 1024 / idleSeconds, mebibytes];
+  if (others === "weft") {
+    const own = costOf(eachChange((index) => cluster.feed({ kind: "put", table, networkId, key: `${index}`, value })));
+    const theirs = costOf(eachChange((index) => cluster.receiveEntry(index)));
+    figures.push(own.ms / changes, theirs.ms / changes);
+  }
+  const cells = figures.map((figure) => (figure >= 100 ? figure.toFixed(0) : figure.toFixed(2)));
+  return `| ${others} | ${size} | ${cells.join(" | ")} |${others === "weft" ? "" : " | |"}`;
 }
 
 // The compiler is done with the code before it counts.
-costOf(new Cluster(100), () => {});
-console.log("| members | idle, CPU ms a second | own entry changes, ms | another's does, ms | KiB a member |");
-console.log("|---|---|---|---|---|");
-for (const size of sizes) {
-  globalThis.gc?.();
-  const before = process.memoryUsage().heapUsed;
-  const cluster = new Cluster(size);
-  globalThis.gc?.();
-  const bytes = process.memoryUsage().heapUsed - before;
-  const began = cluster.cpuMs;
-  cluster.runFor(300_000);
-  const idle = (cluster.cpuMs - began) / 300;
-  const own = costOf(cluster, (round, index) => {
-    cluster.feed({ kind: "put", table, networkId, key: `own${index}`, value: Buffer.from(`${round}`) });
-  });
-  const others = costOf(cluster, (round, index) => {
-    cluster.hear([entry(`node${index}`, `${round}`, BigInt(1_000 + round))]);
-  });
-  const figures = [idle, own, others, bytes / 1024 / size].map((figure) => figure.toFixed(2));
-  console.log(`| ${size} | ${figures.join(" | ")} |`);
-}
+measure(30, "weft");
+console.log(
+  "| others | members | join, ms | idle, ms a second | idle, KiB a second | MiB | own change, ms | another's, ms |",
+);
+console.log("|---|---|---|---|---|---|---|---|");
+for (const others of ["weft", "dockerd"] as const) for (const size of sizes) console.log(measure(size, others));
