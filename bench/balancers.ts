@@ -1,5 +1,6 @@
 // Measures what a change of one backend costs a host whose containers are on a network with many services. Real namespaces and tables,
 // without containers. `node bench/balancers.ts [sandboxes] [services] [backends]` shows it; it runs in a machine of its own.
+
 import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,6 +14,7 @@ import { silentLog } from "../src/base/log.ts";
 import { systemRandom } from "../src/base/random.ts";
 import { type Kernel, type KernelOperations, kernelOperations, openKernel } from "../src/kernel/mod.ts";
 import { type NameTable, openDnsServer, openNameTable } from "../src/network/dns/mod.ts";
+import { InheritedState } from "../src/network/inherited-state.ts";
 import type { RemoteName } from "../src/network/mod.ts";
 import { Balancers } from "../src/network/services/balancers.ts";
 import { Discovery } from "../src/network/services/discovery.ts";
@@ -46,7 +48,15 @@ export async function measureBalancers(size: {
   await using kernel = await openKernel({ log: silentLog }, signal);
   const services = new ServiceTable();
   const peerTable = { whenSynced: () => ({ [Symbol.dispose]() {} }) };
-  await using balancers = new Balancers({ kernel, services, peerTable, clock: systemClock, log: silentLog });
+  const inherited = new InheritedState({ peerTable, clock: systemClock });
+  await using balancers = new Balancers({
+    kernel,
+    services,
+    peerTable: {},
+    inherited,
+    clock: systemClock,
+    log: silentLog,
+  });
   const names = openNameTable();
   const discovery = new Discovery({ names, services, balanced: () => balancers.settled() });
   for (let service = 0; service < size.services; service++) {

@@ -168,6 +168,8 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/560-power-off": ["manager/dispatcher", "node/agent", "swarm", "gossip"],
   "integration/561-reboot": ["engine/lifecycle", "engine/containers", "node/tasks", "lab"],
   "integration/562-reboot-machine": ["engine/lifecycle", "engine/containers", "store"],
+  "integration/flows-follow-service": ["network/services", "network/ingress", "node/peers", "kernel/conntrack"],
+  "integration/restart-is-invisible": ["network/inherited-state.ts", "node", "manager/dispatcher", "http-routing"],
   "integration/563-cut-between-workers": ["gossip/swim", "node/active-node.ts", "network/services"],
   "integration/564-read-only-disk": ["engine/streams", "engine/logs", "engine/lifecycle", "store"],
   "integration/566-service-logs-dockerd": ["manager", "node/agent", "swarm", "engine/logs"],

@@ -117,8 +117,20 @@ export class RunningProxy implements AsyncDisposable {
     this.#serving.mark(["proxy"]);
   }
 
+  /**
+   * Whether the first configuration may be written. After a restart of weftd the running HAProxy knows more than we do,
+   * until the routes are loaded, which a locked manager cannot do, and the tasks on its networks are known.
+   */
+  #mayBegin(networkIds: ReadonlySet<string>): boolean {
+    const { routes, containers, clock } = this.#options;
+    if (networkIds.size === 0) return routes.isComplete;
+    const container = containers.find(this.#container.id);
+    const isJoinOverdue = clock.now() >= this.#startedMs + patienceMs;
+    return [...networkIds].every((id) => this.#joined.get(id)?.isComplete ?? (isJoinOverdue && !isOn(container, id)));
+  }
+
   async #serve(signal: AbortSignal): Promise<void> {
-    const { routes, clock } = this.#options;
+    const { routes } = this.#options;
     const { cluster, readsTraefik } = this.#settings;
     this.#table ??= routeTable(routes.services(), (service) => {
       return (service.cluster ?? "") === cluster && (readsTraefik || service.isTraefik !== true);
@@ -126,9 +138,7 @@ export class RunningProxy implements AsyncDisposable {
     const table = this.#table;
     const wanted = networksOf(table);
     this.#joining.mark([...wanted].filter((id) => !this.#joined.has(id)));
-    // After a restart of weftd, the running HAProxy knows more tasks than we do until other nodes have told theirs.
-    const isComplete = [...wanted].every((id) => this.#joined.get(id)?.isComplete === true);
-    if (!this.#isServing && !isComplete && clock.now() < this.#startedMs + patienceMs) return;
+    if (!this.#isServing && !this.#mayBegin(wanted)) return;
     await this.#haproxy.serve(
       {
         table,

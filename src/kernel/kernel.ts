@@ -98,6 +98,8 @@ export interface Kernel {
       readonly isReplySource?: (ip: IpAddress) => boolean;
       /** Whether to delete only UDP flows, and TCP connections without an answer. */
       readonly isHalfOpen?: boolean;
+      /** Whether to abort the TCP sockets of the deleted entries too, if they are in this namespace. */
+      readonly abortsSockets?: boolean;
     },
   ): number;
   /**

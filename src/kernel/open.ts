@@ -175,7 +175,8 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
   }
 
   flushConntrack(ns: Netns, match: ConntrackMatch): number {
-    return flushConnections(this.#namespaces.get(ns).netfilter(), match);
+    const openDiag = () => this.#inside(ns, () => openNetlink("diag"));
+    return flushConnections(this.#namespaces.get(ns).netfilter(), match, openDiag);
   }
 
   ensureDnsChains(ns: Netns, chains: DnsChains): void {

@@ -27,6 +27,7 @@ import { SourceGuard } from "./firewall/source-guard.ts";
 import { TunnelGuard } from "./firewall/tunnel-guard.ts";
 import { ephemeralPorts, filtersBridgedFrames, hostHasIpv6 } from "./host-facts.ts";
 import { NodeMesh } from "./ingress/mod.ts";
+import { InheritedState } from "./inherited-state.ts";
 import { LocalNetworks } from "./local/local-networks.ts";
 import { PredefinedNetworks } from "./local/predefined-networks.ts";
 import { RemoteNetworks } from "./local/remote-networks.ts";
@@ -108,7 +109,17 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     ...(options.forwardingState !== undefined && { look: options.forwardingState }),
   });
   const sourceGuard = new SourceGuard({ kernel, log, controlsNetwork: (id): boolean => sandboxes.controlsNetwork(id) });
-  const overlay = openOverlayDriver({ kernel, sourceGuard, peers: peerTable, swarm, netnsDirectory, clock, log });
+  const inherited = new InheritedState({ peerTable, clock });
+  const overlay = openOverlayDriver({
+    kernel,
+    sourceGuard,
+    peers: peerTable,
+    inherited,
+    swarm,
+    netnsDirectory,
+    clock,
+    log,
+  });
   const builtIn: readonly Driver[] = [
     bridgeDriver({ kernel, defaults: bridgeDefaults, forwarding, sourceGuard }),
     emptyDriver("host"),
@@ -147,11 +158,11 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   const names = openNameTable();
   const settings = new SettingsTable(options);
   const services = new ServiceTable(settings);
-  const balancers = new Balancers({ kernel, services, peerTable, clock, log });
-  const followers = new ServiceFollowers({ services, peerTable, clock });
+  const balancers = new Balancers({ kernel, services, peerTable, inherited, clock, log });
+  const followers = new ServiceFollowers({ services, inherited });
   const discovery = new Discovery({ names, services, balanced: () => balancers.settled() });
   const mesh = new NodeMesh({
-    ...{ kernel, catalogue, services, peerTable, hostPorts, clock, log },
+    ...{ kernel, catalogue, services, peerTable, inherited, hostPorts, clock, log },
     obeysInput: config.publishedPortsObeyInput,
     relays: config.userlandProxy,
     forwardIpv6: async (signal) => hasIpv6 && (await forwarding.ensureAsHost(signal)),
@@ -191,7 +202,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     settings,
   });
   const takeOver = new TakeOver({
-    ...{ kernel, catalogue, names, peerTable, sandboxes, node, shared, predefined, remote, overlay, balancers, mesh },
+    ...{ kernel, catalogue, names, inherited, sandboxes, node, shared, predefined, remote, overlay },
     ...{ swarm, execRoot, clock, log },
     socketKeeper: options.socketKeeper,
   });

@@ -106,6 +106,10 @@ export interface PeerTable {
    * Everything they told has then been reported.
    */
   whenSynced(networkId: string, listener: () => void): Disposable;
+  /** Whether that includes the records of nodes that were away, from the previous process. */
+  readonly knowsAbsentNodes?: boolean;
+  /** Reports endpoints that are gone for good although their node has not withdrawn them, as after a power cut. */
+  watchAbandoned?(networkId: string, listener: (name: RemoteName) => void): Disposable;
   peers(networkId: string): readonly { readonly name: string; readonly address: IpAddress }[];
   /** compat: with a cluster store, `network inspect` shows the containers of all hosts. */
   containers?(networkId: string): readonly (OverlayPeer & { readonly name: string })[];
@@ -119,10 +123,3 @@ export interface PeerTable {
     listener: (node: string, endpoints: readonly string[] | undefined) => void,
   ): Disposable;
 }
-
-/**
- * How long the kernel keeps what an earlier process was told, counted from `whenSynced`. If all nodes lost contact at
- * once, for example because their manager restarted, they are back within this time: the longest pause before an agent
- * tries again, plus that of a late sync.
- */
-export const sweepDelayMs = 15_000;

@@ -6,32 +6,29 @@ import type { Kernel, SocketKeeper } from "../kernel/mod.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import type { NameTable } from "./dns/mod.ts";
 import type { OverlayDriver } from "./drivers/overlay/mod.ts";
-import type { NodeMesh } from "./ingress/mod.ts";
+import type { InheritedState } from "./inherited-state.ts";
 import type { PredefinedNetworks } from "./local/predefined-networks.ts";
 import type { RemoteNetworks } from "./local/remote-networks.ts";
 import type { NodeSide } from "./node.ts";
 import type { Sandboxes } from "./sandbox/sandboxes.ts";
 import { connectsHosts } from "./scope.ts";
-import type { Balancers } from "./services/balancers.ts";
 import type { SharedNetworks } from "./shared/shared-networks.ts";
-import type { PeerTable, SwarmNetworks } from "./swarm.ts";
+import type { SwarmNetworks } from "./swarm.ts";
 
-/** How long questions for unknown names wait after a restart. Resolvers give up later than this. */
+/** How long queries for unknown names are delayed after a restart. Resolvers give up later than this. */
 const maxLearningMs = 8000;
 
 interface TakeOverDeps {
   readonly kernel: Kernel;
   readonly catalogue: Catalogue;
   readonly names: NameTable;
-  readonly peerTable: PeerTable;
+  readonly inherited: InheritedState;
   readonly sandboxes: Sandboxes;
   readonly node: NodeSide;
   readonly shared: SharedNetworks;
   readonly predefined: PredefinedNetworks;
   readonly remote: RemoteNetworks;
   readonly overlay: OverlayDriver;
-  readonly balancers: Balancers;
-  readonly mesh: NodeMesh;
   readonly socketKeeper: SocketKeeper | undefined;
   readonly swarm: () => SwarmNetworks;
   readonly execRoot: string;
@@ -49,7 +46,6 @@ export class TakeOver implements Disposable {
   /** Ends when all containers of the previous process have been taken over. */
   #learningOwn: Disposable | undefined;
   readonly #learning = new DisposableStack();
-  #isFinished = false;
 
   constructor(deps: TakeOverDeps) {
     this.#deps = deps;
@@ -58,12 +54,12 @@ export class TakeOver implements Disposable {
 
   /** Whether recovery is over. From then on, endpoints without a sandbox are dead. */
   get isFinished(): boolean {
-    return this.#isFinished;
+    return this.#deps.inherited.isRecovered;
   }
 
   /** Called when all living containers have been taken over: removes what the others left. */
   async finish(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    const { balancers, kernel, log, mesh, node, overlay, predefined, remote, sandboxes, shared, socketKeeper, swarm } =
+    const { inherited, kernel, log, node, overlay, predefined, remote, sandboxes, shared, socketKeeper, swarm } =
       this.#deps;
     const isAlive = (id: string) => liveSandboxes.has(id) || sandboxes.has(id);
     if (swarm().role === "none") await node.leaveNetworks(signal);
@@ -76,11 +72,9 @@ export class TakeOver implements Disposable {
     const swept = await kernel.sweep(join(this.#deps.execRoot, "netns"), signal);
     if (swept.length > 0) log.info("swept what dead processes left", { objects: swept.length });
     crashPoint("networks.recovered");
-    this.#isFinished = true;
     this.#learningOwn?.[Symbol.dispose]();
     socketKeeper?.recovered();
-    balancers.recovered();
-    mesh.recovered();
+    inherited.recovered();
   }
 
   [Symbol.dispose](): void {
@@ -88,7 +82,7 @@ export class TakeOver implements Disposable {
   }
 
   #learn(): void {
-    const { catalogue, clock, names, peerTable } = this.#deps;
+    const { catalogue, clock, names, inherited } = this.#deps;
     const own = names.learning();
     this.#learningOwn = own;
     this.#learning.use(clock.after(maxLearningMs, () => own[Symbol.dispose]()));
@@ -96,7 +90,7 @@ export class TakeOver implements Disposable {
       if (!connectsHosts(network) || catalogue.endpointsOn(network.id).length === 0) continue;
       const learning = this.#learning.use(names.learning(network.id));
       const end = () => learning[Symbol.dispose]();
-      this.#learning.use(peerTable.whenSynced(network.id, end));
+      this.#learning.use(inherited.whenReplaceable(network.id, end));
       this.#learning.use(clock.after(maxLearningMs, end));
     }
   }

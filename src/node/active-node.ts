@@ -1,12 +1,9 @@
-import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
-import { messageOf } from "../base/errors.ts";
-import { familyOf, formatHostPort, type IpAddress, type IpFamily, tryParseIp } from "../base/ip.ts";
+import { familyOf, type IpAddress, type IpFamily, tryParseIp } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
 import { Scope } from "../base/scope.ts";
 import { Secret } from "../base/secret.ts";
-import { Wakeup } from "../base/wakeup.ts";
 import { type Gossip, type GossipOptions, gossipPort } from "../gossip/mod.ts";
 import type { Manager } from "../manager/mod.ts";
 import type { NodeNetworks } from "../network/mod.ts";
@@ -33,9 +30,13 @@ import { refusedPromotion } from "./agent/foreign-managers.ts";
 import { confirmNewManagers } from "./agent/new-managers.ts";
 import { SharedAssignments } from "./agent/shared-assignments.ts";
 import { Worker } from "./agent/worker.ts";
+import { NodeGossip } from "./node-gossip.ts";
+import { DownNodes } from "./peers/down-nodes.ts";
+import { gossipKeysFile } from "./peers/restart-files.ts";
 import type { Answerer } from "./questions/answer-questions.ts";
 import { Renewal } from "./renewal.ts";
 import { shutOutReason } from "./shut-out.ts";
+import type { SwarmOptions } from "./swarm-options.ts";
 import {
   openServiceTasks,
   type RouteListener,
@@ -47,13 +48,12 @@ import {
 import { answeringTunnels } from "./underlay/control.ts";
 
 const keysPerSubsystem = 3;
-const gossipRetryMs = 2000;
-/** How many nodes a manager contacts to get back into the gossip. One living node is enough. */
+/** How many former peers a node contacts to get back into the gossip. One living node is enough. */
 const gossipPeers = 5;
 /** How long a manager's list of unreachable nodes is valid after its session ended. */
 const unreachableAgeMs = 15_000;
 
-export interface ActiveNodeOptions {
+export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity"> {
   readonly facts: EngineFacts;
   /** Checks now why this host's kernel cannot encrypt. */
   readonly encryptionFault: (family: IpFamily) => string | undefined;
@@ -85,6 +85,8 @@ export interface ActiveNodeStart {
   readonly manager: Manager | undefined;
   /** Called when a new gossip is open, or the old one is closed. */
   readonly onGossip: () => void;
+  /** Hosts that were in gossip with this one before, and are not now. */
+  readonly formerPeers: () => readonly string[];
   readonly onManagers: (managers: readonly ManagerPeer[]) => void;
   readonly onDataPathPort: (portHostOrder: number) => void;
   /**
@@ -109,18 +111,16 @@ export class ActiveNode implements AsyncDisposable {
   readonly worker: Worker;
   readonly shared: SharedAssignments;
   readonly tasks: ServiceTasks;
+  readonly down: DownNodes;
   readonly #options: ActiveNodeOptions;
   readonly #start: ActiveNodeStart;
   readonly #remotes: Remotes;
   readonly #scope: Scope;
-  readonly #gossipReady = Promise.withResolvers<void>();
-  readonly #gossipWakeup = new Wakeup();
+  readonly #gossip: NodeGossip;
   readonly #renewal: Renewal;
-  #keys: readonly EncryptionKey[] = [];
   #isSessionNew = true;
   #keyTimes = "";
   #sessionId = "";
-  #gossip: Gossip | undefined;
   #node: Node | undefined;
   /** Addresses of nodes that do not answer, as a manager told them. */
   #unreachable: readonly IpAddress[] = [];
@@ -129,7 +129,6 @@ export class ActiveNode implements AsyncDisposable {
   /** Nodes that this one cannot reach, although others may. */
   #cutOff: readonly IpAddress[] = [];
   #unreachableOld: Disposable = { [Symbol.dispose]: () => {} };
-  #error = "";
   /** Why this node stays a worker although it was promoted. */
   #promotion = "";
   #toldManagers: string;
@@ -148,6 +147,8 @@ export class ActiveNode implements AsyncDisposable {
     this.#remotes = new Remotes(start.managers);
     this.#toldManagers = JSON.stringify(this.managers);
     this.#scope = new Scope({ ...options, parent: signal });
+    this.down = new DownNodes(options.clock);
+    this.#gossip = this.#openGossip();
     const ability = new EncryptionAbility({
       clock: options.clock,
       fault: () => options.encryptionFault(familyOf(start.dataPathAddress)),
@@ -157,7 +158,7 @@ export class ActiveNode implements AsyncDisposable {
     this.worker = new Worker({
       ...options,
       checkAble: (task) => ability.check(task),
-      gossipReady: this.#gossipReady.promise,
+      gossipReady: this.#gossip.ready,
       report: (taskId, status) => this.agent.report(taskId, status),
       detach: (attachmentId, until) => this.agent.detachNetwork(attachmentId, until),
       serviceNetworks: () => this.tasks.usedNetworks(),
@@ -203,6 +204,7 @@ export class ActiveNode implements AsyncDisposable {
         onSession: (message) => this.#onSession(message),
         onSessionEnd: () => {
           this.#isSessionNew = true;
+          this.down.update(undefined);
           this.#forgetUnreachableLater();
         },
         onAssignments: (message) => {
@@ -216,12 +218,12 @@ export class ActiveNode implements AsyncDisposable {
     this.#scope.keep("swarm-tasks", (until) => this.worker.runTasks(until));
     this.#scope.keep("swarm-claims", (until) => this.worker.claims.run(until));
     this.#scope.keep("swarm-ingress", (until) => this.worker.runIngress(until));
-    this.#scope.keep("swarm-gossip", (until) => this.#runGossip(until));
+    this.#scope.keep("swarm-gossip", (until) => this.#gossip.run(until));
     this.#scope.keep("swarm-renewal", (until) => this.#renewal.run(until));
   }
 
   get gossip(): Gossip | undefined {
-    return this.#gossip;
+    return this.#gossip.current;
   }
 
   /** Aborts when the node closes. */
@@ -252,7 +254,7 @@ export class ActiveNode implements AsyncDisposable {
   /** Why this node does not work, for `docker info`. */
   get error(): string {
     if (this.#start.manager === undefined && this.#renewal.isExpired) return refusal("expired").message;
-    return this.#error || shutOutReason(this.agent.lastError) || this.#promotion;
+    return this.#gossip.error || shutOutReason(this.agent.lastError) || this.#promotion;
   }
 
   /** Moves the session into a tunnel that has begun to work. */
@@ -267,17 +269,14 @@ export class ActiveNode implements AsyncDisposable {
     await this.#scope[Symbol.asyncDispose]();
     this.#setUnreachable([]);
     this.#setGoneManagers([]);
-    await this.#gossip?.leave();
+    await this.#gossip.leave();
     this.#setCutOff([]);
-    this.#gossip = undefined;
-    this.#start.onGossip();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#scope[Symbol.asyncDispose]();
     this.#unreachableOld[Symbol.dispose]();
-    await this.#gossip?.[Symbol.asyncDispose]();
-    this.#gossip = undefined;
+    await this.#gossip[Symbol.asyncDispose]();
   }
 
   #connect(peer: ManagerPeer): ManagerConnection {
@@ -297,9 +296,10 @@ export class ActiveNode implements AsyncDisposable {
       this.#scope.run("swarm-new-managers", (until) => this.#confirm(until));
     // The session is new. After a suspension or a lost network others may call this node dead, so gossip synchronises
     // at once.
-    if (message.sessionId !== this.#sessionId) this.#gossipWakeup.ring();
+    if (message.sessionId !== this.#sessionId) this.#gossip.rejoin();
     this.#sessionId = message.sessionId;
     this.#setUnreachable(message.weftUnreachable);
+    this.down.update(message);
     void this.#renewal.setRoot(message.RootCA); // logs its own failure
     this.#setKeys(message.networkBootstrapKeys);
     if (message.weftUnderlay !== undefined) this.#start.underlay.tell(message.weftUnderlay);
@@ -358,7 +358,7 @@ export class ActiveNode implements AsyncDisposable {
     this.#toldManagers = now;
     this.#start.onManagers(this.managers);
     this.agent.managersChanged();
-    this.#gossipWakeup.ring();
+    this.#gossip.rejoin();
   }
 
   #setUnreachable(addresses: readonly string[]): void {
@@ -399,7 +399,6 @@ export class ActiveNode implements AsyncDisposable {
       this.#options.log.error("the manager sent a number of gossip keys that is not 3", { keys: keys.length });
       return;
     }
-    this.#keys = keys;
     this.#options
       .networks()
       .setEncryptionKeys(
@@ -407,46 +406,30 @@ export class ActiveNode implements AsyncDisposable {
           .filter(({ subsystem }) => subsystem === ipsecSubsystem)
           .map(({ key, lamportTime }) => ({ key: new Secret(key), lamportTime })),
       );
-    this.#gossipWakeup.ring();
-  }
-
-  async #runGossip(signal: AbortSignal): Promise<void> {
-    const { openGossip, clock, log } = this.#options;
-    for (;;) {
-      const keys = this.#keys
+    this.#gossip.setKeys(
+      keys
         .filter(({ subsystem }) => subsystem === gossipSubsystem)
-        .map(({ key, lamportTime }) => ({ key, lamportTime }));
-      if (keys.length > 0 && this.#gossip === undefined) {
-        try {
-          this.#gossip = await openGossip({
-            bindAddress: this.#start.bindAddress,
-            advertiseAddress: this.advertiseAddress,
-            portHostOrder: gossipPort,
-            keys,
-            onCutOff: (addresses) => this.#setCutOff(addresses),
-          });
-          this.#start.onGossip();
-          this.#error = "";
-        } catch (error) {
-          await this.#gossip?.[Symbol.asyncDispose]();
-          this.#gossip = undefined;
-          this.#error = messageOf(error);
-          log.error("cannot open the gossip, trying again", { error });
-          await clock.sleep(gossipRetryMs, signal);
-          continue;
-        }
-        this.#gossipReady.resolve();
-      } else if (keys.length > 0) this.#gossip?.setKeys(keys);
-      await this.#joinGossip(signal);
-      await this.#gossipWakeup.wait(signal);
-    }
+        .map(({ key, lamportTime }) => ({ key, lamportTime })),
+    );
   }
 
-  async #joinGossip(signal: AbortSignal): Promise<void> {
-    const others = this.managers.filter(({ nodeId }) => nodeId !== this.nodeId).map(({ address }) => hostOf(address));
-    const known = this.#start.manager?.livingPeers(gossipPeers) ?? [];
-    const addresses = [...new Set([...others, ...known])].map((host) => formatHostPort(host, gossipPort));
-    // If no manager answers, the attempts continue in the background.
-    if (addresses.length > 0 && this.#gossip !== undefined) await withSignal(this.#gossip.join(addresses), signal);
+  #openGossip(): NodeGossip {
+    const { openGossip, continuity, seal, clock, log } = this.#options;
+    const { bindAddress, advertiseAddress, manager, formerPeers, onGossip } = this.#start;
+    const onCutOff = (addresses: readonly IpAddress[]) => this.#setCutOff(addresses);
+    return new NodeGossip({
+      open: (keys) => openGossip({ bindAddress, advertiseAddress, portHostOrder: gossipPort, keys, onCutOff }),
+      seeds: () => [
+        ...this.managers.filter(({ nodeId }) => nodeId !== this.nodeId).map(({ address }) => hostOf(address)),
+        ...(manager?.livingPeers(gossipPeers) ?? []),
+        ...formerPeers().slice(0, gossipPeers),
+      ],
+      recovered: continuity?.recovered,
+      keysFile: continuity && gossipKeysFile({ directory: continuity.directory, seal, log }),
+      isShutOut: () => shutOutReason(this.agent.lastError) !== "",
+      onChange: onGossip,
+      clock,
+      log,
+    });
   }
 }

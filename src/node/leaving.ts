@@ -1,3 +1,4 @@
+import { rm } from "node:fs/promises";
 import { anySignal, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
@@ -61,6 +62,7 @@ export async function erase(options: SwarmOptions): Promise<void> {
   await eraseManager(options);
   await certificatesOf(options).remove();
   await new UnderlayRecords(options).remove();
+  if (options.continuity !== undefined) await rm(options.continuity.directory, { recursive: true, force: true });
 }
 
 /** Deletes the data that only a manager has: the swarm's records and their keys. */

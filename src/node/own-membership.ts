@@ -5,6 +5,7 @@ import type { IpAddress } from "../base/ip.ts";
 import type { OwnManager } from "../manager/mod.ts";
 import type { Change } from "../store/mod.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
+import { announceLock } from "../swarm/locked-manager.ts";
 import { type Member, type Membership, MembershipStore } from "../swarm/membership.ts";
 import { fromRpc } from "../swarm/rpc-errors.ts";
 import { refusal } from "../swarm/texts.ts";
@@ -13,14 +14,15 @@ import { currentAddresses } from "./own-address.ts";
 import { ClockBehind, expiredRoot, loadCredentials, loadManagerCredentials } from "./own-credentials.ts";
 import { Presence, type PresenceListener } from "./presence.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
-import { forgetTasks } from "./tasks/mod.ts";
+import { forgetTasks, type TaskEngine } from "./tasks/mod.ts";
 import { NodeUnderlay } from "./underlay/node-underlay.ts";
 
 export const joinTimeoutMs = 20_000;
 /** How often a node whose clock is behind checks whether it was set. */
 const clockCheckMs = 3000;
 
-export interface MembershipListener extends Pick<PresenceListener, "onGossip" | "onRole" | "onSuccessor"> {
+export interface MembershipListener
+  extends Pick<PresenceListener, "onGossip" | "formerPeers" | "onRole" | "onSuccessor"> {
   /** Called with the tunnel address at which the managers want this worker. */
   onHidden(address: IpAddress): void;
 }
@@ -42,6 +44,7 @@ export class OwnMembership {
   #record: Membership | undefined;
   #error = "";
   #retry: Disposable | undefined;
+  #lockNotice: Disposable | undefined;
 
   constructor(
     options: SwarmOptions,
@@ -113,6 +116,20 @@ export class OwnMembership {
     }
   }
 
+  /** Tells the leader that this manager's tasks run while it is locked. Ends when the node's work begins or stops. */
+  awaitUnlock(member: Member): void {
+    const { engine, log } = this.options;
+    log.warn("the swarm is locked: it needs its unlock key");
+    let containers: TaskEngine["containers"] | undefined;
+    // If the engine does not open, the daemon ends.
+    void engine().then((opened) => {
+      containers = opened.containers;
+    });
+    const hasTasks = () =>
+      containers?.list().some(({ spec, state }) => spec.task !== undefined && state.kind === "running") === true;
+    this.#lockNotice = announceLock({ address: member.addresses.listen.address, hasTasks, log });
+  }
+
   /** Begins the node's work with its stored certificates. */
   async goOn(member: Member, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.options;
@@ -128,6 +145,7 @@ export class OwnMembership {
   }
 
   async begin(member: Member, credentials: NodeCredentials, signal: AbortSignal): Promise<void> {
+    this.#lockNotice?.[Symbol.dispose]();
     await this.presence.begin(member, credentials, signal);
     this.underlay.lookAgain();
     this.#error = "";
@@ -165,6 +183,7 @@ export class OwnMembership {
 
   async stop(): Promise<void> {
     this.#retry?.[Symbol.dispose]();
+    this.#lockNotice?.[Symbol.dispose]();
     await this.presence.end();
   }
 

@@ -11,7 +11,7 @@ import type { SwarmOptions } from "./swarm-options.ts";
 
 export type PresenceListener = Pick<
   ActiveNodeStart,
-  "onGossip" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"
+  "onGossip" | "formerPeers" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"
 > &
   Pick<ManagingStart, "onSuccessor" | "onTunnel">;
 

@@ -13,7 +13,6 @@ import {
   openManagerStore,
   openRecords,
 } from "../manager/mod.ts";
-import type { PeerTable } from "../network/mod.ts";
 import { type Joiner, type Membership, MembershipStore } from "../swarm/membership.ts";
 import { fromRpc, translatingRpc } from "../swarm/rpc-errors.ts";
 import type {
@@ -32,7 +31,8 @@ import { erase, eraseManager, refusalToLeave, stepDown } from "./leaving.ts";
 import { followHost, moveManager } from "./moving.ts";
 import { watchHost } from "./own-address.ts";
 import { joinTimeoutMs, type MembershipListener, OwnMembership } from "./own-membership.ts";
-import { openPeerTable } from "./peers/peer-table.ts";
+import { type NodePeerTable, openPeerTable } from "./peers/peer-table.ts";
+import { recordsFile } from "./peers/restart-files.ts";
 import { parseInit, parseJoin } from "./requests.ts";
 import { changeRole } from "./roles.ts";
 import { swarmInfoOf } from "./swarm-info.ts";
@@ -44,7 +44,7 @@ import { underlayControl } from "./underlay/control.ts";
 /** Answers the requests of users about this node and its swarm. */
 export class SwarmNode implements Swarm {
   readonly networks: ClusterNetworks;
-  readonly peerTable: PeerTable & Disposable & { reopened(): void };
+  readonly peerTable: NodePeerTable;
   readonly underlay: UnderlayControl;
   readonly #options: SwarmOptions;
   readonly #closed = new AbortController();
@@ -66,6 +66,7 @@ export class SwarmNode implements Swarm {
     this.#joining = new Joining(options.log, this.#closed.signal);
     const listener: MembershipListener = {
       onGossip: () => this.peerTable.reopened(),
+      formerPeers: () => this.peerTable.absentHosts(),
       onHidden: (address) => void followHost(this.#member, address), // logs its failure
       onRole: (role, credentials) => void changeRole(this.#member, role, credentials), // logs its failure
       onSuccessor: (successor, credentials) => void changeRole(this.#member, "worker", credentials, [successor]), // logs its failure
@@ -73,14 +74,23 @@ export class SwarmNode implements Swarm {
     this.#member = new OwnMembership(options, { membership, own: this.#own, listener }, this.#closed.signal);
     const { underlay, presence, changing } = this.#member;
     this.#administration = new Administration({ ...options, managing: () => this.#managing(), changing });
-    const { hostname } = options;
+    const { hostname, continuity, seal, clock, log } = options;
     this.underlay = underlayControl({
       administration: this.#administration,
       here: () => underlay.report(),
       info: () => this.info(),
       hostname,
     });
-    this.peerTable = openPeerTable({ gossip: () => this.gossip(), clock: options.clock, log: options.log });
+    this.peerTable = openPeerTable({
+      gossip: () => this.gossip(),
+      isDown: (host, absentMs) => presence.node?.down.has(host, absentMs) === true,
+      ...(continuity !== undefined && {
+        probe: continuity.probe,
+        snapshot: recordsFile({ directory: continuity.directory, seal, log }),
+      }),
+      clock,
+      log,
+    });
     this.networks = new ClusterNetworks({
       ...options,
       role: () => this.#role(),
@@ -114,7 +124,7 @@ export class SwarmNode implements Swarm {
         void this.#joinInBackground(membership, "until it works"); // logs its own failure
         return;
       }
-      if (this.#own.isLocked) return this.#options.log.warn("the swarm is locked: it needs its unlock key");
+      if (this.#own.isLocked) return this.#member.awaitUnlock(membership);
       await this.#member.takeUp(membership, signal);
     });
   }

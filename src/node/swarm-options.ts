@@ -15,6 +15,15 @@ export interface SwarmOptions extends HostOptions {
   readonly openGossip: (options: GossipOptions) => Promise<Gossip>;
   /** Without it, this node has no part in a swarm's WireGuard tunnels. */
   readonly openTunnels?: (start: TunnelsStart) => Promise<Tunnels>;
+  /** Makes a restart of weftd invisible. Without it, each start is like the first after a boot. */
+  readonly continuity?: {
+    /** A directory for gossip's state, which a reboot empties. */
+    readonly directory: string;
+    /** Resolves when the containers from before a restart are back. */
+    readonly recovered: Promise<unknown>;
+    /** Whether another host's kernel answers. */
+    readonly probe: (host: string, signal: AbortSignal) => Promise<boolean>;
+  };
   readonly hostname: string;
   readonly engineVersion: string;
   readonly labels: Readonly<Record<string, string>>;

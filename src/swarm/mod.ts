@@ -3,6 +3,7 @@
  * also contains the interfaces by which other rooms see a swarm.
  */
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
+export { probeHost } from "./host-probe.ts";
 export { labelsInVain } from "./service-labels.ts";
 export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";

@@ -12,6 +12,7 @@ import { openLog } from "../../src/base/log.ts";
 import { Secret } from "../../src/base/secret.ts";
 import { openKernel } from "../../src/kernel/mod.ts";
 import { openOverlayDriver } from "../../src/network/drivers/overlay/mod.ts";
+import { InheritedState } from "../../src/network/inherited-state.ts";
 import type { Endpoint, Network, OverlayPeer, PeerTable } from "../../src/network/mod.ts";
 import { noSourceGuard } from "../../src/network/testing.ts";
 
@@ -69,6 +70,7 @@ const driver = openOverlayDriver({
   kernel,
   sourceGuard: noSourceGuard,
   peers,
+  inherited: new InheritedState({ peerTable: peers, clock: systemClock }),
   swarm: () => ({ dataPath: { address: parseIp(address), portHostOrder: 4789 } }),
   netnsDirectory: directory,
   clock: systemClock,

@@ -12,7 +12,7 @@ import type { HostKernel } from "../../kernel/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine } from "../../node/mod.ts";
 import { meteredStore } from "../../store/mod.ts";
-import { fullDiskLabel } from "../../swarm/mod.ts";
+import { fullDiskLabel, probeHost } from "../../swarm/mod.ts";
 import { openTunnels } from "../../underlay/mod.ts";
 import type { RoomContext } from "./context.ts";
 
@@ -45,6 +45,7 @@ export function openNode(
         const runDirectory = join(execRoot, "wireguard");
         return openTunnels({ kernel: later.kernel, runDirectory, clock, random, log: log("underlay") }, start);
       },
+      continuity: { directory: join(execRoot, "gossip"), recovered: later.engine, probe: probeHost },
       answer: async (question, until) => (await withSignal(later.doctor, until)).answer(question, until),
       hostname: hostname(),
       engineVersion: dockerVersion,

@@ -3,6 +3,7 @@ import { errno } from "../ffi/errno.ts";
 import { isNotFound, KernelError } from "../kernel.ts";
 import type { NetlinkMessage } from "../netlink/codec.ts";
 import type { NetlinkSocket } from "../netlink/socket.ts";
+import { abortSockets } from "./abort.ts";
 import {
   askCount,
   type Connection,
@@ -27,13 +28,15 @@ export interface ConntrackMatch {
   readonly isReplySource?: (ip: IpAddress) => boolean;
   /** Whether to match only UDP flows, and TCP connections without an answer. */
   readonly isHalfOpen?: boolean;
+  /** Whether to abort the local TCP sockets of the deleted entries too. */
+  readonly abortsSockets?: boolean;
 }
 
 /**
  * Deletes matching entries and returns their number. The kernel filters by protocol, backend, and port if there is
  * one; the rest is filtered here. Each entry is deleted by its own tuple and id.
  */
-export function flushConnections(socket: NetlinkSocket, match: ConntrackMatch): number {
+export function flushConnections(socket: NetlinkSocket, match: ConntrackMatch, openDiag: () => NetlinkSocket): number {
   // Without any entries this is quicker, because listing reads the table of all namespaces.
   if (countConnections(socket) === 0) return 0;
   const found = filtersOf(match)
@@ -50,6 +53,10 @@ export function flushConnections(socket: NetlinkSocket, match: ConntrackMatch): 
       // The connection has ended in the meantime.
       if (!isNotFound(error)) throw error;
     }
+  }
+  if (match.abortsSockets === true && found.length > 0) {
+    using diag = openDiag();
+    abortSockets(diag, found);
   }
   return deleted;
 }

@@ -5,6 +5,9 @@ import { flags } from "./socket.ts";
 
 /** linux/inet_diag.h. The newer request (SOCK_DIAG_BY_FAMILY) walks the kernel's table once for each family. */
 const TCPDIAG_GETSOCK = 18;
+/** linux/sock_diag.h */
+const SOCK_DESTROY = 21;
+const IPPROTO_TCP = 6;
 const INET_DIAG_INFO = 2;
 const AF_INET = 2;
 /** net/tcp_states.h */
@@ -22,11 +25,30 @@ const receivedAt = 128;
 /**
  * struct inet_diag_req: u8 family (any will do), two prefix lengths, extensions; an empty id; u32 states, u32 unused.
  */
-export function dumpTcp(): MessageBuilder {
+function dumpInStates(mask: number): MessageBuilder {
   const request = new Uint8Array(4 + socketIdBytes + 8);
   request.set([AF_INET, 0, 0, 1 << (INET_DIAG_INFO - 1)]);
-  new DataView(request.buffer).setUint32(4 + socketIdBytes, wanted, true);
+  new DataView(request.buffer).setUint32(4 + socketIdBytes, mask, true);
   return new MessageBuilder(TCPDIAG_GETSOCK, flags.request | flags.dump).raw(request);
+}
+
+export function dumpTcp(): MessageBuilder {
+  return dumpInStates(wanted);
+}
+
+export function dumpEstablishedTcp(): MessageBuilder {
+  return dumpInStates(1 << states.established);
+}
+
+/**
+ * Destroys a socket from a dump. struct inet_diag_req_v2: u8 family, protocol, extensions, padding; u32 states; the id.
+ */
+export function destroyTcp(listed: NetlinkMessage): MessageBuilder {
+  const { fixed } = splitPayload(listed, "inet_diag_msg", messageBytes);
+  const request = new Uint8Array(8 + socketIdBytes);
+  request.set([fixed.getUint8(0), IPPROTO_TCP]);
+  request.set(new Uint8Array(fixed.buffer, fixed.byteOffset + 4, socketIdBytes), 8);
+  return new MessageBuilder(SOCK_DESTROY, flags.request | flags.acknowledge).raw(request);
 }
 
 /** @throws {DecodeError} */

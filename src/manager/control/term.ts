@@ -5,6 +5,7 @@ import type { Random } from "../../base/random.ts";
 import { ExternalCas } from "../../swarm/ca/external-cas.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
 import { probeHost } from "../../swarm/host-probe.ts";
+import { isLockedWithTasks } from "../../swarm/locked-manager.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import type { ClusterSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { WeightedPeer } from "../../wire/gen/swarm_types_pb.ts";
@@ -65,7 +66,9 @@ export class Term implements ManagerParts, Disposable {
     this.questions = this.#parts.use(new NodeQuestions(options));
     this.underlay = this.#parts.use(new UnderlayRegistry(options));
     const { underlay } = this;
-    this.dispatcher = this.#parts.use(new Dispatcher({ ...options, reallocate, managers, underlay, probe: probeHost }));
+    this.dispatcher = this.#parts.use(
+      new Dispatcher({ ...options, reallocate, managers, underlay, probe: probeHost, isLocked: isLockedWithTasks }),
+    );
     this.orchestrator = this.#parts.use(new Orchestrator(options));
     this.networkKeys = this.#parts.use(new KeyRotation({ ...options, told: this.dispatcher.keys }));
   }

@@ -2,12 +2,11 @@ import { create, equals } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { anySignal, type Hub } from "../../base/async.ts";
-import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Wakeup } from "../../base/wakeup.ts";
-import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
+import type { Draft, ObjectChange } from "../../swarm/state/objects.ts";
 import {
   type AssignmentsMessage,
   type HeartbeatResponse,
@@ -29,6 +28,7 @@ import { acceptedDescription } from "./description.ts";
 import { FailureDetector, type FailureDetectorOptions } from "./failure-detector.ts";
 import { type Period, periodOf, unknownGraceMs } from "./heartbeat-periods.ts";
 import { KeySteps } from "./key-steps.ts";
+import type { LockedManagersOptions } from "./locked-managers.ts";
 import { LostNodes } from "./lost-nodes.ts";
 import { TaskStatuses } from "./task-statuses.ts";
 
@@ -42,6 +42,9 @@ const maxRegistrations = { foreign: 3, own: 20 } as const;
 
 /** How long a planned restart of weftd may take, even on a busy host. docs/services.md mentions this time. */
 const restartMs = 60_000;
+
+/** How many removed nodes are reported as down, for nodes that were restarting at the time. */
+const maxRemoved = 32;
 
 interface NodeSession {
   readonly id: string;
@@ -61,9 +64,7 @@ interface SessionCaller {
   readonly advertised: string;
 }
 
-interface DispatcherOptions {
-  readonly objects: ObjectStore;
-  readonly clock: Clock;
+interface DispatcherOptions extends LockedManagersOptions {
   readonly random: Random;
   readonly log: Log;
   /** All managers; never empty (T8). */
@@ -94,6 +95,9 @@ export class Dispatcher implements Disposable {
   /** The address that each node advertises, or the source address of its connection until it has told one. */
   readonly #advertised = new Map<string, string>();
   #unreachable: readonly string[] = [];
+  /** The addresses of nodes that are down or were removed lately. */
+  #down: readonly string[] = [];
+  #removed: readonly string[] = [];
   /** The list of managers that was last sent to nodes. */
   #managerAddresses: string;
 
@@ -101,11 +105,14 @@ export class Dispatcher implements Disposable {
     this.#options = options;
     this.#assignments = new AssignmentStreams(options.objects, options.clock);
     this.#statuses = new TaskStatuses(options, this.#closed.signal);
-    this.#lost = new LostNodes(options);
+    this.#lost = new LostNodes({ ...options, onLost: () => this.#refreshUnreachable() });
     this.#detector = new FailureDetector({
       clock: options.clock,
       probe: options.probe,
-      onLost: (nodeId) => this.#markDown(nodeId, "heartbeat failure"), // compat:
+      onLost: (nodeId) => {
+        this.#end(nodeId);
+        this.#lost.overdue(nodeId, "heartbeat failure"); // Docker's message
+      },
       onChange: () => this.#refreshUnreachable(),
     });
     this.#managerAddresses = addressesOf(options.managers());
@@ -153,7 +160,8 @@ export class Dispatcher implements Disposable {
   /** A Weft agent reports that it leaves the swarm. */
   goodbye(nodeId: string, sessionId: string): void {
     this.#find(nodeId, sessionId);
-    this.#markDown(nodeId, "the node left the swarm");
+    this.#end(nodeId);
+    this.#lost.add(nodeId, "the node left the swarm");
   }
 
   /** A Weft agent reports that its weftd is being restarted. Its tasks stay where they are meanwhile. */
@@ -209,6 +217,8 @@ export class Dispatcher implements Disposable {
       if (change.kind !== "node") continue;
       this.#sessions.get(change.id)?.stream.ring();
       if (change.after !== undefined) continue;
+      const address = this.#addressOf(change.id) || (change.before?.status?.addr ?? "");
+      this.#removed = [...this.#removed, address].slice(-maxRemoved);
       this.#end(change.id);
       this.#lost.remove(change.id);
       this.#advertised.delete(change.id);
@@ -287,6 +297,7 @@ export class Dispatcher implements Disposable {
       weftManagers: isOurs,
       ...(isOurs && underlay !== undefined && { weftUnderlay: underlay.directory }),
       weftUnreachable: isOurs ? this.#unreachable.filter((address) => address !== own) : [],
+      weftDown: isOurs ? [...this.#down] : [],
     });
   }
 
@@ -305,25 +316,21 @@ export class Dispatcher implements Disposable {
     session.ended.abort(new ConnectError("node must disconnect", Code.Aborted));
   }
 
-  #markDown(nodeId: string, message: string): void {
-    this.#lost.add(nodeId, message);
-    this.#end(nodeId);
-    this.#refreshUnreachable();
-  }
-
   /**
    * Updates the set of unreachable nodes. If a node at an address answers now, an older node that was lost there no
    * longer counts, because it may be the same host that has joined again.
    */
   #refreshUnreachable(): void {
     const living = new Set<string>();
-    const gone = new Set<string>();
-    for (const nodeId of this.#lost.lost) gone.add(this.#addressOf(nodeId));
+    const lost = new Set([...this.#lost.lost].map((nodeId) => this.#addressOf(nodeId)));
+    const gone = new Set(lost);
     for (const nodeId of this.#sessions.keys()) {
       (this.#detector.isUnreachable(nodeId) ? gone : living).add(this.#addressOf(nodeId));
     }
     const next = [...gone].filter((address) => address !== "" && !living.has(address)).sort((a, b) => (a < b ? -1 : 1));
-    if (next.join() === this.#unreachable.join()) return;
+    const down = [...new Set([...lost, ...this.#removed]).difference(living)].filter((address) => address !== "");
+    if (next.join() === this.#unreachable.join() && down.join() === this.#down.join()) return;
+    this.#down = down;
     this.#options.log.info("nodes that do not answer", { addresses: next });
     this.#unreachable = next;
     this.#ringAll();

@@ -1,7 +1,6 @@
 import { create } from "@bufbuild/protobuf";
-import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
-import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
+import type { Draft } from "../../swarm/state/objects.ts";
 import { isLive, stateOf } from "../../swarm/state/tasks.ts";
 import {
   type NodeStatus,
@@ -10,14 +9,15 @@ import {
   TaskState,
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
+import { giveUpUnlessLocked, type LockedManagersOptions } from "./locked-managers.ts";
 
 const orphanAfterMs = 24 * 3_600_000;
 const retryMs = 1000;
 const noTaskStatus = create(TaskStatusSchema);
 
-interface LostNodesOptions {
-  readonly objects: ObjectStore;
-  readonly clock: Clock;
+interface LostNodesOptions extends LockedManagersOptions {
+  /** Called when a node has become lost. */
+  readonly onLost: () => void;
   readonly log: Log;
   readonly reallocate: (draft: Draft) => void;
 }
@@ -47,13 +47,28 @@ export class LostNodes implements Disposable {
     // Each node is a write of its own, since a store accepts only so much at once.
     await Promise.all(waiting.map(({ id }) => objects.write((draft) => setNodeStatus(draft, id, unknown))));
     for (const { id } of waiting) {
-      const giveUp = () => this.add(id, `heartbeat failure for node in "unknown" state`); // compat:
+      const giveUp = () => this.overdue(id, `heartbeat failure for node in "unknown" state`); // compat:
       this.#later.set(id, clock.after(graceMs, giveUp));
     }
     for (const { id } of down) {
       this.#lost.add(id);
       this.#orphanLater(id);
     }
+  }
+
+  /** Called when a node's time to return is over. */
+  overdue(nodeId: string, message: string): void {
+    const { objects, log } = this.#options;
+    const onLocked = () => {
+      const status = { state: NodeStatus_State.UNKNOWN, message: "the manager is locked; its tasks are running" };
+      objects
+        .write((draft) => {
+          if (this.#later.get(nodeId) === waiting) setNodeStatus(draft, nodeId, status);
+        })
+        .catch((error: unknown) => log.error("cannot store that a manager is locked", { node: nodeId, error }));
+    };
+    const waiting = giveUpUnlessLocked(nodeId, this.#options, { onLocked, giveUp: () => this.add(nodeId, message) });
+    if (waiting !== undefined) this.#later.set(nodeId, waiting);
   }
 
   add(nodeId: string, message: string): void {
@@ -64,6 +79,7 @@ export class LostNodes implements Disposable {
       (draft) => setNodeStatus(draft, nodeId, { state: NodeStatus_State.DOWN, message }),
       () => this.#orphanLater(nodeId),
     );
+    this.#options.onLost();
   }
 
   /** Called when a node has a session again or has left the swarm. */

@@ -5,6 +5,7 @@ import { type IpAddress, parseCidr, parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import { type FakeKernel, type Kernel, type KernelObject, openFakeKernel } from "../../kernel/mod.ts";
 import { hostTable } from "../firewall/host-table.ts";
+import { InheritedState } from "../inherited-state.ts";
 import type { ServicePort } from "../model.ts";
 import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import { type ServiceState, ServiceTable } from "../services/service-table.ts";
@@ -206,21 +207,25 @@ async function open(kernel = openFakeKernel(), refusals = new Map<string, number
     },
     release: (holder: string) => void taken.delete(holder),
   } as unknown as HostPorts;
-  let sync = () => {};
+  const synced: (() => void)[] = [];
   const peerTable = {
     whenSynced: (_: string, listener: () => void) => {
-      sync = listener;
+      synced.push(listener);
       return { [Symbol.dispose]() {} };
     },
   } as unknown as PeerTable;
   const clock: Clock = { ...systemClock, after: () => ({ [Symbol.dispose]() {} }) };
-  const common = { services, peerTable, hostPorts, clock, log: silentLog, obeysInput: false, relays: false };
+  const inherited = new InheritedState({ peerTable, clock });
+  const common = { services, peerTable, inherited, hostPorts, clock, log: silentLog, obeysInput: false, relays: false };
   const forIpv6 = { forwardIpv6: async () => forwards, linksChanged: async () => {} };
   const deps = { ...common, ...forIpv6, kernel: refusing(kernel, refusals) };
   const mesh = new RoutingMesh(deps);
   await mesh.open({ networkId: "n", sandbox, near: [] }, signal);
-  mesh.recovered();
-  return { kernel, services, mesh, taken, sync: () => sync() };
+  inherited.recovered();
+  const sync = () => {
+    for (const listener of synced.splice(0)) listener();
+  };
+  return { kernel, services, mesh, taken, sync };
 }
 
 const host = { family: "ip", name: "weft" } as const;

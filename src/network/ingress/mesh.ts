@@ -1,21 +1,23 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { type Cidr, familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
+import type { InheritedState } from "../inherited-state.ts";
 import type { PortBinding } from "../model.ts";
 import { forgetEarlierFlows } from "../portmapping/forget-flows.ts";
 import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
-import { type PeerTable, sweepDelayMs } from "../swarm.ts";
+import type { PeerTable } from "../swarm.ts";
 import { balancePort, ipv6Takers, type MeshPort, type MeshSandbox, portKey } from "./desired.ts";
 import { type EntryDeps, MeshEntry } from "./entry.ts";
+import { MeshFlows } from "./flows.ts";
 import { PortOwners } from "./port-owners.ts";
 
 export interface MeshDeps extends EntryDeps {
   readonly services: ServiceTable;
   readonly peerTable: PeerTable;
+  readonly inherited: InheritedState;
   readonly hostPorts: HostPorts;
   readonly clock: Clock;
   /** Whether the host's own input rules decide who reaches published ports. */
@@ -46,22 +48,15 @@ interface Opened {
   readonly entry: MeshEntry;
   readonly owners: PortOwners;
   readonly stack: DisposableStack;
-  /**
-   * Whether the kernel still has the state from before the restart. It stays until other nodes have told their
-   * services.
-   */
+  /** Whether the kernel still has the state from before the restart. */
   isHeld: boolean;
-  isSynced: boolean;
   /** The ports that are published now. */
   readonly published: Map<string, PublishedMeshPort>;
-  /** Backends by service, as last seen. */
-  readonly backends: Map<string, ServiceState["backends"]>;
+  readonly flows: MeshFlows;
   /** Brings ports into the kernel, by their keys. */
   readonly loop: KeyedLoop<string>;
 }
 
-/** After this time without an answer from other nodes, what we know is complete. */
-const holdMs = 5000;
 const portsPerTurn = 16;
 
 /**
@@ -76,7 +71,6 @@ export class RoutingMesh implements AsyncDisposable {
   #closing: Opened | undefined;
   /** The latest entry, also while it is being opened or closed. */
   #entry: MeshEntry | undefined;
-  #isRecovered = false;
   /** Resolves when old state may have been released. A new promise replaces it then. */
   #released = Promise.withResolvers<void>();
 
@@ -162,9 +156,8 @@ export class RoutingMesh implements AsyncDisposable {
 
   /** Like `settle`, but also waits until the network's ports do not use state from before the restart. */
   async inForce(networkId: string): Promise<void> {
-    const isHolding = () =>
-      !this.#isRecovered || (this.#opened?.networkId === networkId && this.#opened.isHeld === true);
-    while (isHolding()) await this.#released.promise;
+    await this.#deps.inherited.whenRecovered();
+    while (this.#opened?.networkId === networkId && this.#opened.isHeld) await this.#released.promise;
     await this.settle();
   }
 
@@ -182,7 +175,7 @@ export class RoutingMesh implements AsyncDisposable {
   }
 
   #follow({ networkId, sandbox, entry }: Pick<Opened, "networkId" | "sandbox" | "entry">): void {
-    const { services, peerTable, clock, log } = this.#deps;
+    const { services, peerTable, inherited, clock, log } = this.#deps;
     const stack = new DisposableStack();
     const opened: Opened = {
       networkId,
@@ -191,9 +184,8 @@ export class RoutingMesh implements AsyncDisposable {
       owners: new PortOwners(),
       stack,
       isHeld: true,
-      isSynced: false,
       published: new Map(),
-      backends: new Map(),
+      flows: stack.use(new MeshFlows(this.#deps, sandbox, () => this.settle())),
       loop: new KeyedLoop({
         clock,
         apply: (key, signal) => this.#program(opened, key, signal),
@@ -207,68 +199,21 @@ export class RoutingMesh implements AsyncDisposable {
     this.#opened = opened;
     stack.use(services.watch(networkId, (service) => this.#changed(opened, service)));
     for (const service of services.services(networkId)) this.#changed(opened, service);
-    const synced = () => {
-      opened.isSynced = true;
-      this.#release(opened);
-    };
-    stack.use(clock.after(holdMs, synced));
-    stack.use(peerTable.whenSynced(networkId, synced));
-  }
-
-  /** Called when all living containers have been taken over, so that this host's own tasks are known. */
-  recovered(): void {
-    this.#isRecovered = true;
-    if (this.#opened !== undefined) this.#release(this.#opened);
-    this.#tellReleased();
+    stack.use(peerTable.watchAbandoned?.(networkId, (task) => opened.flows.abandoned(task)));
+    stack.use(inherited.whenReplaceable(networkId, () => this.#release(opened)));
+    stack.use(inherited.whenSweepable(networkId, () => void this.#sweep(opened))); // logs its own failure
   }
 
   #release(opened: Opened): void {
-    if (!opened.isHeld || !opened.isSynced || !this.#isRecovered || opened.stack.disposed) return;
     opened.isHeld = false;
     opened.loop.mark(opened.owners.keys());
     this.#tellReleased();
-    opened.stack.use(this.#deps.clock.after(sweepDelayMs, () => void this.#sweep(opened))); // logs its own failure
   }
 
   #changed(opened: Opened, service: ServiceState): void {
     const ports = opened.owners.put(service);
-    this.#forgetFlows(opened, service);
+    opened.flows.changed(service);
     if (!opened.isHeld) opened.loop.mark(ports);
-  }
-
-  /** Ends unanswered connections to backends that are gone, so that their clients try again. */
-  #forgetFlows(opened: Opened, service: ServiceState): void {
-    const before = opened.backends.get(service.serviceId) ?? [];
-    if (service.backends.length === 0) opened.backends.delete(service.serviceId);
-    else opened.backends.set(service.serviceId, service.backends);
-    const now = new Map(service.backends.map((backend) => [backend.address, backend]));
-    const lost = before.filter(({ address, isUnreachable }) => {
-      const after = now.get(address);
-      return after === undefined || (after.isUnreachable && after.isDraining && !isUnreachable);
-    });
-    if (lost.length === 0) return;
-    // The flows are cut when no new connections go to the lost backends. Never rejects.
-    void this.#afterProgramming(() => {
-      for (const { address, ipv6 } of lost) {
-        this.#cut(opened, address);
-        if (ipv6 !== undefined) this.#cut(opened, ipv6);
-      }
-    });
-  }
-
-  async #afterProgramming(act: () => void): Promise<void> {
-    await nextTurn();
-    await this.settle();
-    if (!this.#closed.signal.aborted) act();
-  }
-
-  #cut({ sandbox }: Opened, address: IpAddress): void {
-    try {
-      const ns = { path: sandbox.path };
-      this.#deps.kernel.flushConntrack(ns, { replySource: address, isHalfOpen: true });
-    } catch (error) {
-      this.#deps.log.debug("could not flush connection tracking", { backend: address, error });
-    }
   }
 
   async #sweep(opened: Opened): Promise<void> {
@@ -279,6 +224,7 @@ export class RoutingMesh implements AsyncDisposable {
       for (const ns of ["host", { path: opened.sandbox.path }] as const)
         await kernel.sweepPeers(ns, this.#closed.signal);
       if (!opened.stack.disposed) await opened.entry.releaseInherited(this.#closed.signal);
+      opened.flows.cutForgotten();
       crashPoint("mesh.sweep");
     } catch (error) {
       if (!opened.stack.disposed) log.warn("cannot sweep published ports that are gone", { error });
@@ -319,7 +265,9 @@ export class RoutingMesh implements AsyncDisposable {
     if (relays) hostPorts.startRelays(holder, sandbox.wayIn.address, undefined);
     hostPorts.refuseOthers(holder);
     const isLedAnew = before === undefined || (before.ipv6 === "direct") !== (ipv6 === "direct");
-    if (isLedAnew && port.protocol === "udp") forgetEarlierFlows(this.#deps, new Set([port.publishedPort]));
+    if (port.protocol !== "udp") return;
+    if (isLedAnew) forgetEarlierFlows(this.#deps, new Set([port.publishedPort]));
+    if (slots.length > 0 && (isLedAnew || before.slots.length === 0)) opened.flows.cutUntranslated(port.publishedPort);
   }
 
   /** Reserves the port on the host. Without relays it has IPv6 only while tasks ask for that, and if it is free. */

@@ -71,11 +71,6 @@ export class NodeMesh implements AsyncDisposable {
     return this.#mesh.hasIpv6 ? [ipv6WayIn.host.link] : [];
   }
 
-  /** Called when all living containers have been taken over, so that this host's own tasks are known. */
-  recovered(): void {
-    this.#mesh.recovered();
-  }
-
   /** Resolves when connections to the network's published ports follow the service table. */
   inForce(networkId: string): Promise<void> {
     return this.#mesh.inForce(networkId);

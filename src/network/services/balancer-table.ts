@@ -1,4 +1,4 @@
-import { familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
+import { familyOf, type IpAddress, type IpFamily, parseIp } from "../../base/ip.ts";
 import { lateTablePrefix, type NftElement, type NftTable } from "../../kernel/mod.ts";
 import type { ServiceState } from "./service-table.ts";
 import { affinitySlots, assignByHash, assignSlots, slotCounts } from "./slots.ts";
@@ -79,4 +79,10 @@ export function balance(state: ServiceState, before: readonly IpAddress[], famil
       element("services", called, verdict),
     ]),
   };
+}
+
+/** The virtual IPs that lead to a backend. */
+export function servedVirtualIps(service: BalancedService | undefined): readonly IpAddress[] {
+  if (service === undefined || service.slots.length === 0) return [];
+  return service.elements.filter(({ set }) => set === "services").map(({ key }) => parseIp(key));
 }

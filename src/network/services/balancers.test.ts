@@ -4,6 +4,8 @@ import { type Clock, systemClock } from "../../base/clock.ts";
 import { parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import { type Kernel, openFakeKernel } from "../../kernel/mod.ts";
+import { noPeers } from "../fake.ts";
+import { InheritedState } from "../inherited-state.ts";
 import type { RemoteName } from "../swarm.ts";
 import { balancerTableName } from "./balancer-table.ts";
 import { Balancers } from "./balancers.ts";
@@ -49,7 +51,8 @@ async function open() {
   const balancers = new Balancers({
     kernel: { reconcile, flushConntrack: () => 0 } as unknown as Kernel,
     services,
-    peerTable: { whenSynced: () => ({ [Symbol.dispose]() {} }) },
+    peerTable: {},
+    inherited: new InheritedState({ peerTable: noPeers, clock: systemClock }),
     clock: { ...systemClock, after },
     log: silentLog,
   });

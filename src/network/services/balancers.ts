@@ -5,15 +5,17 @@ import type { IpAddress, IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import type { Kernel, KernelObject, Netns, NftElement } from "../../kernel/mod.ts";
+import type { InheritedState } from "../inherited-state.ts";
 import type { PeerTable } from "../swarm.ts";
-import { type BalancedService, balance, balancerTables, overIpv6 } from "./balancer-table.ts";
-import { cutFlows, cutForgotten } from "./cut-flows.ts";
+import { type BalancedService, balance, balancerTables, overIpv6, servedVirtualIps } from "./balancer-table.ts";
+import { addressesOf, cutFlows, cutForgotten, keepsFlows, resetConnections } from "./cut-flows.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
 interface BalancersDeps {
   readonly kernel: Kernel;
   readonly services: ServiceTable;
-  readonly peerTable: Pick<PeerTable, "whenSynced">;
+  readonly peerTable: Pick<PeerTable, "watchAbandoned">;
+  readonly inherited: InheritedState;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -30,18 +32,20 @@ export interface BalancedSandbox {
 
 interface Client {
   sandbox: BalancedSandbox;
-  /** Set after a restart: the old table stays until gossip has told everything. */
+  /** Set after a restart: the old table stays until all its networks are replaceable. */
   isHeld: boolean;
   hasTable: boolean;
-  /** Backends whose connections are to be cut, because they are gone or do not answer, with their virtual IPs. */
+  /** The pending argument of `cutFlows`. */
   cuts: Map<IpAddress, IpAddress>;
+  /** Tasks that were given up, and whose TCP connections are to be reset. */
+  resets: Set<IpAddress>;
 }
 
 interface BalancedNetwork {
   readonly clients: Set<string>;
   readonly changed: Map<string, ServiceState>;
   readonly subscriptions: readonly Disposable[];
-  isSynced: boolean;
+  isReplaceable: boolean;
   readonly families: Readonly<Record<IpFamily, BalancedFamily>>;
 }
 
@@ -67,7 +71,6 @@ export class Balancers implements AsyncDisposable {
   /** Cuts connections in sandboxes, once new ones go elsewhere in all of them. */
   readonly #cutting: KeyedLoop<string>;
   #computing: Promise<void> | undefined;
-  #isRecovered = false;
   /** Resolves when a table may have been released. A new promise replaces it then. */
   #released = Promise.withResolvers<void>();
 
@@ -87,6 +90,7 @@ export class Balancers implements AsyncDisposable {
     this.#cutting = new KeyedLoop({
       clock,
       apply: async (id) => {
+        await this.#computing;
         await this.#tables.settle();
         this.#cutFlows(id);
       },
@@ -103,7 +107,13 @@ export class Balancers implements AsyncDisposable {
   ): Promise<void> {
     const known = this.#clients.get(sandbox.id);
     if (known === undefined && sandbox.networks.length === 0) return;
-    const client = known ?? { sandbox, isHeld: options.isTakenOver, hasTable: false, cuts: new Map() };
+    const client = known ?? {
+      sandbox,
+      isHeld: options.isTakenOver,
+      hasTable: false,
+      cuts: new Map(),
+      resets: new Set(),
+    };
     const left = client.sandbox.networks.filter((id) => !sandbox.networks.includes(id));
     client.sandbox = sandbox;
     this.#clients.set(sandbox.id, client);
@@ -125,13 +135,6 @@ export class Balancers implements AsyncDisposable {
     await this.#deps.kernel.reconcile(unitOf(sandboxId), [], signal);
   }
 
-  /** Called when all living containers have been taken over, so that this host's own tasks are known. */
-  recovered(): void {
-    this.#isRecovered = true;
-    this.#tables.mark(this.#clients.keys());
-    this.#tellReleased();
-  }
-
   /** Resolves when all changes so far are in the kernel. */
   async settled(): Promise<void> {
     while (this.#computing !== undefined || !this.#tables.isIdle || !this.#cutting.isIdle) {
@@ -143,12 +146,12 @@ export class Balancers implements AsyncDisposable {
 
   /** Like `settled`, but also waits until no sandbox on the network uses a table from before the restart. */
   async inForce(networkId: string): Promise<void> {
+    // Before that it is not known which containers exist.
+    await this.#deps.inherited.whenRecovered();
     for (await this.settled(); this.#isHolding(networkId); await this.settled()) await this.#released.promise;
   }
 
   #isHolding(networkId: string): boolean {
-    // Whether a sandbox on the network still uses an old table. Before recovery it is not known which containers exist.
-    if (!this.#isRecovered) return true;
     return [...(this.#networks.get(networkId)?.clients ?? [])].some((id) => this.#clients.get(id)?.isHeld === true);
   }
 
@@ -166,28 +169,36 @@ export class Balancers implements AsyncDisposable {
   #network(id: string): BalancedNetwork {
     const found = this.#networks.get(id);
     if (found !== undefined) return found;
-    const { services, peerTable } = this.#deps;
+    const { services, peerTable, inherited } = this.#deps;
     const subscriptions = [
       services.watch(id, (service) => {
         this.#networks.get(id)?.changed.set(service.serviceId, service);
         this.#computing ??= this.#computeSoon();
       }),
-      peerTable.whenSynced(id, () => {
+      inherited.whenReplaceable(id, () => {
         const network = this.#networks.get(id);
         if (network === undefined) return;
-        network.isSynced = true;
+        network.isReplaceable = true;
         this.#tables.mark(network.clients);
       }),
     ];
+    const abandoned = peerTable.watchAbandoned?.(id, (task) => this.#resetSoon(id, addressesOf(task)));
+    if (abandoned !== undefined) subscriptions.push(abandoned);
     const network: BalancedNetwork = {
       clients: new Set(),
       changed: new Map(services.services(id).map((service) => [service.serviceId, service])),
       subscriptions,
-      isSynced: false,
+      isReplaceable: false,
       families: { 4: noServices(), 6: noServices() },
     };
     this.#networks.set(id, network);
     return network;
+  }
+
+  #resetSoon(networkId: string, addresses: readonly IpAddress[]): void {
+    const clients = this.#networks.get(networkId)?.clients ?? [];
+    for (const id of clients) for (const address of addresses) this.#clients.get(id)?.resets.add(address);
+    this.#cutting.mark(clients);
   }
 
   #leaveNetwork(sandboxId: string, id: string): void {
@@ -254,15 +265,21 @@ export class Balancers implements AsyncDisposable {
   }
 
   #mayRelease({ sandbox }: Client): boolean {
-    return this.#isRecovered && sandbox.networks.every((id) => this.#networks.get(id)?.isSynced !== false);
+    return sandbox.networks.every((id) => this.#networks.get(id)?.isReplaceable !== false);
   }
 
   #cutFlows(id: string): void {
     const client = this.#clients.get(id);
     if (client === undefined) return;
-    const { cuts, sandbox } = client;
+    const { cuts, resets, sandbox } = client;
     client.cuts = new Map();
-    if (client.hasTable) this.#cut(id, () => cutFlows(this.#deps.kernel, { path: sandbox.path }, cuts));
+    client.resets = new Set();
+    const { kernel } = this.#deps;
+    const ns = { path: sandbox.path };
+    if (client.hasTable) this.#cut(id, () => cutFlows(kernel, ns, cuts));
+    // Another task may have the address by now.
+    if (resets.size > 0)
+      this.#cut(id, () => resetConnections(kernel, ns, resets.difference(this.#backendsOf(sandbox.networks))));
   }
 
   #cut(sandboxId: string, act: () => void): void {
@@ -280,7 +297,8 @@ function noServices(): BalancedFamily {
 
 /**
  * Brings the services of one family up to date.
- * @returns the backends that cannot be reached any more, with their virtual IPs.
+ * @returns the flows to cut: those to backends that cannot be reached any more, and the untranslated ones of virtual
+ * IPs that have got their first backend.
  */
 function update(
   known: BalancedFamily,
@@ -291,7 +309,10 @@ function update(
   const cuts: [IpAddress, IpAddress][] = [];
   for (const state of changed) {
     const { serviceId } = state;
-    const balanced = balance(state, known.services.get(serviceId)?.slots ?? [], family);
+    const before = known.services.get(serviceId);
+    const balanced = balance(state, before?.slots ?? [], family);
+    const servedBefore = servedVirtualIps(before);
+    for (const vip of servedVirtualIps(balanced)) if (!servedBefore.includes(vip)) cuts.push([vip, vip]);
     if (balanced.elements.length === 0) {
       known.services.delete(serviceId);
       parts.delete(serviceId);
@@ -315,9 +336,7 @@ function unitOf(sandboxId: string): string {
 /** The backends that answer, including stopping ones, with their virtual IP. */
 function reachableOf({ virtualIp, backends }: ServiceState): ReadonlyMap<IpAddress, IpAddress> {
   if (virtualIp === undefined) return new Map();
-  // Backends that do not answer are only kept if no others are left.
-  const answering = backends.filter(({ isUnreachable, isDraining }) => !(isUnreachable && isDraining));
-  return new Map(answering.map(({ address }) => [address, virtualIp]));
+  return new Map(backends.filter(keepsFlows).map(({ address }) => [address, virtualIp]));
 }
 
 function isSame(a: readonly NftElement[] | undefined, b: readonly NftElement[]): boolean {

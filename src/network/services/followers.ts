@@ -1,6 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
 import { enterGroup, leaveGroup } from "../../base/groups.ts";
-import type { PeerTable } from "../swarm.ts";
+import type { InheritedState } from "../inherited-state.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
 /** A program outside the kernel that sends requests to services' tasks on a network, such as an HTTP proxy. */
@@ -16,18 +15,14 @@ export interface ServiceFollower {
 export interface FollowedServices extends Disposable {
   /** The services that are known now. */
   services(): readonly ServiceState[];
-  /** Resolves when other nodes have told their services, or have not answered in time. */
+  /** Resolves when the known services may replace what the follower has from before a restart. */
   readonly complete: Promise<void>;
 }
 
 interface ServiceFollowersDeps {
   readonly services: ServiceTable;
-  readonly peerTable: Pick<PeerTable, "whenSynced">;
-  readonly clock: Clock;
+  readonly inherited: InheritedState;
 }
-
-/** After this time without an answer from other nodes, what we know is complete. */
-const patienceMs = 5000;
 
 /** Tells followers which tasks there are, and lets stopping tasks wait for them. */
 export class ServiceFollowers {
@@ -39,13 +34,12 @@ export class ServiceFollowers {
   }
 
   follow(networkId: string, follower: ServiceFollower): FollowedServices {
-    const { services, peerTable, clock } = this.#deps;
+    const { services, inherited } = this.#deps;
     enterGroup(this.#followers, networkId, follower);
     const stack = new DisposableStack();
     const complete = Promise.withResolvers<void>();
     stack.use(services.watch(networkId, follower.onChange));
-    stack.use(peerTable.whenSynced(networkId, complete.resolve));
-    stack.use(clock.after(patienceMs, complete.resolve));
+    stack.use(inherited.whenReplaceable(networkId, complete.resolve));
     stack.defer(() => {
       leaveGroup(this.#followers, networkId, follower);
       complete.resolve();

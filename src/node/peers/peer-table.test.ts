@@ -241,12 +241,12 @@ describe("PeerTable", () => {
               table,
               networkId,
               key,
-              value: encodeName({ ...name, endpointId: key }),
+              value: encodeName({ ...name, address: parseIp(`10.0.1.${key.length}`) }),
               owner: "b",
             });
           return { [Symbol.dispose]() {} };
         },
-        members: () => [],
+        members: () => [{ name: "b", address: "192.168.1.10", state: "alive" }],
       } as unknown as Gossip;
       return { gossip, sync: joined.resolve };
     };

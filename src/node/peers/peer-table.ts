@@ -1,6 +1,7 @@
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
+import { valueFor } from "../../base/groups.ts";
 import { familyOf, formatCidr, type IpAddress, parseCidr, parseIp, parseMac, tryParseIp } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { seldom } from "../../base/seldom.ts";
@@ -9,7 +10,8 @@ import type { OverlayPeer, PeerTable, RemoteName, ServicePort } from "../../netw
 import { protocolOf, protocols } from "../../swarm/state/ports.ts";
 import { type EndpointRecord, EndpointRecordSchema, type PortConfig } from "../../wire/gen/agent_pb.ts";
 import { type PeerRecord, PeerRecordSchema } from "../../wire/gen/overlay_pb.ts";
-import { LostPeers } from "./lost-peers.ts";
+import { type RecordFacts, type RecordListener, type RemoteRecord, RemoteRecords } from "./remote-records.ts";
+import { Retention, type RetentionDeps } from "./retention.ts";
 
 const peerTable = "overlay_peer_table";
 const nameTable = "endpoint_table";
@@ -28,24 +30,30 @@ const noVip = "<nil>";
 /** The version of our own fields. They have high numbers, which other engines ignore and relay. */
 const weftRecordVersion = 1;
 
-export interface PeerTableOptions {
+export interface PeerTableOptions extends Partial<Pick<RetentionDeps, "probe" | "isDown" | "snapshot">> {
   /** The gossip, while this node is in a swarm and has its keys. */
   readonly gossip: () => Gossip | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
 
+export interface NodePeerTable extends PeerTable, Disposable {
+  /** Called when a new gossip is open, or the old one is closed. */
+  reopened(): void;
+  /** The hosts that have records here, but not in the running gossip. */
+  absentHosts(): readonly IpAddress[];
+}
+
 /** Gossip for overlays: two tables of protobuf records, by endpoint id. */
-export function openPeerTable(options: PeerTableOptions): PeerTable & Disposable & { reopened(): void } {
+export function openPeerTable(options: PeerTableOptions): NodePeerTable {
   return new GossipPeerTable(options);
 }
 
+/** A subscription to a gossip table, which is renewed for each gossip. */
 interface Watch {
   readonly table: string;
   readonly networkId: string;
   readonly listener: (event: TableEvent) => void;
-  /** Entries that were reported and not deleted, by key. */
-  readonly known: Map<string, TableEvent>;
   running: Disposable | undefined;
 }
 
@@ -58,7 +66,7 @@ interface SyncWait {
  * Remembers what was joined, published and watched, and repeats it for the next gossip (`reopened`). Endpoints
  * survive a restart of gossip, and can exist before it runs.
  */
-class GossipPeerTable implements PeerTable, Disposable {
+class GossipPeerTable implements NodePeerTable {
   readonly #options: PeerTableOptions;
   readonly #joined = new Set<string>();
   readonly #published = new Map<
@@ -66,6 +74,12 @@ class GossipPeerTable implements PeerTable, Disposable {
     { readonly table: string; readonly networkId: string; readonly key: string; readonly value: Uint8Array }
   >();
   readonly #watches = new Set<Watch>();
+  /** The watches that feed `#records`, by table and network. */
+  readonly #feeds = new Map<string, Disposable>();
+  readonly #records = new RemoteRecords((record) => this.#factsOf(record));
+  readonly #retention: Retention;
+  /** The gossip that `reopened` has seen last. */
+  #current: Gossip | undefined;
   readonly #heard = new Map<string, readonly string[]>();
   readonly #syncWaits = new Set<SyncWait>();
   readonly #addresses = new Map<string, IpAddress>();
@@ -78,6 +92,20 @@ class GossipPeerTable implements PeerTable, Disposable {
   constructor(options: PeerTableOptions) {
     this.#options = options;
     this.#warn = seldom(options.log, options.clock);
+    const { gossip, clock, snapshot, probe = async () => false, isDown = () => false } = options;
+    const isMember = (host: IpAddress) =>
+      gossip()
+        ?.members()
+        .some(({ address, state }) => address === host && state === "alive") === true;
+    this.#retention = new Retention(this.#records, { clock, snapshot, probe, isDown, isMember });
+  }
+
+  get knowsAbsentNodes(): boolean {
+    return this.#retention.hasSnapshot;
+  }
+
+  absentHosts(): readonly IpAddress[] {
+    return this.#records.absentHosts();
   }
 
   async join(networkId: string): Promise<void> {
@@ -94,6 +122,11 @@ class GossipPeerTable implements PeerTable, Disposable {
     this.#joining.delete(networkId);
     this.#heard.delete(networkId);
     for (const [id, entry] of this.#published) if (entry.networkId === networkId) this.#published.delete(id);
+    for (const table of [peerTable, nameTable, startingTable]) {
+      this.#feeds.get(`${table}/${networkId}`)?.[Symbol.dispose]();
+      this.#feeds.delete(`${table}/${networkId}`);
+    }
+    this.#records.forget(networkId);
     this.#options.gossip()?.leaveNetwork(networkId);
   }
 
@@ -121,40 +154,34 @@ class GossipPeerTable implements PeerTable, Disposable {
   }
 
   watchPeers(networkId: string, listener: (endpointId: string, peer: OverlayPeer | undefined) => void): Disposable {
-    const peers = new LostPeers(this.#options.clock, listener);
-    const watch = this.#watch(peerTable, networkId, ({ key, kind, value, isLost }) => {
-      if (isLost === true) return peers.lose(key);
-      if (kind === "delete") return peers.delete(key);
-      const peer = this.#decoded(key, PeerRecordSchema, value, decodePeer);
-      if (peer !== undefined) peers.put(key, peer);
+    return this.#watchRecords(peerTable, networkId, (key, record) => {
+      const peer = record && this.#decodedPeer(record);
+      if (record === undefined || peer !== undefined) listener(key, peer);
     });
-    return {
-      [Symbol.dispose]: () => {
-        watch[Symbol.dispose]();
-        peers[Symbol.dispose]();
-      },
-    };
+  }
+
+  watchAbandoned(networkId: string, listener: (name: RemoteName) => void): Disposable {
+    return this.#records.abandoned.listen((record) => {
+      const name = record.networkId === networkId && record.table === nameTable ? this.#decodedName(record) : undefined;
+      if (name !== undefined) listener(name);
+    });
   }
 
   watchNames(networkId: string, listener: (endpointId: string, name: RemoteName | undefined) => void): Disposable {
-    const decoded = ({ key, value, owner }: TableEvent) => {
-      const decode = (id: string, record: EndpointRecord) => decodeName(id, record, this.#addressOf(owner));
-      return this.#decoded(key, EndpointRecordSchema, value, decode);
-    };
     /** Endpoints in the name table. Their records in the starting table are outdated. */
     const serving = new Set<string>();
-    const named = this.#watch(nameTable, networkId, (event) => {
-      const name = event.kind === "put" ? decoded(event) : undefined;
-      if (event.kind === "delete") serving.delete(event.key);
+    const named = this.#watchRecords(nameTable, networkId, (key, record) => {
+      const name = record && this.#decodedName(record);
+      if (record === undefined) serving.delete(key);
       else if (name === undefined) return;
-      else serving.add(event.key);
-      listener(event.key, name);
+      else serving.add(key);
+      listener(key, name);
     });
-    const starting = this.#watch(startingTable, networkId, (event) => {
-      if (serving.has(event.key)) return;
-      const name = event.kind === "put" ? decoded(event) : undefined;
-      if (event.kind === "delete") listener(event.key, undefined);
-      else if (name !== undefined) listener(event.key, { ...name, isStarting: true });
+    const starting = this.#watchRecords(startingTable, networkId, (key, record) => {
+      if (serving.has(key)) return;
+      const name = record && this.#decodedName(record);
+      if (record === undefined) listener(key, undefined);
+      else if (name !== undefined) listener(key, { ...name, isStarting: true });
     });
     return {
       [Symbol.dispose]: () => {
@@ -213,10 +240,14 @@ class GossipPeerTable implements PeerTable, Disposable {
     return this.#addresses.get(owner);
   }
 
-  /** Called when a new gossip is open. It gets everything that the earlier one had. */
+  /** A new gossip gets everything that the earlier one had. */
   reopened(): void {
     const gossip = this.#options.gossip();
+    if (gossip !== this.#current) this.#records.retainAll();
+    this.#current = gossip;
+    this.#retention.setJudging(gossip !== undefined);
     if (gossip === undefined) return;
+    this.#records.forgetUnwatched();
     for (const networkId of this.#joined) {
       this.#joinIn(gossip, networkId).catch((error: unknown) => {
         this.#options.log.warn("cannot join a network's gossip", { network: networkId, error });
@@ -230,12 +261,17 @@ class GossipPeerTable implements PeerTable, Disposable {
     for (const watch of this.#watches) watch.running?.[Symbol.dispose]();
     this.#watches.clear();
     this.#syncWaits.clear();
+    this.#retention[Symbol.dispose]();
   }
 
   #joinIn(gossip: Gossip, networkId: string): Promise<void> {
     const known = this.#joining.get(networkId);
     if (known?.gossip === gossip) return known.done;
-    const done = gossip.joinNetwork(networkId);
+    const done: Promise<void> = gossip.joinNetwork(networkId).then(() => {
+      // Closing the gossip and leaving the network also end the wait.
+      if (this.#options.gossip() === gossip && this.#joining.get(networkId)?.done === done)
+        this.#retention.synced(networkId);
+    });
     this.#joining.set(networkId, { gossip, done });
     try {
       for (const { table, networkId: of, key, value } of this.#published.values())
@@ -272,8 +308,15 @@ class GossipPeerTable implements PeerTable, Disposable {
     this.#options.gossip()?.remove(table, networkId, key);
   }
 
+  #watchRecords(table: string, networkId: string, listener: RecordListener): Disposable {
+    const feed = (event: TableEvent) =>
+      this.#records.apply(event, event.kind === "put" ? this.#addressOf(event.owner) : undefined);
+    valueFor(this.#feeds, `${table}/${networkId}`, () => this.#watch(table, networkId, feed));
+    return this.#records.watch(table, networkId, listener);
+  }
+
   #watch(table: string, networkId: string, listener: (event: TableEvent) => void): Disposable {
-    const watch: Watch = { table, networkId, listener, known: new Map(), running: undefined };
+    const watch: Watch = { table, networkId, listener, running: undefined };
     this.#watches.add(watch);
     this.#start(watch);
     return {
@@ -285,27 +328,25 @@ class GossipPeerTable implements PeerTable, Disposable {
   }
 
   #start(watch: Watch): void {
-    const { known, listener, networkId, table } = watch;
     watch.running?.[Symbol.dispose]();
-    // Entries of an earlier gossip stay, so that traffic continues, until the new one has heard from the others.
-    const former = new Map(known);
-    const running = this.#options.gossip()?.watch(table, networkId, (event) => {
-      former.delete(event.key);
-      if (event.kind === "delete" && event.isLost !== true) known.delete(event.key);
-      else known.set(event.key, event);
-      listener(event);
-    });
-    watch.running = running;
-    if (running === undefined || former.size === 0) return;
-    const end = () => {
-      if (!this.#watches.has(watch) || watch.running !== running) return;
-      for (const [key, event] of former) {
-        known.delete(key);
-        const { isLost: _isLost, ...gone } = event;
-        listener({ ...gone, kind: "delete" });
-      }
-    };
-    this.#syncWaits.add({ networkId, listener: end });
+    watch.running = this.#options.gossip()?.watch(watch.table, watch.networkId, watch.listener);
+  }
+
+  #decodedPeer({ key, value }: RemoteRecord): OverlayPeer | undefined {
+    return this.#decoded(key, PeerRecordSchema, value, decodePeer);
+  }
+
+  #decodedName({ key, value, host }: RemoteRecord): RemoteName | undefined {
+    return this.#decoded(key, EndpointRecordSchema, value, (id, record) => decodeName(id, record, host));
+  }
+
+  #factsOf(record: RemoteRecord): RecordFacts | undefined {
+    if (record.table === peerTable) {
+      const peer = this.#decodedPeer(record);
+      return peer && { address: peer.address.address, isName: false, outlivesDaemon: true };
+    }
+    const name = this.#decodedName(record);
+    return name && { address: name.address, isName: true, outlivesDaemon: name.isWeft };
   }
 
   /** Decodes a record. Invalid records of other nodes are ignored. */

@@ -4,6 +4,7 @@ import { type Clock, systemClock } from "../../../base/clock.ts";
 import { macFromIpv4, parseCidr, parseIp, parseMac } from "../../../base/ip.ts";
 import { silentLog } from "../../../base/log.ts";
 import { type Kernel, type KernelObject, objectKey } from "../../../kernel/mod.ts";
+import { InheritedState } from "../../inherited-state.ts";
 import { type Endpoint, type Network, plainEndpoint } from "../../model.ts";
 import type { OverlayPeer, PeerTable } from "../../swarm.ts";
 import { noSourceGuard } from "../../testing.ts";
@@ -126,10 +127,13 @@ function world(options: { dataPath?: boolean; refuse?: (unit: string) => boolean
   };
   const host = { address: here };
   const swarm = () => ({ dataPath: options.dataPath === false ? undefined : { ...host, portHostOrder: 4789 } });
+  const inherited = new InheritedState({ peerTable: peers, clock });
+  inherited.recovered();
   const driver = openOverlayDriver({
     kernel,
     sourceGuard: noSourceGuard,
     peers,
+    inherited,
     swarm,
     netnsDirectory,
     clock,
@@ -290,20 +294,13 @@ test("what an earlier life knew of peers is swept some time after the first exch
   assert.equal(await wait(), 0);
 });
 
-test("a network that comes up after the first exchange is swept as well, one that was made anew is not", async () => {
+test("a network that is installed after recovery has nothing to sweep", async () => {
   const { driver, calls, synced, wait } = world();
-  const swept = () => calls.filter((call) => call.startsWith("sweep")).length;
-  const net = network();
-  await driver.ensureNetwork(net, signal);
+  await driver.recovered();
+  await driver.join(network(), endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
   synced();
   await wait();
-  assert.equal(swept(), 0);
-  await driver.join(net, endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
-  await wait();
-  assert.equal(swept(), 1);
-  await driver.leave(net, endpoint("e1", "10.0.1.5/24"), signal);
-  await driver.join(net, endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
-  assert.equal(await wait(), 0);
+  assert.ok(!calls.some((call) => call.startsWith("sweep")));
 });
 
 test("what cannot be joined leaves nothing behind", async () => {

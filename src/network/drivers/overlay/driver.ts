@@ -7,9 +7,10 @@ import type { Log } from "../../../base/log.ts";
 import { seldom } from "../../../base/seldom.ts";
 import type { Kernel, KernelObject } from "../../../kernel/mod.ts";
 import type { SourceGuard } from "../../firewall/source-guard.ts";
+import type { InheritedState } from "../../inherited-state.ts";
 import type { Endpoint, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
-import { type OverlayPeer, type PeerTable, type SwarmNetworks, sweepDelayMs } from "../../swarm.ts";
+import type { OverlayPeer, PeerTable, SwarmNetworks } from "../../swarm.ts";
 import type { Driver } from "../driver.ts";
 import {
   endpointObjects,
@@ -32,6 +33,7 @@ export interface OverlayDeps {
   readonly kernel: Kernel;
   readonly peers: PeerTable;
   readonly sourceGuard: Pick<SourceGuard, "ensure" | "remove">;
+  readonly inherited: Pick<InheritedState, "whenSweepable">;
   readonly swarm: () => Pick<SwarmNetworks, "dataPath">;
   /** The directory for namespace files, `<exec root>/netns`. Sandboxes have theirs there too. */
   readonly netnsDirectory: string;
@@ -73,9 +75,10 @@ interface Installed {
   isUp: boolean;
   /** The local end of its tunnels, once it has been up. */
   dataPath: DataPath | undefined;
-  /** The delay before old peer entries are removed. */
+  /** The wait before inherited peer entries are removed. */
   readonly sweeping: DisposableStack;
-  stale: "kept" | "sweepable" | "swept";
+  /** Whether the namespace has no peer entries of an earlier process. */
+  isSwept: boolean;
   /** Encrypts the network's traffic; undefined for plain networks. */
   readonly security: NetworkSecurity | undefined;
 }
@@ -123,8 +126,8 @@ class Overlays implements OverlayDriver {
   }
 
   #secured() {
-    return [...this.#installed.values()].flatMap(({ network, security, isUp, stale }) =>
-      security === undefined ? [] : [{ network, security, isUp, isSynced: stale === "swept" }],
+    return [...this.#installed.values()].flatMap(({ network, security, isUp, isSwept }) =>
+      security === undefined ? [] : [{ network, security, isUp, isSynced: isSwept }],
     );
   }
 
@@ -201,25 +204,21 @@ class Overlays implements OverlayDriver {
       isUp: false,
       dataPath: undefined,
       sweeping,
-      stale: "kept",
+      isSwept: this.#encryption.isRecovered,
       security,
     };
-    const synced = this.#deps.peers.whenSynced(network.id, () => {
-      installed.stale = "sweepable";
-      this.#sweepLater(installed);
-    });
-    sweeping.use(synced);
+    const onSweepable = () => {
+      // Recovery has removed the namespaces of networks that are not up.
+      if (installed.isUp) this.#sweep(installed);
+      else installed.isSwept = true;
+    };
+    if (!installed.isSwept) sweeping.use(this.#deps.inherited.whenSweepable(network.id, onSweepable));
     return installed;
   }
 
-  /**
-   * Removes old entries later. After a restart they keep the traffic of living containers going. When gossip has told
-   * of all peers, entries that it did not mention go.
-   */
-  #sweepLater(installed: Installed): void {
-    const { id } = installed.network;
-    const sweep = () => void this.#mutex.run(id, () => this.#sweepPeers(installed)); // logs its own failure
-    installed.sweeping.use(this.#deps.clock.after(sweepDelayMs, sweep));
+  /** Removes the inherited entries of peers that are gone. */
+  #sweep(installed: Installed): void {
+    void this.#mutex.run(installed.network.id, () => this.#sweepPeers(installed)); // logs its own failure
   }
 
   async #sweepPeers(installed: Installed): Promise<void> {
@@ -229,14 +228,14 @@ class Overlays implements OverlayDriver {
     if (!installed.isUp || sweeping.disposed) return;
     try {
       const removed = await kernel.sweepPeers(overlayNamespace(network, netnsDirectory), this.#closed.signal);
-      installed.stale = "swept";
+      installed.isSwept = true;
       if (removed.length > 0) log.info("swept peers that are gone", { network: network.id, entries: removed.length });
       crashPoint("overlay.sweep");
       await this.#encryption.sweepIfDue();
     } catch (error) {
       if (sweeping.disposed) return;
       log.warn("cannot sweep peers, trying again", { network: network.id, error });
-      this.#sweepLater(installed);
+      sweeping.use(this.#deps.clock.after(sweepRetryMs, () => this.#sweep(installed)));
     }
   }
 
@@ -359,7 +358,6 @@ class Overlays implements OverlayDriver {
     await installed.security?.start();
     installed.isUp = true;
     installed.programmer.start(installed.peers.keys());
-    if (installed.stale === "sweepable") this.#sweepLater(installed);
   }
 
   /**
@@ -381,7 +379,7 @@ class Overlays implements OverlayDriver {
     );
     await kernel.reconcile(`network/${network.id}`, [], signal);
     installed.isUp = false;
-    installed.stale = "swept";
+    installed.isSwept = true;
     crashPoint("overlay.network");
     await installed.security?.unguard(signal);
     await this.#encryption.sweepIfDue();
@@ -426,6 +424,8 @@ class Overlays implements OverlayDriver {
 
 /** When an endpoint is announced again. Docker continues for two seconds (reference: network-data-plane 10.4). */
 const announcementsMs = [20, 200];
+
+const sweepRetryMs = 15_000;
 
 type DataPath = NonNullable<SwarmNetworks["dataPath"]>;
 

@@ -7,6 +7,7 @@ import { type IpAddress, macFromIpv4, parseCidr, parseIp } from "../../../../bas
 import { silentLog } from "../../../../base/log.ts";
 import { Secret } from "../../../../base/secret.ts";
 import { type FakeKernel, type Kernel, openFakeKernel } from "../../../../kernel/mod.ts";
+import { InheritedState } from "../../../inherited-state.ts";
 import { type Endpoint, type Network, plainEndpoint } from "../../../model.ts";
 import type { OverlayPeer, PeerTable } from "../../../swarm.ts";
 import { noSourceGuard } from "../../../testing.ts";
@@ -235,10 +236,14 @@ export class EncryptedWorld implements AsyncDisposable {
       links: (ns) => kernel.links(ns),
       announce: (...args) => kernel.announce(...args),
     };
+    const peers = this.#peers();
+    const inherited = new InheritedState({ peerTable: peers, clock });
+    inherited.recovered();
     return openOverlayDriver({
       kernel: watched as Kernel,
       sourceGuard: noSourceGuard,
-      peers: this.#peers(),
+      peers,
+      inherited,
       swarm: () => ({ dataPath: { address: this.address, portHostOrder: 4789 } }),
       netnsDirectory: "/x/netns",
       clock,

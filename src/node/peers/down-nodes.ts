@@ -1,0 +1,34 @@
+import type { Clock, Instant } from "../../base/clock.ts";
+import type { IpAddress } from "../../base/ip.ts";
+import { hostOf } from "../../swarm/host-of.ts";
+import type { SessionMessage } from "../../wire/gen/swarm_dispatcher_pb.ts";
+
+/**
+ * A leader has given up an absent worker after this time at the latest. It may not say so: dockerd and earlier releases
+ * never do, and a leader knows nothing of nodes that were removed before its election.
+ */
+const workerGraceMs = { weft: 90_000, dockerd: 15_000 } as const;
+
+/** Which nodes the leader has given up, as far as this node's session tells. Without a session, none. */
+export class DownNodes {
+  readonly #clock: Clock;
+  #session: { readonly since: Instant; readonly message: SessionMessage } | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @param message undefined when the session has ended. */
+  update(message: SessionMessage | undefined): void {
+    this.#session = message && { since: this.#session?.since ?? this.#clock.now(), message };
+  }
+
+  has(host: IpAddress, absentMs: number): boolean {
+    if (this.#session === undefined) return false;
+    const { since, message } = this.#session;
+    if (message.weftDown.includes(host)) return true;
+    const { weftManagers, managers } = message;
+    if (weftManagers && managers.some(({ peer }) => peer !== undefined && hostOf(peer.addr) === host)) return false;
+    return Math.min(absentMs, this.#clock.now() - since) >= workerGraceMs[weftManagers ? "weft" : "dockerd"];
+  }
+}

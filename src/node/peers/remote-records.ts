@@ -1,0 +1,215 @@
+import { Hub } from "../../base/async.ts";
+import { enterGroup, leaveGroup, valueFor } from "../../base/groups.ts";
+import type { IpAddress } from "../../base/ip.ts";
+import type { TableEvent } from "../../gossip/mod.ts";
+
+/** Another node's entry in a gossip table. */
+export interface RemoteRecord {
+  readonly table: string;
+  readonly networkId: string;
+  readonly key: string;
+  readonly value: Uint8Array;
+  /** The owner's name in gossip, which is new at each start. */
+  readonly owner: string;
+  /** The owner's advertised address. */
+  readonly host: IpAddress | undefined;
+}
+
+/** The parts of a record's value that retention needs. */
+export interface RecordFacts {
+  /** The endpoint's address. */
+  readonly address: IpAddress;
+  /** Whether it leads new connections to the endpoint. The others only keep the endpoint reachable. */
+  readonly isName: boolean;
+  /** Whether the endpoint outlives its daemon. The tasks of dockerd do not. */
+  readonly outlivesDaemon: boolean;
+}
+
+export type RecordListener = (key: string, record: RemoteRecord | undefined) => void;
+
+interface Retained extends RecordFacts {
+  readonly record: RemoteRecord;
+  readonly host: IpAddress;
+  isHidden: boolean;
+}
+
+interface Table {
+  /** Records that the running gossip has. */
+  readonly live: Map<string, RemoteRecord>;
+  readonly retained: Map<string, Retained>;
+  readonly retainedByAddress: Map<IpAddress, Retained>;
+  readonly changes: Hub<readonly [string, RemoteRecord | undefined]>;
+}
+
+/**
+ * Other nodes' records as watchers see them. Pure. A record is retained when gossip no longer has it although its owner
+ * has not withdrawn it: because the owner's daemon is away, or because ours has restarted. It then stays until it is
+ * repeated, another endpoint has its address, or `release` is called.
+ */
+export class RemoteRecords {
+  /** Emits after each change of what `visible` returns. */
+  readonly changed = new Hub<void>();
+  /** Emits a host when a record of it is retained, and when it loses its last retained one. */
+  readonly absences = new Hub<{ readonly host: IpAddress; readonly isAbsent: boolean }>();
+  /** Emits records that are gone for good although their owner has not withdrawn them. */
+  readonly abandoned = new Hub<RemoteRecord>();
+  readonly #factsOf: (record: RemoteRecord) => RecordFacts | undefined;
+  /** By network, then by table. */
+  readonly #networks = new Map<string, Map<string, Table>>();
+  readonly #retainedByHost = new Map<IpAddress, Set<Retained>>();
+  /** The name under which each host wrote last. */
+  readonly #owners = new Map<IpAddress, string>();
+
+  /** @param factsOf returns undefined for an invalid record. */
+  constructor(factsOf: (record: RemoteRecord) => RecordFacts | undefined) {
+    this.#factsOf = factsOf;
+  }
+
+  /** Reports the visible records of a table, and every change. */
+  watch(table: string, networkId: string, listener: RecordListener): Disposable {
+    const found = this.#table({ table, networkId });
+    for (const record of visibleIn(found)) listener(record.key, record);
+    return found.changes.listen(([key, record]) => listener(key, record));
+  }
+
+  visible(): readonly RemoteRecord[] {
+    return this.#tables().flatMap(visibleIn);
+  }
+
+  /** The hosts with retained records. */
+  absentHosts(): readonly IpAddress[] {
+    return [...this.#retainedByHost.keys()];
+  }
+
+  /** Takes an event from gossip. */
+  apply({ kind, isLost, ...entry }: TableEvent, host: IpAddress | undefined): void {
+    const table = this.#table(entry);
+    const { key } = entry;
+    const [live, retained] = [table.live.get(key), table.retained.get(key)];
+    if (kind === "put") {
+      const record = { ...entry, host };
+      if (host !== undefined) this.#owners.set(host, entry.owner);
+      if (retained !== undefined) this.#unretain(retained);
+      const address = table.retained.size > 0 ? this.#factsOf(record)?.address : undefined;
+      const displaced = address && table.retainedByAddress.get(address);
+      if (displaced) this.#drop(displaced);
+      table.live.set(key, record);
+      this.#emit(table, key, record);
+    } else if (live === undefined) {
+      if (retained !== undefined && isLost !== true) this.#drop(retained);
+    } else if (isLost === true) {
+      const lost = this.#retain(live);
+      if (lost?.outlivesDaemon === false) this.#hide(lost);
+    } else {
+      table.live.delete(key);
+      this.#emit(table, key, undefined);
+      // The host is back under another name, and has not repeated the record.
+      if (live.host !== undefined && this.#owners.get(live.host) !== live.owner) this.abandoned.emit(live);
+    }
+  }
+
+  /** Takes records of the previous process. Must be called before anybody watches. */
+  inherit(records: readonly RemoteRecord[]): void {
+    for (const record of records) this.#retain(record);
+  }
+
+  /** Called when the gossip that reported the live records has ended. */
+  retainAll(): void {
+    for (const { live } of this.#tables()) for (const record of [...live.values()]) this.#retain(record);
+  }
+
+  /** Called after a sync of the network: hosts whose records came with it have no others. */
+  synced(networkId: string): void {
+    const tables = [...(this.#networks.get(networkId)?.values() ?? [])];
+    const present = new Set(tables.flatMap(({ live }) => [...live.values()].map(({ host }) => host)));
+    for (const { retained } of tables) {
+      for (const one of [...retained.values()]) if (present.has(one.host)) this.#drop(one);
+    }
+  }
+
+  /** Hides a host's retained names from watchers. */
+  hideNames(host: IpAddress): void {
+    for (const one of this.#retainedByHost.get(host) ?? []) this.#hide(one);
+  }
+
+  /** Drops a host's retained records. */
+  release(host: IpAddress): void {
+    for (const one of [...(this.#retainedByHost.get(host) ?? [])]) this.#drop(one);
+  }
+
+  /** Forgets a network without informing watchers. */
+  forget(networkId: string): void {
+    for (const { retained } of this.#networks.get(networkId)?.values() ?? []) {
+      for (const one of [...retained.values()]) this.#unretain(one);
+    }
+    if (this.#networks.delete(networkId)) this.changed.emit();
+  }
+
+  /** Forgets inherited networks that this process does not have. */
+  forgetUnwatched(): void {
+    for (const [networkId, tables] of this.#networks) {
+      if (tables.values().every(({ changes }) => changes.size === 0)) this.forget(networkId);
+    }
+  }
+
+  #retain(record: RemoteRecord): Retained | undefined {
+    const table = this.#table(record);
+    const { key, host } = record;
+    const facts = this.#factsOf(record);
+    table.live.delete(key);
+    if (facts === undefined || host === undefined) {
+      this.#emit(table, key, undefined);
+      return undefined;
+    }
+    const retained = { ...facts, record, host, isHidden: false };
+    table.retained.set(key, retained);
+    table.retainedByAddress.set(facts.address, retained);
+    enterGroup(this.#retainedByHost, host, retained);
+    this.absences.emit({ host, isAbsent: true });
+    return retained;
+  }
+
+  #unretain(one: Retained): void {
+    const { record, host, address } = one;
+    const table = this.#table(record);
+    table.retained.delete(record.key);
+    if (table.retainedByAddress.get(address) === one) table.retainedByAddress.delete(address);
+    leaveGroup(this.#retainedByHost, host, one);
+    if (!this.#retainedByHost.has(host)) this.absences.emit({ host, isAbsent: false });
+  }
+
+  #hide(one: Retained): void {
+    if (one.isHidden || !one.isName) return;
+    one.isHidden = true;
+    this.#emit(this.#table(one.record), one.record.key, undefined);
+  }
+
+  #drop(one: Retained): void {
+    this.#unretain(one);
+    if (!one.isHidden) this.#emit(this.#table(one.record), one.record.key, undefined);
+    this.abandoned.emit(one.record);
+  }
+
+  #emit(table: Table, key: string, record: RemoteRecord | undefined): void {
+    table.changes.emit([key, record]);
+    this.changed.emit();
+  }
+
+  #tables(): readonly Table[] {
+    return [...this.#networks.values()].flatMap((tables) => [...tables.values()]);
+  }
+
+  #table({ table, networkId }: Pick<RemoteRecord, "table" | "networkId">): Table {
+    const tables = valueFor(this.#networks, networkId, () => new Map<string, Table>());
+    return valueFor(tables, table, () => ({
+      live: new Map(),
+      retained: new Map(),
+      retainedByAddress: new Map(),
+      changes: new Hub(),
+    }));
+  }
+}
+
+function visibleIn({ live, retained }: Table): readonly RemoteRecord[] {
+  return [...live.values(), ...retained.values().flatMap(({ record, isHidden }) => (isHidden ? [] : [record]))];
+}

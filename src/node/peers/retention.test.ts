@@ -1,0 +1,141 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { systemClock } from "../../base/clock.ts";
+import { parseIp } from "../../base/ip.ts";
+import { silentHostGraceMs } from "./absent-host.ts";
+import { type RemoteRecord, RemoteRecords } from "./remote-records.ts";
+import { Retention } from "./retention.ts";
+
+const host = parseIp("192.0.2.1");
+const entry = (table: string, key: string, last = 5) => ({
+  table,
+  networkId: "n",
+  key,
+  value: Uint8Array.of(last),
+  owner: "first",
+});
+
+/** A node that knows one task of `host`. Each sleep lasts until `pass` is called. */
+function open(saved: { records?: RemoteRecord[] } = {}) {
+  const world = { answers: true, isDown: false, isMember: false, now: 0 };
+  let wake = () => {};
+  const records = new RemoteRecords(({ table, value }) => ({
+    address: parseIp(`10.0.0.${value[0]}`),
+    isName: table === "names",
+    outlivesDaemon: true,
+  }));
+  const retention = new Retention(records, {
+    clock: {
+      ...systemClock,
+      now: () => world.now,
+      after: () => ({ [Symbol.dispose]() {} }),
+      sleep: () =>
+        new Promise((resolve) => {
+          wake = resolve;
+        }),
+    },
+    probe: async () => world.answers,
+    isDown: () => world.isDown,
+    isMember: () => world.isMember,
+    snapshot: {
+      read: () => saved.records,
+      write: (value) => {
+        saved.records = value;
+      },
+    },
+  });
+  const abandoned: string[] = [];
+  records.abandoned.listen(({ table, key }) => abandoned.push(`${table} ${key}`));
+  const pass = async (ms: number) => {
+    await new Promise(setImmediate);
+    world.now += ms;
+    wake();
+    await new Promise(setImmediate);
+  };
+  const visible = () => records.visible().map(({ table, key }) => `${table} ${key}`);
+  return { world, records, retention, abandoned, pass, visible };
+}
+
+const both = ["names a", "peers a"];
+
+/** A node whose gossip has just lost `host`. */
+function openWithLostHost() {
+  const node = open();
+  node.retention.setJudging(true);
+  for (const table of ["names", "peers"]) node.records.apply({ ...entry(table, "a"), kind: "put" }, host);
+  for (const table of ["names", "peers"])
+    node.records.apply({ ...entry(table, "a"), kind: "delete", isLost: true }, undefined);
+  return node;
+}
+
+test("a host that answers keeps its names until it is down, and its peers after that", async () => {
+  const { world, pass, visible, abandoned } = openWithLostHost();
+  await pass(600_000);
+  assert.deepEqual(visible(), both);
+  world.isDown = true;
+  await pass(1000);
+  assert.deepEqual([visible(), abandoned], [["peers a"], []]);
+  world.answers = false;
+  await pass(1000);
+  assert.deepEqual([visible(), abandoned], [[], both]);
+});
+
+test("without a manager, a silent host loses its names at once and its peers later", async () => {
+  const { world, pass, visible, abandoned } = openWithLostHost();
+  world.answers = false;
+  await pass(1000);
+  assert.deepEqual([visible(), abandoned], [["peers a"], []]);
+  await pass(silentHostGraceMs);
+  assert.deepEqual([visible(), abandoned], [[], both]);
+});
+
+test("a record that is repeated is no longer judged, and one whose address is taken goes at once", async () => {
+  const { world, records, pass, visible, abandoned } = openWithLostHost();
+  records.apply({ ...entry("names", "a"), kind: "put" }, host);
+  records.apply({ ...entry("peers", "b"), kind: "put" }, parseIp("192.0.2.2"));
+  Object.assign(world, { answers: false, isDown: true });
+  await pass(1000);
+  assert.deepEqual([visible(), abandoned, records.absentHosts()], [["names a", "peers b"], ["peers a"], []]);
+});
+
+test("a record is abandoned if its host is back without it, and not if its owner withdraws it", () => {
+  const { records, abandoned } = open();
+  for (const key of ["a", "b"]) records.apply({ ...entry("names", key), kind: "put" }, host);
+  records.apply({ ...entry("names", "a"), kind: "delete" }, undefined);
+  records.apply({ ...entry("peers", "c"), owner: "second", kind: "put" }, host);
+  records.apply({ ...entry("names", "b"), kind: "delete" }, undefined);
+  assert.deepEqual(abandoned, ["names b"]);
+});
+
+test("inherited records stay without gossip, and go when a sync has their host's others", async () => {
+  const { world, records, retention, pass, visible } = open({ records: [{ ...entry("names", "a"), host }] });
+  world.answers = false;
+  await pass(600_000);
+  retention.synced("n");
+  assert.deepEqual(visible(), ["names a"], "the host was not in the sync");
+  records.apply({ ...entry("peers", "b", 6), kind: "put" }, host);
+  retention.synced("n");
+  assert.deepEqual(visible(), ["peers b"]);
+});
+
+test("inherited records go when their host is back in gossip and does not repeat them", async () => {
+  const { world, retention, pass, visible } = open({ records: [{ ...entry("names", "a"), host }] });
+  world.isMember = true;
+  retention.setJudging(true);
+  await pass(1000);
+  assert.deepEqual(visible(), ["names a"]);
+  for (let second = 0; second < 5; second++) await pass(1000);
+  assert.deepEqual(visible(), []);
+});
+
+test("a process that has never synced leaves no snapshot", () => {
+  const saved = {};
+  const first = open(saved);
+  first.records.apply({ ...entry("names", "a"), kind: "put" }, host);
+  first.retention[Symbol.dispose]();
+  const second = open(saved);
+  assert.equal(second.retention.hasSnapshot, false);
+  second.retention.synced("n");
+  second.retention[Symbol.dispose]();
+  assert.equal(open(saved).retention.hasSnapshot, true);
+});

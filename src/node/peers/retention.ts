@@ -1,0 +1,85 @@
+import type { IpAddress } from "../../base/ip.ts";
+import { type AbsentHostDeps, watchAbsentHost } from "./absent-host.ts";
+import type { RemoteRecord, RemoteRecords } from "./remote-records.ts";
+import type { RestartFile } from "./restart-files.ts";
+
+/** The snapshot follows a change after this time, or after a millisecond for each record if that is longer. */
+const minSaveDelayMs = 1000;
+
+export interface RetentionDeps extends AbsentHostDeps {
+  readonly snapshot: RestartFile<RemoteRecord[]> | undefined;
+}
+
+/** Carries remote records over a restart of this daemon, and ends retained ones when their host is gone. */
+export class Retention implements Disposable {
+  /** Whether the previous process has left its records. */
+  readonly hasSnapshot: boolean;
+  readonly #records: RemoteRecords;
+  readonly #deps: RetentionDeps;
+  readonly #watches = new Map<IpAddress, AbortController>();
+  readonly #listeners = new DisposableStack();
+  #isJudging = false;
+  /** Whether the records are worth a snapshot. An empty one would tell the next process that there are no others. */
+  #isInformed: boolean;
+  #saving: Disposable | undefined;
+  #savedCount = 0;
+
+  constructor(records: RemoteRecords, deps: RetentionDeps) {
+    this.#records = records;
+    this.#deps = deps;
+    const inherited = deps.snapshot?.read();
+    this.hasSnapshot = inherited !== undefined;
+    this.#isInformed = this.hasSnapshot;
+    records.inherit(inherited ?? []);
+    this.#listeners.use(records.changed.listen(() => this.#saveSoon()));
+    this.#listeners.use(records.absences.listen(({ host, isAbsent }) => this.#setWatched(host, isAbsent)));
+  }
+
+  /** Hosts are only judged while gossip runs, because nothing else would bring their records back. */
+  setJudging(isJudging: boolean): void {
+    this.#isJudging = isJudging;
+    for (const host of this.#records.absentHosts()) this.#setWatched(host, true);
+  }
+
+  /** Called after a sync of the network. */
+  synced(networkId: string): void {
+    this.#isInformed = true;
+    this.#records.synced(networkId);
+    this.#saveSoon();
+  }
+
+  [Symbol.dispose](): void {
+    this.#listeners.dispose();
+    this.setJudging(false);
+    if (this.#saving !== undefined) this.#save();
+  }
+
+  #setWatched(host: IpAddress, isAbsent: boolean): void {
+    this.#watches.get(host)?.abort(new Error("the host is no longer watched"));
+    this.#watches.delete(host);
+    if (!isAbsent || !this.#isJudging) return;
+    const watch = new AbortController();
+    this.#watches.set(host, watch);
+    this.#judge(host, watch.signal).catch((error: unknown) => {
+      if (!watch.signal.aborted) throw error;
+    });
+  }
+
+  async #judge(host: IpAddress, signal: AbortSignal): Promise<void> {
+    for await (const _hide of watchAbsentHost(host, this.#deps, signal)) this.#records.hideNames(host);
+    this.#records.release(host);
+  }
+
+  #saveSoon(): void {
+    if (!this.#isInformed || this.#deps.snapshot === undefined || this.#listeners.disposed) return;
+    this.#saving ??= this.#deps.clock.after(Math.max(minSaveDelayMs, this.#savedCount), () => this.#save());
+  }
+
+  #save(): void {
+    this.#saving?.[Symbol.dispose]();
+    this.#saving = undefined;
+    const records = [...this.#records.visible()];
+    this.#savedCount = records.length;
+    this.#deps.snapshot?.write(records);
+  }
+}
