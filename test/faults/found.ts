@@ -31,7 +31,7 @@ interface Named {
   readonly ID: string;
   readonly Spec: { readonly Name: string; readonly Mode?: { readonly Replicated?: { readonly Replicas: number } } };
   readonly Endpoint?: {
-    readonly Ports?: readonly { readonly PublishedPort: number }[];
+    readonly Ports?: readonly { readonly PublishedPort: number; readonly Protocol: string }[];
     readonly VirtualIPs?: readonly { readonly NetworkID: string; readonly Addr: string }[];
   };
 }
@@ -80,7 +80,7 @@ function heldTwice(containers: readonly Container[], services: readonly Named[])
     ),
     ...services.flatMap(({ Spec, Endpoint: { Ports = [], VirtualIPs = [] } = {} }) =>
       [
-        ...Ports.map(({ PublishedPort }) => `port ${PublishedPort}`),
+        ...Ports.map(({ PublishedPort, Protocol }) => `port ${PublishedPort}/${Protocol}`),
         ...VirtualIPs.map(({ Addr, NetworkID }) => `${Addr.replace(/\/.*/, "")} on ${NetworkID}`),
       ].map((what) => ({ owner: Spec.Name, what })),
     ),

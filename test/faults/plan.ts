@@ -4,6 +4,7 @@ import { type Random, seededRandom } from "../../src/base/random.ts";
 import type { TestLab } from "../support/lab.ts";
 import { diskFaults } from "./disk-faults.ts";
 import { type Fault, pick } from "./fault.ts";
+import { leaderlessRestart } from "./leaderless-restart.ts";
 import { networkFaults } from "./network-faults.ts";
 import { processFaults } from "./process-faults.ts";
 
@@ -17,15 +18,23 @@ export interface Planned {
   readonly seed: number;
 }
 
-/** Plans two to seven faults for the next half minute. Processes, networks and disks are hit equally often. */
+/**
+ * Plans two to seven faults for the next half minute. Processes, networks and disks are hit equally often. Every third
+ * plan has a restart without a leader too.
+ */
 export function planFaults(hosts: number, random: Random): readonly Planned[] {
-  return Array.from({ length: 2 + random.below(6) }, () => ({
-    fault: pick(pick([processFaults, networkFaults, diskFaults], random), random),
+  const plan = (fault: Fault): Planned => ({
+    fault,
     host: 1 + random.below(hosts),
     atMs: random.below(20_000),
     forMs: 500 + random.below(12_000),
     seed: random.below(1_000_000),
-  })).toSorted((one, other) => one.atMs - other.atMs);
+  });
+  const planned = Array.from({ length: 2 + random.below(6) }, () =>
+    plan(pick(pick([processFaults, networkFaults, diskFaults], random), random)),
+  );
+  if (random.below(3) === 0) planned.push(plan(leaderlessRestart));
+  return planned.toSorted((one, other) => one.atMs - other.atMs);
 }
 
 export function describeFault({ fault, host, atMs, forMs }: Planned): string {

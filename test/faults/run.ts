@@ -16,6 +16,7 @@ import { makeDisks } from "./disk-faults.ts";
 import { promisedMs } from "./fault.ts";
 import { examine } from "./found.ts";
 import { Ledger } from "./ledger.ts";
+import { LongFlows } from "./long-flows.ts";
 import { growthOf, type Usage, usageOf } from "./memory.ts";
 import { describeFault, letHappen, planFaults } from "./plan.ts";
 import { openSites, visitSites } from "./visitors.ts";
@@ -72,7 +73,7 @@ async function recover(lab: TestLab): Promise<{ broken: readonly string[]; tookM
 }
 
 /** One round under load. @returns what clients were told and is not true, or what visitors got wrongly */
-async function round(lab: TestLab, seed: number): Promise<readonly string[]> {
+async function round(lab: TestLab, flows: LongFlows, seed: number): Promise<readonly string[]> {
   const random = seededRandom(seed);
   const planned = isSoak ? [] : planFaults(hosts, random);
   total.faults += planned.length;
@@ -81,17 +82,21 @@ async function round(lab: TestLab, seed: number): Promise<readonly string[]> {
   const [faultsOver, roundOver] = [new AbortController(), new AbortController()];
   const unansweredBefore = ledger.unanswered;
   const working = work({ ledger, random, managers: lab.hosts.slice(0, managers) }, lab.hosts, faultsOver.signal);
+  const replacing = flows.replaceTask();
   const visiting = visitSites(lab, roundOver.signal);
   const { broken, tookMs } = await (isSoak ? sleep(calmRoundMs) : letHappen(lab, planned))
     .finally(() => faultsOver.abort())
-    .then(() => working)
+    .then(() => Promise.all([working, replacing]))
     .then(() => recover(lab))
     .finally(() => roundOver.abort());
   const { answered, failed, wrong } = await visiting;
   print(`      # ${ledger.acknowledged} changes acknowledged, ${ledger.unanswered} without a clear answer so far`);
   print(`      # ${answered} visits answered, ${failed} failed; well again after ${(tookMs / 1000).toFixed(1)} s`);
+  const recoveredAt = performance.now();
+  const silent = broken.length === 0 ? await flows.silent(patienceMs) : [];
+  print(`      # long flows checked for ${((performance.now() - recoveredAt) / 1000).toFixed(1)} s after that`);
   return [
-    ...new Set([...broken, ...wrong]),
+    ...new Set([...broken, ...wrong, ...silent]),
     ...(isSoak && failed > 0 ? [`${failed} visits have failed`] : []),
     ...(isSoak && ledger.unanswered > unansweredBefore ? [`a change has failed: ${ledger.lastUnanswered}`] : []),
   ];
@@ -109,11 +114,13 @@ function tell(test: string, findings: readonly string[]): boolean {
 async function play(lab: TestLab): Promise<void> {
   await makeSwarm(lab);
   await openSites(lab);
+  using flows = await LongFlows.open(lab);
   if (!tell("all is well at the start", (await recover(lab)).broken)) return;
+  if (!tell("UDP senders and TCP connections get answers", await flows.silent(patienceMs))) return;
   const samples = lab.hosts.map((): Usage[] => []);
   const end = performance.now() + minutes * 60_000;
   for (let seed = firstSeed; performance.now() < end; seed++) {
-    if (!tell(`all promises hold after the round with seed ${seed}`, await round(lab, seed))) return;
+    if (!tell(`all promises hold after the round with seed ${seed}`, await round(lab, flows, seed))) return;
     for (const host of lab.hosts) samples[host.number - 1]?.push(usageOf(host));
   }
   const growth = samples.flatMap((own, at) =>

@@ -13,7 +13,7 @@ const script = fileURLToPath(new URL("visitor-child.ts", import.meta.url));
 const sites = { alpha: 8081, beta: 8082 } as const;
 const startAgainMs = 1000;
 /** The container on each host from which names are asked. */
-const visitor = "visitor";
+export const visitor = "visitor";
 /** The overlay network of the sites. */
 export const street = "street";
 
