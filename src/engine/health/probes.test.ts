@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { deferred } from "../../base/async.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
@@ -37,6 +38,27 @@ test("a check that fails because a commit has frozen the container does not coun
   const options = { execs, save, emit: () => {}, meter: noMeter, clock, scope, log };
   new Probes(options as unknown as ProbesOptions).follow(container, false);
   assert.equal(await told.promise, "healthy");
+});
+
+test("a check that ended while weftd was stalled has not timed out", async () => {
+  const healthcheck = { test: ["CMD", "check"], retries: 1, intervalMs: 1, timeoutMs: 100 };
+  const record = { spec: { healthcheck }, state: { kind: "running", startedAt: "" } };
+  const container = { id: "c", isRunning: true, run: { finished: deferred() }, record } as unknown as LiveContainer;
+  async function* stdout() {
+    await nextTurn();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
+    // Node runs the expired timers before it reads.
+    await nextTurn();
+    yield Buffer.from("ok");
+  }
+  const start = async () => ({ stdout: stdout(), close: () => {} });
+  const execs = { create: () => "check", start, find: () => ({ exitCode: 0 }), kill: async () => {} };
+  const [clock, log, status] = [systemClock, silentLog, deferred<HealthStatus>()];
+  await using scope = new Scope({ clock, log });
+  const save: ProbesOptions["save"] = async (_, health) => status.resolve(health.status);
+  const options = { execs, save, emit: () => {}, meter: noMeter, clock, scope, log };
+  new Probes(options as unknown as ProbesOptions).follow(container, false);
+  assert.equal(await status.promise, "healthy");
 });
 
 const hour = 3_600_000;

@@ -2,6 +2,7 @@ import type { Clock, Instant } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { type Meter, timed } from "../../base/meter.ts";
+import { afterRunningFor } from "../../base/running-time.ts";
 import type { Scope } from "../../base/scope.ts";
 import type { Attached, ContainerExecs, ExecSpec } from "../container-doors.ts";
 import type { LiveContainer, Run } from "../lifecycle/container.ts";
@@ -112,23 +113,20 @@ export class Probes {
     } catch (error) {
       return result(execs.find(id).exitCode ?? -1, messageOf(error));
     }
-    const giveUp = new AbortController();
-    const timeout = clock.sleep(timeoutMs, giveUp.signal).then(
-      () => "late" as const,
-      () => "over" as const,
-    );
+    const timeout = Promise.withResolvers<"late">();
+    // The check may have ended in time while weftd itself was late.
+    using _timer = afterRunningFor(clock, timeoutMs, () => timeout.resolve("late"));
     try {
       const ended = Promise.all([output.take(attached?.stdout), output.take(attached?.stderr)]).then(
         () => "over" as const,
       );
-      if ((await Promise.race([ended, timeout])) === "late") {
+      if ((await Promise.race([ended, timeout.promise])) === "late") {
         await execs.kill(id);
         // compat:
         return result(-1, `Health check exceeded timeout (${goDuration(timeoutMs)})${output.suffix()}`);
       }
       return result(execs.find(id).exitCode ?? -1, output.text());
     } finally {
-      giveUp.abort();
       attached?.close();
     }
   }
