@@ -16,6 +16,9 @@ import { agentHeader } from "./headers.ts";
  */
 export const silenceLimits = { connectingMs: 2000, silentMs: 5000 } as const;
 
+/** The kernel notices a lost host. Pings only end the connection to a daemon that is frozen for good. */
+const pings = { pingIntervalMs: 20_000, pingTimeoutMs: 60_000 } as const;
+
 /** A connection to a manager. Closing it ends all its calls. */
 export interface ManagerConnection {
   readonly transport: Transport;
@@ -43,7 +46,7 @@ const common = { minVersion: "TLSv1.2", rejectUnauthorized: false } as const;
 /** gRPC over TLS to `host:port`, opened by the first call. Ignores HTTP proxies (reference: swarm-control-plane 5). */
 export function dialManager(address: string, trust: Trust): ManagerConnection {
   const url = `https://${address}`;
-  const sessions = new Http2SessionManager(url, { pingIntervalMs: 20_000 }, tlsOptions(trust));
+  const sessions = new Http2SessionManager(url, pings, tlsOptions(trust));
   return {
     transport: createGrpcTransport({ baseUrl: url, sessionManager: sessions, interceptors: [namingOurselves] }),
     close: () => sessions.abort(),

@@ -1,4 +1,6 @@
 import { connect } from "node:net";
+import { systemClock } from "../base/clock.ts";
+import { afterRunningFor } from "../base/running-time.ts";
 import { gossipPort } from "../gossip/mod.ts";
 
 /**
@@ -8,27 +10,37 @@ import { gossipPort } from "../gossip/mod.ts";
 const timeoutMs = 500;
 
 /**
- * Whether the kernel of a node's host answers: with a handshake or reset on the gossip port, even if weftd is busy. A
- * host without power does not answer.
+ * What a host's kernel says about its daemon. `listening`: the process exists, however slow or frozen it is. `refused`:
+ * the host runs, the daemon does not. `silent`: the host has no power or no network.
  */
-export function probeHost(address: string, signal: AbortSignal): Promise<boolean> {
+export type ProbeResult = "listening" | "refused" | "silent";
+
+/** Resolves within half a second of this process's running time. Never rejects. */
+export type HostProbe = (address: string, signal: AbortSignal) => Promise<ProbeResult>;
+
+/** Probes the gossip port, which every node has. */
+export const probeHost: HostProbe = (address, signal) => probePort({ host: address, port: gossipPort }, signal);
+
+/** Tries a TCP handshake, which the kernel completes without the daemon. */
+export function probePort(
+  target: { readonly host: string; readonly port: number },
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  if (signal.aborted) return Promise.resolve("silent");
   return new Promise((resolve) => {
-    if (signal.aborted) {
-      resolve(false);
-      return;
-    }
-    const socket = connect({ host: address, port: gossipPort, timeout: timeoutMs });
-    const done = (answers: boolean) => {
-      signal.removeEventListener("abort", onAbort);
+    const socket = connect(target);
+    const done = (result: ProbeResult) => {
+      signal.removeEventListener("abort", giveUp);
+      timeout[Symbol.dispose]();
       socket.destroy();
-      resolve(answers);
+      resolve(result);
     };
-    const onAbort = () => done(false);
-    signal.addEventListener("abort", onAbort, { once: true });
-    socket.once("connect", () => done(true));
-    socket.once("timeout", () => done(false));
-    socket.on("error", (error: NodeJS.ErrnoException) =>
-      done(error.code === "ECONNREFUSED" || error.code === "ECONNRESET"),
+    const giveUp = () => done("silent");
+    const timeout = afterRunningFor(systemClock, timeoutMs, giveUp);
+    signal.addEventListener("abort", giveUp, { once: true });
+    socket.once("connect", () => done("listening"));
+    socket.on("error", ({ code }: NodeJS.ErrnoException) =>
+      done(code === "ECONNREFUSED" || code === "ECONNRESET" ? "refused" : "silent"),
     );
   });
 }

@@ -16,6 +16,7 @@ import { allocateNodes, nodesTouched } from "../allocator/attachments.ts";
 import { PortPointers } from "../allocator/ports.ts";
 import { Dispatcher } from "../dispatcher/dispatcher.ts";
 import { Orchestrator } from "../orchestrator/orchestrator.ts";
+import { keepReturnedTasks } from "../orchestrator/returned-tasks.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { Attachments } from "./attachments.ts";
 import { Certificates, type CertificatesOptions } from "./certificates.ts";
@@ -67,7 +68,15 @@ export class Term implements ManagerParts, Disposable {
     this.underlay = this.#parts.use(new UnderlayRegistry(options));
     const { underlay } = this;
     this.dispatcher = this.#parts.use(
-      new Dispatcher({ ...options, reallocate, managers, underlay, probe: probeHost, isLocked: isLockedWithTasks }),
+      new Dispatcher({
+        ...options,
+        reallocate,
+        managers,
+        underlay,
+        probe: probeHost,
+        isLocked: isLockedWithTasks,
+        onReturn: keepReturnedTasks,
+      }),
     );
     this.orchestrator = this.#parts.use(new Orchestrator(options));
     this.networkKeys = this.#parts.use(new KeyRotation({ ...options, told: this.dispatcher.keys }));

@@ -96,7 +96,7 @@ async function setUp(options: { readonly nodes?: readonly string[]; readonly per
     ],
     nodeId: "m",
     reallocate: () => {},
-    probe: async (address) => awake.has(address),
+    probe: async (address) => (awake.has(address) ? "listening" : "silent"),
   });
   const stop = new AbortController();
   const session = async (nodeId: string, sessionId = "", isOurs = false, signal = stop.signal) => {
@@ -418,6 +418,18 @@ describe("Dispatcher", () => {
       await beat(500, nodes);
       for (const node of nodes) assert.ok(isReady(node));
       assert.deepEqual(told.get("n2"), []);
+    });
+
+    it("asks for fewer heartbeats while it is late itself", async () => {
+      const { dispatcher, ids, beat, block } = await swarm();
+      const periodMs = () => durationMs(dispatcher.heartbeat("n1", ids.get("n1") ?? "").period ?? assert.fail());
+      for (let times = 0; times < 10; times++) {
+        block(1000);
+        await beat(100, nodes);
+      }
+      assert.ok(periodMs() > 4000);
+      await beat(10_000, nodes);
+      assert.ok(periodMs() < 600);
     });
 
     it("calls a node that leaves down at once", async () => {

@@ -16,8 +16,10 @@ import {
   type SessionRequest,
   type UpdateTaskStatusRequest,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   type EncryptionKey,
+  NodeDescriptionSchema,
   NodeStatus_State,
   NodeStatusSchema,
   type WeightedPeer,
@@ -26,7 +28,7 @@ import type { UnderlayDirectory } from "../../wire/gen/underlay_pb.ts";
 import { AssignmentStreams, type StreamReceiver } from "./assignment-streams.ts";
 import { acceptedDescription } from "./description.ts";
 import { FailureDetector, type FailureDetectorOptions } from "./failure-detector.ts";
-import { type Period, periodOf, unknownGraceMs } from "./heartbeat-periods.ts";
+import { type Period, periodOf, unknownWatch } from "./heartbeat-periods.ts";
 import { KeySteps } from "./key-steps.ts";
 import type { LockedManagersOptions } from "./locked-managers.ts";
 import { LostNodes } from "./lost-nodes.ts";
@@ -45,6 +47,10 @@ const restartMs = 60_000;
 
 /** How many removed nodes are reported as down, for nodes that were restarting at the time. */
 const maxRemoved = 32;
+
+// compat: Docker's messages for nodes that are down.
+const heartbeatFailure = "heartbeat failure";
+const unknownFailure = `heartbeat failure for node in "unknown" state`;
 
 interface NodeSession {
   readonly id: string;
@@ -73,6 +79,8 @@ interface DispatcherOptions extends LockedManagersOptions {
   readonly nodeId: string;
   /** Updates node attachments for changed tasks; called in each write that changes tasks. */
   readonly reallocate: (draft: Draft) => void;
+  /** Called in the write that makes a node ready which was down, before the node gets its assignments. */
+  readonly onReturn?: (draft: Draft, nodeId: string) => void;
   /** The directory of the tunnels between hosts, which each message to a Weft node repeats. */
   readonly underlay?: { readonly directory: UnderlayDirectory; readonly changed: Pick<Hub<void>, "listen"> };
   /** Whether a silent node's host still runs. Without it only silence counts. */
@@ -110,8 +118,9 @@ export class Dispatcher implements Disposable {
       clock: options.clock,
       probe: options.probe,
       onLost: (nodeId) => {
+        const message = this.#sessions.has(nodeId) ? heartbeatFailure : unknownFailure;
         this.#end(nodeId);
-        this.#lost.overdue(nodeId, "heartbeat failure"); // Docker's message
+        this.#lost.overdue(nodeId, message);
       },
       onChange: () => this.#refreshUnreachable(),
     });
@@ -122,7 +131,14 @@ export class Dispatcher implements Disposable {
   }
 
   async start(): Promise<void> {
-    await this.#lost.start(unknownGraceMs(this.#options.objects.cluster()));
+    const expected = await this.#lost.start();
+    if (this.#closed.signal.aborted) return;
+    const watch = unknownWatch(this.#options.objects.cluster());
+    for (const { id, status } of expected) {
+      if (this.#sessions.has(id)) continue;
+      this.#detector.watch(id, status?.addr ?? "", watch);
+      this.#detector.closed(id);
+    }
     this.#refreshUnreachable();
   }
 
@@ -240,7 +256,8 @@ export class Dispatcher implements Disposable {
   async #register(caller: SessionCaller, request: SessionRequest): Promise<NodeSession> {
     const { objects, random } = this.#options;
     const { nodeId, address, advertised } = caller;
-    if (objects.get("node", nodeId) === undefined) throw notRegistered();
+    const stored = objects.get("node", nodeId);
+    if (stored === undefined) throw notRegistered();
     const known = this.#sessions.get(nodeId);
     const isKnown = known !== undefined && known.id === request.sessionId;
     if (!isKnown) this.#countRegistration(caller);
@@ -255,12 +272,15 @@ export class Dispatcher implements Disposable {
     this.#lost.remove(nodeId);
     this.#detector.watch(nodeId, address, this.#periodOf(caller).watch);
     this.#refreshUnreachable();
+    const status = create(NodeStatusSchema, { state: NodeStatus_State.READY, addr: address });
+    const told = request.description === undefined ? {} : { description: acceptedDescription(request.description) };
+    // A session that only goes on in a new stream must not wait for the disk.
+    if (isKnown && isSameReport(stored, { ...stored, status, ...told })) return session;
     await objects.write((draft) => {
       const node = draft.get("node", nodeId);
       if (node === undefined) throw notRegistered();
-      const status = create(NodeStatusSchema, { state: NodeStatus_State.READY, addr: address });
-      const { description: told } = request;
-      draft.put("node", { ...node, status, ...(told === undefined ? {} : { description: acceptedDescription(told) }) });
+      draft.put("node", { ...node, status, ...told });
+      if (node.status?.state === NodeStatus_State.DOWN) this.#options.onReturn?.(draft, nodeId);
       // The reallocation gives a node its ingress address with its first session.
       this.#options.reallocate(draft);
     });
@@ -310,10 +330,9 @@ export class Dispatcher implements Disposable {
 
   #end(nodeId: string): void {
     const session = this.#sessions.get(nodeId);
-    if (session === undefined) return;
     this.#sessions.delete(nodeId);
     this.#detector.forget(nodeId);
-    session.ended.abort(new ConnectError("node must disconnect", Code.Aborted));
+    session?.ended.abort(new ConnectError("node must disconnect", Code.Aborted));
   }
 
   /**
@@ -347,9 +366,18 @@ export class Dispatcher implements Disposable {
 
   #periodOf({ nodeId, isOurs }: SessionCaller): Period {
     const { objects, random } = this.#options;
-    const isFast = isOurs && nodeId !== this.#options.nodeId;
-    return periodOf({ isFast }, { object: objects.cluster(), nodes: this.#sessions.size }, random);
+    const remote = isOurs ? "weft" : "foreign";
+    const cluster = { object: objects.cluster(), nodes: this.#sessions.size, lagMs: this.#detector.lagMs };
+    return periodOf(nodeId === this.#options.nodeId ? "local" : remote, cluster, random);
   }
+}
+
+function isSameReport(stored: Node, { status, description }: Pick<Node, "status" | "description">): boolean {
+  const isSameDescription =
+    stored.description === undefined || description === undefined
+      ? stored.description === description
+      : equals(NodeDescriptionSchema, stored.description, description);
+  return stored.status?.state === status?.state && stored.status?.addr === status?.addr && isSameDescription;
 }
 
 function addressesOf(managers: readonly WeightedPeer[]): string {

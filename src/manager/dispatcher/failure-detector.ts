@@ -1,17 +1,18 @@
 import type { Clock } from "../../base/clock.ts";
+import type { HostProbe } from "../../swarm/host-probe.ts";
 import { Liveness, type Watch } from "./liveness.ts";
 
 /** How often silence is checked: often while lost hosts must be found within seconds, otherwise rarely. */
 const hastyTickMs = 100;
 const calmTickMs = 1000;
+/** The weight of the latest tick in the average delay, and the most that one tick counts. */
+const lagWeight = 0.1;
+const maxLagMs = 2000;
 
 export interface FailureDetectorOptions {
   readonly clock: Clock;
-  /**
-   * Checks whether a host's kernel answers. Resolves within half a second, never rejects. If undefined, only silence
-   * counts.
-   */
-  readonly probe: ((address: string, signal: AbortSignal) => Promise<boolean>) | undefined;
+  /** If undefined, only silence counts. */
+  readonly probe: HostProbe | undefined;
   readonly onLost: (nodeId: string) => void;
   /** Called when the set of unreachable nodes has changed. */
   readonly onChange: () => void;
@@ -25,10 +26,17 @@ export class FailureDetector implements Disposable {
   readonly #closed = new AbortController();
   #timer: Disposable | undefined;
   #intervalMs = 0;
+  #dueAt = 0;
+  #lagMs = 0;
 
   constructor(options: FailureDetectorOptions) {
     this.#options = options;
     this.#liveness = new Liveness(options.clock.now());
+  }
+
+  /** How late this process's timers were recently, on average. */
+  get lagMs(): number {
+    return this.#lagMs;
   }
 
   watch(nodeId: string, address: string, watch: Watch): void {
@@ -70,11 +78,13 @@ export class FailureDetector implements Disposable {
   #tickLater(): void {
     this.#timer?.[Symbol.dispose]();
     this.#intervalMs = this.#liveness.isHasty ? hastyTickMs : calmTickMs;
+    this.#dueAt = this.#options.clock.now() + this.#intervalMs;
     this.#timer = this.#options.clock.after(this.#intervalMs, () => this.#tick());
   }
 
   #tick(): void {
     const { clock, onLost, onChange } = this.#options;
+    this.#lagMs += lagWeight * (Math.min(maxLagMs, clock.now() - this.#dueAt) - this.#lagMs);
     const { lost, probe, isChanged } = this.#liveness.tick(clock.now(), this.#intervalMs);
     this.#tickLater();
     for (const nodeId of lost) onLost(nodeId);
@@ -84,11 +94,11 @@ export class FailureDetector implements Disposable {
 
   #probe(nodeId: string, address: string): void {
     const { probe } = this.#options;
-    if (probe === undefined || this.#probing.has(nodeId)) return;
+    if (probe === undefined || address === "" || this.#probing.has(nodeId)) return;
     this.#probing.add(nodeId);
-    void probe(address, this.#closed.signal).then((answers) => {
+    void probe(address, this.#closed.signal).then((result) => {
       this.#probing.delete(nodeId);
-      if (answers) this.#act(nodeId, () => this.#liveness.answered(nodeId));
+      this.#act(nodeId, () => this.#liveness.probed(nodeId, result));
     });
   }
 }

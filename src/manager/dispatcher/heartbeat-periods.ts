@@ -8,6 +8,8 @@ import type { Watch } from "./liveness.ts";
 const jitterMs = 500;
 const missedPeriods = 3;
 const unknownPeriods = 6;
+/** The periods that a daemon may miss while its process exists. docs/services.md states the resulting time. */
+const slowPeriods = 12;
 
 // These apply to Weft's own agents.
 const fastPeriodMs = 500;
@@ -16,6 +18,8 @@ const fastPeriodMs = 500;
  * in all.
  */
 const fastPeriodPerNodeMs = 10;
+/** A manager whose timers are late asks for fewer heartbeats: the period is at least so many times its delay. */
+const fastPeriodPerLag = 20;
 const fastJitter = 0.1;
 const probePeriods = 1.8;
 const unreachablePeriods = 3;
@@ -27,39 +31,44 @@ export interface Period {
 }
 
 /**
- * Every node is lost after three of the swarm's heartbeat periods. Weft agents send more, so that a silent one loses
- * its traffic much earlier.
- *
- * @param node.isFast A Weft agent on another host.
+ * A node that is gone is lost after three of the swarm's heartbeat periods. Weft agents on other hosts send more, so
+ * that a silent one loses its traffic much earlier.
  */
 export function periodOf(
-  node: { readonly isFast: boolean },
-  cluster: { readonly object: Cluster; readonly nodes: number },
+  agent: "local" | "weft" | "foreign",
+  cluster: { readonly object: Cluster; readonly nodes: number; readonly lagMs: number },
   random: Random,
 ): Period {
   const configuredMs = heartbeatMs(cluster.object);
-  if (!node.isFast) {
+  if (agent !== "weft") {
     // With a period of 0 a dockerd worker would send heartbeats without pause (T17).
     const ms = Math.max(1, configuredMs - jitterMs + random.below(2 * jitterMs));
-    return { ms, watch: { kind: "grace", graceMs: missedPeriods * ms } };
+    // The agent in this process can only be slow.
+    return { ms, watch: { kind: "grace", graceMs: (agent === "local" ? slowPeriods : missedPeriods) * ms } };
   }
   const meanMs = Math.min(
     configuredMs,
     swarmDefaults.heartbeatMs,
-    Math.max(fastPeriodMs, fastPeriodPerNodeMs * cluster.nodes),
+    Math.max(fastPeriodMs, fastPeriodPerNodeMs * cluster.nodes, fastPeriodPerLag * cluster.lagMs),
   );
   const policy = {
     probeMs: probePeriods * meanMs,
     unreachableMs: unreachablePeriods * meanMs,
     graceMs: missedPeriods * configuredMs,
+    slowGraceMs: slowPeriods * configuredMs,
   };
   const jitter = Math.floor(2 * fastJitter * meanMs);
   return { ms: meanMs - fastJitter * meanMs + random.below(jitter), watch: { kind: "host", policy } };
 }
 
-/** How long nodes have to return after the manager's start. */
-export function unknownGraceMs(cluster: Cluster): number {
-  return unknownPeriods * heartbeatMs(cluster);
+/** How a node is watched from the manager's start until its first session. */
+export function unknownWatch(cluster: Cluster): Watch {
+  const periodMs = heartbeatMs(cluster);
+  const graceMs = unknownPeriods * periodMs;
+  return {
+    kind: "host",
+    policy: { probeMs: periodMs, unreachableMs: graceMs, graceMs, slowGraceMs: slowPeriods * periodMs },
+  };
 }
 
 function heartbeatMs(cluster: Cluster): number {

@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Liveness, type Watch } from "./liveness.ts";
 
-const host: Watch = { kind: "host", policy: { probeMs: 900, unreachableMs: 1500, graceMs: 15_000 } };
+const host: Watch = {
+  kind: "host",
+  policy: { probeMs: 900, unreachableMs: 1500, graceMs: 15_000, slowGraceMs: 60_000 },
+};
 const grace: Watch = { kind: "grace", graceMs: 15_000 };
 const tickMs = 100;
 
@@ -19,12 +22,17 @@ function setUp(watches: Readonly<Record<string, Watch>>) {
   };
   const run = (
     ms: number,
-    options: { readonly heard?: readonly string[]; readonly answering?: readonly string[] } = {},
+    options: {
+      readonly heard?: readonly string[];
+      readonly answering?: readonly string[];
+      readonly refusing?: readonly string[];
+    } = {},
   ) => {
     for (const end = now + ms; now < end; ) {
       now += tickMs;
       if (now % 500 === 0) for (const id of options.heard ?? []) liveness.heard(id, watches[id] as Watch);
-      for (const id of options.answering ?? []) liveness.answered(id);
+      for (const id of options.answering ?? []) liveness.probed(id, "listening");
+      for (const id of options.refusing ?? []) liveness.probed(id, "refused");
       look(Object.keys(watches));
     }
   };
@@ -47,7 +55,7 @@ describe("Liveness", () => {
     const { liveness, run, events } = setUp({ a: host, b: host });
     run(500, { heard: ["b"] });
     liveness.closed("a");
-    run(20_000, { heard: ["b"] });
+    run(20_000, { heard: ["b"], refusing: ["a"] });
     assert.deepEqual(events, ["15000 lost a", "15000 unreachable: "]);
   });
 
@@ -61,10 +69,24 @@ describe("Liveness", () => {
 
   it("waits for a process that is stuck while its kernel answers", () => {
     const { run, events } = setUp({ a: host, b: host });
-    run(6000, { heard: ["b"], answering: ["a"] });
+    run(59_000, { heard: ["b"], answering: ["a"] });
     assert.deepEqual(events, []);
-    run(10_000, { heard: ["b"], answering: ["a"] });
-    assert.deepEqual(events, ["15000 lost a", "15000 unreachable: "]);
+    run(2000, { heard: ["b"], answering: ["a"] });
+    assert.deepEqual(events, ["60000 lost a", "60000 unreachable: "]);
+  });
+
+  it("waits as long for a slow process that has closed its session", () => {
+    const { liveness, run, events } = setUp({ a: host, b: host });
+    liveness.closed("a");
+    run(61_000, { heard: ["b"], answering: ["a"] });
+    assert.deepEqual(events, ["60000 lost a", "60000 unreachable: "]);
+  });
+
+  it("gives a slow host Docker's time from the moment when it is gone", () => {
+    const { run, events } = setUp({ a: host, b: host });
+    run(20_000, { heard: ["b"], answering: ["a"] });
+    run(20_000, { heard: ["b"] });
+    assert.deepEqual(events, ["21400 unreachable: a", "34900 lost a", "34900 unreachable: "]);
   });
 
   it("bears a host that is silent for as long as a switch needs to restart", () => {
@@ -141,6 +163,9 @@ describe("Liveness", () => {
       if (now === 500) liveness.heard("b", host);
       asked.push(...liveness.tick(now, tickMs).probe.map(({ address }) => `${now} ${address}`));
     }
-    assert.deepEqual(asked, ["900 ip-a", "1000 ip-a"]);
+    assert.deepEqual(asked, ["900 ip-a", "900 ip-d", "1000 ip-a", "1000 ip-d"]);
+    liveness.probed("a", "listening");
+    liveness.probed("d", "refused");
+    assert.deepEqual(liveness.tick(1100, tickMs).probe, [], "a host that has answered is left alone for a while");
   });
 });

@@ -1,9 +1,11 @@
 import type { Instant } from "../../base/clock.ts";
+import type { ProbeResult } from "../../swarm/host-probe.ts";
 
 /**
  * Decides which nodes are alive, by their silence. A node without heartbeats is silent. If its host's kernel does not
  * answer either, the node is unreachable and gets no traffic. A heartbeat makes it alive again. Without one, the node
- * is lost after `graceMs`, and its tasks are replaced. Pure: `tick` is called regularly, the other methods on events.
+ * is lost after `graceMs`, and its tasks are replaced. While its kernel says that the daemon's process exists, the node
+ * is only slow, and has `slowGraceMs`. Pure: `tick` is called regularly, the other methods on events.
  *
  * A node whose process ended is not unreachable, and neither are nodes if most are silent at once.
  *
@@ -16,6 +18,8 @@ interface LivenessPolicy {
   readonly unreachableMs: number;
   /** Silence after which the node is lost. */
   readonly graceMs: number;
+  /** Silence after which the node is lost although its daemon's process exists. */
+  readonly slowGraceMs: number;
 }
 
 /** How a node is watched: with its host, or only by its heartbeats. */
@@ -28,9 +32,11 @@ interface Watched {
   readonly address: string;
   /** The listening time when the last heartbeat came. */
   heardMs: number;
+  /** The listening time at the last sign that the daemon's process exists. */
+  existedMs: number;
   /** The listening time at the last sign that the node's host runs. */
   seenMs: number;
-  /** Whether the node's process has ended or closed the connection. Its host was alive at that moment. */
+  /** Whether the node has no connection, and did not lose it by silence. Its tasks keep their traffic. */
   isClosed: boolean;
   isUnreachable: boolean;
   /** Set if the process said before its end that it would be back within this time. */
@@ -63,7 +69,8 @@ export class Liveness {
   /** Called when a session begins or continues in a new stream. */
   watch(nodeId: string, address: string, watch: Watch): void {
     const at = this.#listenedMs;
-    this.#nodes.set(nodeId, { watch, address, heardMs: at, seenMs: at, isClosed: false, isUnreachable: false });
+    const times = { heardMs: at, existedMs: at, seenMs: at };
+    this.#nodes.set(nodeId, { watch, address, ...times, isClosed: false, isUnreachable: false });
   }
 
   heard(nodeId: string, watch: Watch): void {
@@ -71,10 +78,10 @@ export class Liveness {
     if (node !== undefined) this.watch(nodeId, node.address, watch);
   }
 
-  /** Called when the kernel of a node's host answered. */
-  answered(nodeId: string): void {
+  probed(nodeId: string, result: ProbeResult): void {
     const node = this.#nodes.get(nodeId);
-    if (node === undefined) return;
+    if (node === undefined || result === "silent") return;
+    if (result === "listening") node.existedMs = this.#listenedMs;
     node.seenMs = this.#listenedMs;
     node.isUnreachable = false;
   }
@@ -115,20 +122,15 @@ export class Liveness {
     const probe: { readonly nodeId: string; readonly address: string }[] = [];
     let isChanged = false;
     for (const [nodeId, node] of this.#nodes) {
-      const silentMs = this.#listenedMs - node.heardMs;
-      const goneMs = this.#listenedMs - node.seenMs;
-      const graceMs = graceOf(node.watch);
-      if (silentMs >= Math.max(graceMs, node.returnsInMs ?? 0) || goneMs >= graceMs) {
+      if (isLost(node, this.#listenedMs)) {
         lost.push(nodeId);
         continue;
       }
       if (node.watch.kind === "grace") continue;
       const { policy } = node.watch;
-      if (node.isClosed) {
-        if (node.returnsInMs !== undefined && goneMs >= policy.probeMs) probe.push({ nodeId, address: node.address });
-        continue;
-      }
-      if (silentMs >= policy.probeMs) probe.push({ nodeId, address: node.address });
+      const goneMs = this.#listenedMs - node.seenMs;
+      if (goneMs >= policy.probeMs) probe.push({ nodeId, address: node.address });
+      if (node.isClosed) continue;
       const isUnreachable = !isMass && goneMs >= policy.unreachableMs;
       if (isUnreachable !== node.isUnreachable) isChanged = true;
       node.isUnreachable = isUnreachable;
@@ -157,6 +159,11 @@ export class Liveness {
   }
 }
 
-function graceOf(watch: Watch): number {
-  return watch.kind === "host" ? watch.policy.graceMs : watch.graceMs;
+function isLost({ watch, heardMs, existedMs, seenMs, returnsInMs = 0 }: Watched, nowMs: number): boolean {
+  const { graceMs, slowGraceMs } = watch.kind === "host" ? watch.policy : { ...watch, slowGraceMs: watch.graceMs };
+  return (
+    nowMs - seenMs >= graceMs ||
+    nowMs - existedMs >= Math.max(graceMs, returnsInMs) ||
+    nowMs - heardMs >= Math.max(slowGraceMs, returnsInMs)
+  );
 }

@@ -2,6 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Log } from "../../base/log.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { isLive, stateOf } from "../../swarm/state/tasks.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   type NodeStatus,
   NodeStatus_State,
@@ -22,10 +23,10 @@ interface LostNodesOptions extends LockedManagersOptions {
   readonly reallocate: (draft: Draft) => void;
 }
 
-/** Nodes without a session: those that may return after this manager's start, and those that are down. */
+/** Stores the state of nodes without a session: unknown after this manager's start, or down. */
 export class LostNodes implements Disposable {
   readonly #options: LostNodesOptions;
-  /** The timers of nodes that have not returned yet, by node id. */
+  /** The timers of nodes that are down, by node id. */
   readonly #later = new Map<string, Disposable>();
   readonly #lost = new Set<string>();
 
@@ -38,22 +39,19 @@ export class LostNodes implements Disposable {
     return this.#lost;
   }
 
-  /** Begins without any sessions, as a new manager does. Each node that is not down gets `graceMs` to return. */
-  async start(graceMs: number): Promise<void> {
-    const { objects, clock } = this.#options;
+  /** Begins without any sessions, as a new manager does. @returns the nodes that are expected to connect. */
+  async start(): Promise<readonly Node[]> {
+    const { objects } = this.#options;
     const message = `Node moved to "unknown" state due to leadership change in cluster`; // compat:
     const [down, waiting] = [objects.list("node").filter(isDown), objects.list("node").filter((node) => !isDown(node))];
     const unknown = { state: NodeStatus_State.UNKNOWN, message };
     // Each node is a write of its own, since a store accepts only so much at once.
     await Promise.all(waiting.map(({ id }) => objects.write((draft) => setNodeStatus(draft, id, unknown))));
-    for (const { id } of waiting) {
-      const giveUp = () => this.overdue(id, `heartbeat failure for node in "unknown" state`); // compat:
-      this.#later.set(id, clock.after(graceMs, giveUp));
-    }
     for (const { id } of down) {
       this.#lost.add(id);
       this.#orphanLater(id);
     }
+    return waiting;
   }
 
   /** Called when a node's time to return is over. */

@@ -18,18 +18,15 @@ interface TaskStatusesOptions {
   readonly reallocate: (draft: Draft) => void;
 }
 
-interface Update {
-  readonly taskId: string;
-  readonly status: TaskStatus;
-}
+type Update = readonly [taskId: string, status: TaskStatus];
 
 const retryMs = 1000;
 
-/** Stores the nodes' task statuses. Those that arrive during a write go into the next one. */
+/** Stores the nodes' task statuses. Those that arrive during a write go into the next one, one for each task. */
 export class TaskStatuses {
   readonly #options: TaskStatusesOptions;
   readonly #closed: AbortSignal;
-  #pending: readonly Update[] = [];
+  readonly #pending = new Map<string, TaskStatus>();
   #isWriting = false;
 
   constructor(options: TaskStatusesOptions, closed: AbortSignal) {
@@ -49,35 +46,41 @@ export class TaskStatuses {
       if (task.nodeId !== nodeId) {
         throw new ConnectError("cannot update a task assigned to other node", Code.PermissionDenied);
       }
-      updates.push({ taskId, status: allVisible(status) });
+      updates.push([taskId, allVisible(status)]);
     }
-    this.#pending = [...this.#pending, ...updates];
-    if (this.#pending.length === 0 || this.#isWriting) return;
+    this.#merge(updates);
+    if (this.#pending.size === 0 || this.#isWriting) return;
     this.#isWriting = true;
     void this.#write(); // never rejects
   }
 
+  /** A task's state never goes down. Of equal states the later report counts. */
+  #merge(updates: readonly Update[]): void {
+    for (const [taskId, status] of updates) {
+      if (status.state >= (this.#pending.get(taskId)?.state ?? 0)) this.#pending.set(taskId, status);
+    }
+  }
+
   async #write(): Promise<void> {
     const { objects, clock, log, reallocate } = this.#options;
-    while (this.#pending.length > 0 && !this.#closed.aborted) {
-      let updates: readonly Update[] = [];
+    while (this.#pending.size > 0 && !this.#closed.aborted) {
+      const updates: Update[] = [];
       try {
         await objects.write((draft) => {
-          const all = this.#pending;
-          let count = 0;
           let hasEnded = false;
-          for (const { taskId, status } of all) {
+          for (const [taskId, status] of this.#pending) {
             if (draft.isFull) break;
-            count += 1;
+            this.#pending.delete(taskId);
+            updates.push([taskId, status]);
             if (this.#apply(draft, taskId, status)) hasEnded = true;
           }
-          updates = all.slice(0, count);
-          this.#pending = all.slice(count);
           if (hasEnded) reallocate(draft);
         });
       } catch (error) {
         // The nodes have been answered and will not repeat these statuses.
-        this.#pending = [...updates, ...this.#pending];
+        const later = [...this.#pending];
+        this.#pending.clear();
+        this.#merge([...updates, ...later]);
         log.error("cannot store task statuses, trying again", { error });
         await clock.sleep(retryMs, this.#closed).catch(() => {}); // the loop's own end
       }

@@ -19,9 +19,9 @@ import {
 } from "./leader-questions.ts";
 
 /** How long a change made elsewhere may take to arrive here. Reads must show what their user has just changed. */
-const arrivalMs = 3000;
+const arrivalMs = 15_000;
 /** How long to wait for a leader. If one is lost, another is elected within this time. */
-const patienceMs = 10_000;
+const patienceMs = 12_000;
 const againMs = 200;
 
 /** compat: what docker shows without a leader. */

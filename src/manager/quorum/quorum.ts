@@ -24,9 +24,10 @@ import type { NodeCredentials } from "../../swarm/ca/model.ts";
 import type { ManagerPeer } from "../../swarm/remotes.ts";
 import type { Reign, Standing } from "../control/leadership.ts";
 import type { ManagerProtocol } from "../control/server.ts";
+import { alignEtcdLeader, monitorPeers } from "./peer-monitor.ts";
 import { Tunnel, voterSocket } from "./tunnel.ts";
 
-const shareMs = 30_000;
+const shareMs = 60_000;
 /** The longest time for an election. */
 const electionMs = 60_000;
 /** How long a leader may take to hand over before it leaves, even to a manager that has to get a vote first. */
@@ -71,6 +72,8 @@ export interface QuorumOptions {
 interface Shared {
   readonly member: EtcdMember;
   readonly client: EtcdClient;
+  /** A connection of its own, so that the renewal of the lease does not wait behind records. */
+  readonly electionClient: EtcdClient;
   readonly tunnel: Tunnel;
   readonly election: Election;
   readonly scope: Scope;
@@ -173,7 +176,7 @@ export class Quorum implements Standing, AsyncDisposable {
   /** Accepts the connection of another manager to this one's member of etcd. */
   accept(socket: TLSSocket, protocol: ManagerProtocol): void {
     // A member that does not vote yet answers no clients. The caller then tries another manager.
-    const isServed = protocol === "weft-peer" || this.#home?.seat?.isVoter === true;
+    const isServed = protocol === "weft-peer" || this.#isVoter;
     if (this.#shared === undefined || !isServed) socket.destroy();
     else this.#shared.tunnel.accept(socket, protocol);
   }
@@ -215,8 +218,7 @@ export class Quorum implements Standing, AsyncDisposable {
     election.changes.listen(() => this.#note());
     if (home.seat !== undefined) member.run({ state: "existing", token: home.token, members: home.seat.members });
     if (home.seat?.isVoter === false) scope.run("swarm-seat", (signal) => this.#untilVoter(shared, signal));
-    scope.keep("swarm-copy", (signal) => this.#options.store.run(signal));
-    scope.keep("swarm-space", (signal) => keepSpace({ ...this.#options, client }, signal));
+    this.#maintain(shared);
     scope.keep("swarm-election", (signal) => election.run(signal));
   }
 
@@ -275,8 +277,7 @@ export class Quorum implements Standing, AsyncDisposable {
       }
       this.#shared = shared;
       election.changes.listen(() => this.#note());
-      scope.keep("swarm-copy", (until) => store.run(until));
-      scope.keep("swarm-space", (until) => keepSpace({ ...this.#options, client }, until));
+      this.#maintain(shared);
       this.#note();
     });
   }
@@ -353,9 +354,22 @@ export class Quorum implements Standing, AsyncDisposable {
     if (shared !== undefined) await close(shared);
   }
 
+  /** Starts the loops that run while the records are in etcd. */
+  #maintain({ client, electionClient, election, scope }: Shared): void {
+    const peers = { ...this.#options, election, client: electionClient, isVoter: () => this.#isVoter };
+    scope.keep("swarm-copy", (signal) => this.#options.store.run(signal));
+    scope.keep("swarm-space", (signal) => keepSpace({ ...this.#options, client }, signal));
+    scope.keep("swarm-peers", (signal) => monitorPeers(peers, signal));
+    scope.keep("swarm-etcd-leader", (signal) => alignEtcdLeader(peers, signal));
+  }
+
+  get #isVoter(): boolean {
+    return this.#home?.seat?.isVoter === true;
+  }
+
   /** Waits until this host's member votes. From then on it answers everything itself, and no other member is needed. */
-  async #untilVoter({ member, client }: Shared, signal: AbortSignal): Promise<void> {
-    using own = new EtcdClient(() => member.clientSocket);
+  async #untilVoter(shared: Shared, signal: AbortSignal): Promise<void> {
+    using own = new EtcdClient(() => shared.member.clientSocket);
     for (;;) {
       await this.#options.clock.sleep(seatLookMs, signal);
       const status = await own.maintenance.status({}, { signal, timeoutMs: seatCallMs }).catch(() => undefined);
@@ -364,7 +378,7 @@ export class Quorum implements Standing, AsyncDisposable {
       if (status === undefined || status.isLearner || status.leader === 0n) continue;
       await this.#save({ ...this.#home, seat: { ...seat, isVoter: true } });
       this.#options.log.info("this manager votes");
-      return client.reconnect();
+      return reconnect(shared);
     }
   }
 
@@ -380,13 +394,13 @@ export class Quorum implements Standing, AsyncDisposable {
     });
     const addressOf = (id: string) => managers().find((manager) => manager.nodeId === id)?.address;
     const voters = () => managers().map((manager) => manager.address);
-    const tunnel = new Tunnel({ member, nodeId, credentials, addressOf, voters, log });
+    const tunnel = new Tunnel({ member, nodeId, credentials, addressOf, voters, clock, log });
     tunnel.setPeers(this.#peers());
-    const isVoter = () => this.#home?.seat?.isVoter === true;
-    const client = new EtcdClient(() => (isVoter() ? member.clientSocket : member.socketOf(voterSocket)));
-    const isCandidate = () => isVoter() && !this.#hasGivenWay;
-    const election = new Election({ client, name: nodeId, address, isCandidate, clock, log });
-    return { member, client, tunnel, election, scope: new Scope({ clock, log }) };
+    const socketPath = () => (this.#isVoter ? member.clientSocket : member.socketOf(voterSocket));
+    const [client, electionClient] = [new EtcdClient(socketPath), new EtcdClient(socketPath)];
+    const isCandidate = () => this.#isVoter && !this.#hasGivenWay;
+    const election = new Election({ client: electionClient, name: nodeId, address, isCandidate, clock, log });
+    return { member, client, electionClient, tunnel, election, scope: new Scope({ clock, log }) };
   }
 
   #peers(): readonly string[] {
@@ -424,7 +438,7 @@ export class Quorum implements Standing, AsyncDisposable {
     try {
       await this.#save({ token: home.token });
       shared.member.forget();
-      shared.client.reconnect();
+      reconnect(shared);
     } catch (error) {
       this.#options.log.error("cannot store that this manager has no vote", { error });
     }
@@ -465,10 +479,16 @@ async function elected(election: Election, name: string, signal: AbortSignal): P
   }
 }
 
-async function close({ scope, tunnel, client, member }: Shared): Promise<void> {
+function reconnect({ client, electionClient }: Shared): void {
+  client.reconnect();
+  electionClient.reconnect();
+}
+
+async function close({ scope, tunnel, client, electionClient, member }: Shared): Promise<void> {
   // The election ends first, and gives up the lead while etcd still answers.
   await scope[Symbol.asyncDispose]();
   client[Symbol.dispose]();
+  electionClient[Symbol.dispose]();
   await member[Symbol.asyncDispose]();
   tunnel[Symbol.dispose]();
 }

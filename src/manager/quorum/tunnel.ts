@@ -1,6 +1,7 @@
 import { rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { endWhenSilent } from "../../kernel/mod.ts";
 import type { EtcdMember } from "../../store/etcd/mod.ts";
@@ -11,6 +12,9 @@ import type { ManagerProtocol } from "../control/server.ts";
 /** The socket through which a member's client reaches a voter on another host. */
 export const voterSocket = "voter";
 
+/** etcd 3.4 repeats a forwarded request without a pause if its connection fails, so it learns of that a little later. */
+const failureDelayMs = 100;
+
 export interface TunnelOptions {
   readonly member: EtcdMember;
   readonly nodeId: string;
@@ -19,6 +23,7 @@ export interface TunnelOptions {
   readonly addressOf: (nodeId: string) => string | undefined;
   /** The nodes that may have a voter, the most likely first. */
   readonly voters: () => readonly string[];
+  readonly clock: Clock;
   readonly log: Log;
 }
 
@@ -90,10 +95,11 @@ export class Tunnel implements Disposable {
       from.setNoDelay(true);
       from.pipe(to);
       // When one end breaks, both are closed. etcd connects again by itself.
-      from.on("error", () => to.destroy());
-      from.on("close", () => {
+      from.on("error", () => {});
+      from.on("close", (hadError) => {
         this.#sockets.delete(from);
-        to.destroy();
+        if (hadError) this.#options.clock.after(failureDelayMs, () => to.destroy());
+        else to.destroy();
       });
     }
   }

@@ -11,6 +11,8 @@ import type { ManagerConnection } from "../../swarm/connection.ts";
 import { withoutFormerRoutes } from "../../swarm/former-routes.ts";
 import { advertisedHeader, leavingHeader, returningHeader, routesHeader, sharedHeader } from "../../swarm/headers.ts";
 import { hostOf } from "../../swarm/host-of.ts";
+import type { HostProbe } from "../../swarm/host-probe.ts";
+import { ManagerWatch } from "../../swarm/manager-watch.ts";
 import type { ManagerPeer, Remotes } from "../../swarm/remotes.ts";
 import {
   type AssignmentsMessage,
@@ -29,11 +31,9 @@ import {
 import { type Answerer, answerQuestions } from "../questions/answer-questions.ts";
 import type { TaskLogs } from "../tasks/mod.ts";
 import { HeartbeatSender } from "./heartbeat-sender.ts";
-import { ManagerWatch, type ManagerWatchOptions } from "./manager-watch.ts";
+import { ResponseTimeout } from "./response-timeout.ts";
 
 // Reference: swarm-control-plane 8.1.
-const firstMessageMs = 5000;
-const callTimeoutMs = 5000;
 const backoffStepMs = 100;
 /**
  * The longest pause before another attempt. Other engines wait up to 8 s, and a restarted manager would have given up
@@ -65,7 +65,7 @@ export interface AgentOptions {
   /** Answers a manager's questions about this node. Without it the node does not listen for them. */
   readonly answer?: Answerer;
   /** Checks whether a manager's host is lost, and reports it. Undefined if nobody needs to know. */
-  readonly managerHosts?: Pick<ManagerWatchOptions, "probe"> & { readonly onChange: (gone: readonly string[]) => void };
+  readonly managerHosts?: { readonly probe: HostProbe; readonly onChange: (gone: readonly string[]) => void };
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -80,6 +80,7 @@ export class Agent {
   readonly #statuses = new Map<string, TaskStatus>();
   readonly #statusWakeup = new Wakeup();
   readonly #descriptionWakeup = new Wakeup();
+  readonly #timeout: ResponseTimeout;
   #sessionId = "";
   #backoffMs = 0;
   #registered = Promise.withResolvers<Transport>();
@@ -98,6 +99,7 @@ export class Agent {
   constructor(options: AgentOptions) {
     this.#options = options;
     this.#aloneSince = options.clock.now();
+    this.#timeout = new ResponseTimeout(options.clock);
   }
 
   /** For how long no manager has answered; 0 while one does. */
@@ -135,7 +137,8 @@ export class Agent {
 
   #openWatch({ managerHosts, clock, log }: AgentOptions): ManagerWatch | undefined {
     if (managerHosts === undefined) return undefined;
-    const { probe, onChange } = managerHosts;
+    const { onChange } = managerHosts;
+    const probe = async (host: string, signal: AbortSignal) => (await managerHosts.probe(host, signal)) !== "silent";
     const onGone = (host: string) => {
       log.info("a manager's host does not answer", { host });
       onChange(watch.gone);
@@ -242,10 +245,14 @@ export class Agent {
     const until = anySignal(signal, ended.signal);
     const loops: Promise<void>[] = [];
     const isRegistered = () => loops.length > 0;
+    let timeout = this.#timeout.start(0, () => ended.abort(new Error("session initiation timed out")));
+    const expectHeartbeat = (afterMs: number) => {
+      timeout[Symbol.dispose]();
+      timeout = this.#timeout.start(afterMs, () => ended.abort(new Error("the manager does not answer heartbeats")));
+    };
     try {
       const client = createClient(Dispatcher, connection.transport);
       const description = describe();
-      const firstMessage = clock.after(firstMessageMs, () => ended.abort(new Error("session initiation timed out")));
       const headers = { [advertisedHeader]: this.#options.advertiseAddress };
       const messages = client.session({ description, sessionId: this.#sessionId }, { signal: until, headers });
       const streaming = (async () => {
@@ -254,7 +261,7 @@ export class Agent {
           if (!isRegistered()) remotes.observe(peer, "good");
           listener.onSession(message);
           if (isRegistered()) continue;
-          firstMessage[Symbol.dispose]();
+          expectHeartbeat(0);
           this.#sessionId = message.sessionId;
           this.#backoffMs = 0;
           this.lastError = undefined;
@@ -262,7 +269,10 @@ export class Agent {
           this.#aloneSince = undefined;
           this.#registered.resolve(connection.transport);
           const worker = new SessionLoops(connection.transport, message.sessionId, this.#options);
-          const onHeartbeat = (periodMs: number) => this.#watch?.heard(hostOf(peer.address), periodMs);
+          const onHeartbeat = (periodMs: number) => {
+            expectHeartbeat(periodMs);
+            this.#watch?.heard(hostOf(peer.address), periodMs);
+          };
           loops.push(worker.heartbeats(onHeartbeat, until), worker.assignments(until), worker.logSubscriptions(until));
           const { answer, log } = this.#options;
           if (answer !== undefined) loops.push(answerQuestions(connection.transport, { answer, log }, until));
@@ -279,12 +289,12 @@ export class Agent {
         throw new Error("the manager closed the session");
       })();
       const failure = await streaming.catch((error: unknown) => (ended.signal.aborted ? ended.signal.reason : error));
-      firstMessage[Symbol.dispose]();
       ended.abort(failure);
       await Promise.allSettled(loops);
       if (isForgotten(failure)) this.#sessionId = "";
       throw failure;
     } finally {
+      timeout[Symbol.dispose]();
       // Whoever waits for a registration now waits for the next one. Nobody must get this one any more.
       this.#transport = undefined;
       this.#aloneSince ??= clock.now();
@@ -301,7 +311,7 @@ export class Agent {
     for (;;) {
       const updates = [...this.#statuses].slice(0, maxStatusesPerCall).map(([taskId, status]) => ({ taskId, status }));
       if (updates.length > 0) {
-        await client.updateTaskStatus({ sessionId, updates }, { signal, timeoutMs: callTimeoutMs });
+        await client.updateTaskStatus({ sessionId, updates }, { signal });
       }
       for (const { taskId, status } of updates) {
         if (this.#statuses.get(taskId) === status) this.#statuses.delete(taskId);
@@ -338,7 +348,7 @@ class SessionLoops {
     const { clock } = this.#options;
     const sender = new HeartbeatSender({ transport: this.#transport, sessionId: this.#sessionId, clock }, signal);
     for (;;) {
-      const { period } = await sender.send(callTimeoutMs);
+      const { period } = await sender.send();
       const periodMs = Math.max(shortestPeriodMs, period === undefined ? 0 : durationMs(period));
       onHeartbeat(periodMs);
       await clock.sleep(periodMs, signal);

@@ -27,7 +27,7 @@ test("heartbeats share a stream, which is replaced after a minute", async ({ sig
     });
   const sender = senderTo(routes, signal, { ...systemClock, now: () => now });
   const periods: unknown[] = [];
-  for (now of [0, 500, 1000, 61_000, 61_500]) periods.push((await sender.send(timeoutMs)).period?.seconds);
+  for (now of [0, 500, 1000, 61_000, 61_500]) periods.push((await sender.send()).period?.seconds);
   assert.deepEqual(periods, [1n, 2n, 3n, 4n, 5n]);
   assert.deepEqual(received, ["s in 1", "s in 1", "s in 1", "s in 2", "s in 2"]);
 });
@@ -39,12 +39,12 @@ test("a manager that does not serve the stream gets calls, and its refusals arri
     return {};
   };
   const sender = senderTo((router) => router.service(Dispatcher, { heartbeat }), signal);
-  await sender.send(timeoutMs);
-  await sender.send(timeoutMs);
-  await assert.rejects(sender.send(timeoutMs), { code: Code.NotFound });
+  await sender.send();
+  await sender.send();
+  await assert.rejects(sender.send(), { code: Code.NotFound });
 });
 
-test("a refusal in the stream keeps its code, and silence ends in a timeout", async ({ signal }) => {
+test("a refusal in the stream keeps its code, and a heartbeat without a response ends with its session", async ({ signal }) => {
   const after = (end: (signal: AbortSignal) => Promise<void>) => (router: ConnectRouter) =>
     router.service(Heartbeats, {
       async *exchange(_requests, context) {
@@ -56,13 +56,16 @@ test("a refusal in the stream keeps its code, and silence ends in a timeout", as
     after(() => Promise.reject(new ConnectError("node not registered", Code.NotFound))),
     signal,
   );
-  await refusing.send(timeoutMs);
-  await assert.rejects(refusing.send(timeoutMs), { code: Code.NotFound });
+  await refusing.send();
+  await assert.rejects(refusing.send(), { code: Code.NotFound });
 
+  const session = new AbortController();
   const silent = senderTo(
     after((cancelled) => systemClock.sleep(timeoutMs, cancelled)),
-    signal,
+    session.signal,
   );
-  await silent.send(timeoutMs);
-  await assert.rejects(silent.send(10), /a heartbeat timed out/);
+  await silent.send();
+  const unanswered = silent.send();
+  session.abort(new Error("the session has ended"));
+  await assert.rejects(unanswered, /the session has ended/);
 });

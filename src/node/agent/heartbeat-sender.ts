@@ -27,11 +27,11 @@ export class HeartbeatSender {
     this.#signal = signal;
   }
 
-  /** Rejects if the manager refuses the heartbeat, or does not respond within `timeoutMs`. */
-  async send(timeoutMs: number): Promise<HeartbeatResponse> {
+  /** Rejects if the manager refuses the heartbeat, or the session ends. */
+  async send(): Promise<HeartbeatResponse> {
     const { transport, sessionId, clock } = this.#options;
     if (this.#stream === "unsupported") {
-      return createClient(Dispatcher, transport).heartbeat({ sessionId }, { signal: this.#signal, timeoutMs });
+      return createClient(Dispatcher, transport).heartbeat({ sessionId }, { signal: this.#signal });
     }
     if (this.#stream !== "none" && clock.now() - this.#stream.openedAt > streamLifetimeMs) {
       this.#stream.cancel(new Error("the stream of heartbeats is replaced"));
@@ -40,7 +40,6 @@ export class HeartbeatSender {
     const isFirst = this.#stream === "none";
     const stream = this.#stream === "none" ? new HeartbeatStream(this.#options, this.#signal) : this.#stream;
     this.#stream = stream;
-    using _timeout = clock.after(timeoutMs, () => stream.cancel(new Error("a heartbeat timed out")));
     try {
       return await stream.exchange();
     } catch (error) {
@@ -49,7 +48,7 @@ export class HeartbeatSender {
       // A manager may refuse an unknown stream by a status or by a reset. Any other error recurs in the call.
       stream.cancel(error);
       this.#stream = "unsupported";
-      return await this.send(timeoutMs);
+      return await this.send();
     }
   }
 }

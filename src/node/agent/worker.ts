@@ -4,6 +4,7 @@ import { anySignal, KeyedMutex, withSignal } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { type Cidr, familyOf, parseCidr, tryParseCidr } from "../../base/ip.ts";
+import { afterRunningFor } from "../../base/running-time.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import type { NodeNetworks, SwarmNetwork } from "../../network/mod.ts";
 import { decodeNetwork } from "../../swarm/state/network-codec.ts";
@@ -15,6 +16,7 @@ import {
   AssignmentsMessage_Type,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import {
+  type Network,
   type NetworkAttachment,
   NetworkAttachmentSchema,
   type Node,
@@ -40,6 +42,8 @@ const waiting: Progress = { kind: "waiting" };
 const retryMs = 1000;
 /** How long a task waits for this node's address on its networks (reference: swarm-control-plane 8.4). */
 const attachmentWaitMs = 30_000;
+/** How long it waits if the addresses are there, and only this node is slow in setting up ingress. */
+const ingressWaitMs = 300_000;
 
 export interface WorkerOptions extends ClaimsOptions {
   readonly networks: () => Pick<NodeNetworks, "installSwarmNetwork" | "removeSwarmNetwork" | "setIngress">;
@@ -93,7 +97,13 @@ export class Worker {
    * @throws {EngineError} if this node gets no address on one of them in time.
    */
   async ensureNetworks(task: Task, signal: AbortSignal): Promise<void> {
-    const until = anySignal(signal, this.#options.clock.timeout(attachmentWaitMs));
+    const { clock } = this.#options;
+    const timeout = new AbortController();
+    const until = anySignal(signal, timeout.signal);
+    using _forIngress = clock.after(ingressWaitMs, () => timeout.abort());
+    using _forAddresses = afterRunningFor(clock, attachmentWaitMs, () => {
+      if (task.networks.some(({ network }) => this.#lacksAddressOn(network))) timeout.abort();
+    });
     for (;;) {
       const changed = this.#changed.promise;
       if (await this.#installAll(task, signal)) return;
@@ -201,6 +211,11 @@ export class Worker {
         error instanceof EngineError ? error : new EngineError("internal", messageOf(error), { cause: error });
       this.#finish(task, { state: TaskState.REJECTED, message: "preparing", err: reason.message }, reason);
     }
+  }
+
+  #lacksAddressOn(network: Network | undefined): boolean {
+    if (network === undefined || isPredefined(network) || !isOverlay(network)) return false;
+    return this.#node?.attachments.some((attachment) => attachment.network?.id === network.id) !== true;
   }
 
   /** Installs the task's networks. False until this node has its address on all of them (T16). */

@@ -15,7 +15,7 @@ import {
 } from "../../wire/gen/etcd_pb.ts";
 
 /** With this header a call fails at once if the members have no leader, instead of waiting for one. */
-export const onlyWithLeader = { hasleader: "true" } as const;
+const onlyWithLeader = { hasleader: "true" } as const;
 const entriesPerPage = 1000n;
 
 /** A client of the etcd member behind a unix socket. It connects again if the connection breaks. */
@@ -83,6 +83,21 @@ export class EtcdClient implements Disposable {
       throw new ConnectError("etcd closed the watch", Code.Unavailable);
     } finally {
       over.resolve();
+    }
+  }
+
+  /** Renews a lease once. @returns the number of seconds that are left; 0 if the lease is over. */
+  async renewLease(ID: bigint, options: { readonly signal: AbortSignal; readonly timeoutMs: number }): Promise<bigint> {
+    const done = Promise.withResolvers<void>();
+    async function* requests() {
+      yield { ID };
+      await done.promise;
+    }
+    try {
+      for await (const { TTL } of this.lease.leaseKeepAlive(requests(), options)) return TTL;
+      throw new ConnectError("etcd closed the renewal of a lease", Code.Unavailable);
+    } finally {
+      done.resolve();
     }
   }
 

@@ -1,14 +1,20 @@
-import { Hub } from "../../base/async.ts";
+import { anySignal, Hub } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { Event_EventType, type KeyValue } from "../../wire/gen/etcd_pb.ts";
-import { decode, type EtcdClient, encode, isCreatedBy, onlyWithLeader } from "./client.ts";
+import { decode, type EtcdClient, encode, isCreatedBy } from "./client.ts";
+import { hedged } from "./hedged.ts";
 
-/** After this time without a sign of life from the leader, another host may be elected. */
-const leaseMs = 4000;
-const renewMs = 800;
-const answerMs = 1500;
-const againMs = 250;
+/**
+ * How long a host may be slow or frozen and stay the leader. A host that is gone loses its lease much earlier, by
+ * `evict`. docs/managers.md states the resulting time.
+ */
+const leaseMs = 30_000;
+const renewMs = 2000;
+/** A lease that was renewed so recently has a living owner. */
+const freshSeconds = 3n;
+const revokeTimeoutMs = 1500;
+const retryMs = 250;
 
 const prefix = "managers/";
 export const leaderKey = `${prefix}leader`;
@@ -31,19 +37,27 @@ export interface ElectionOptions {
   readonly log: Log;
 }
 
+interface Lease {
+  readonly id: bigint;
+  /** Aborts when this host has given the lease up. */
+  readonly ended: AbortController;
+}
+
 /**
- * Knows from etcd who leads, and who is alive, and lets this host take part. If a leader cannot renew its lease, it
- * stops leading by its own clock, before another host can be elected.
+ * Knows from etcd who leads, and who is alive, and lets this host take part. A leader stays one as long as its lease
+ * exists, whatever calls fail meanwhile. No clock decides who may write: each write compares the leader's key.
  */
 export class Election {
   readonly changes = new Hub<void>();
   readonly #options: ElectionOptions;
+  /** The election's entries as they were last read, by key. */
+  #entries = new Map<string, KeyValue>();
+  #lease: Lease | undefined;
+  /** Runs out if no lease is granted or renewed for as long as one lasts. Undefined from then on. */
+  #validity: Disposable | undefined;
+  #isCutOff = false;
   #leader: Elected | undefined;
   #alive: ReadonlyMap<string, string> = new Map();
-  /** Whether the current leader was read since the last connection to etcd. */
-  #hasLooked = false;
-  #lease = 0n;
-  #renewedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: ElectionOptions) {
     this.#options = options;
@@ -61,130 +75,147 @@ export class Election {
 
   /** Takes part in the election until `signal` aborts. Then this host gives up its place at once. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#options;
-    while (!signal.aborted) {
-      const round = new AbortController();
-      this.#hasLooked = false;
-      const until = AbortSignal.any([signal, round.signal]);
-      try {
-        await this.#takePart();
-        const parts = [this.#renew(until), this.#follow(until)];
-        try {
-          await Promise.race(parts);
-        } finally {
-          round.abort(new Error("another part ended"));
-          await Promise.allSettled(parts);
-        }
-      } catch (error) {
-        if (!signal.aborted) log.debug("no part in the election now", { error });
-      }
-      // A leader elsewhere stays known here while this host connects again.
-      const isElsewhere = this.#leader !== undefined && this.#leader.name !== this.#options.name;
-      if (signal.aborted || !this.#hasLooked || !isElsewhere) this.#see(undefined, new Map());
-      if (!signal.aborted) await clock.sleep(againMs, signal).catch(() => {}); // ended
-    }
-    await this.#revoke(this.#lease);
+    await Promise.all([
+      this.#repeat(() => this.#holdLease(signal), signal),
+      this.#repeat(() => this.#follow(signal), signal),
+    ]);
+    this.#invalidate();
+    await this.#revokeOwn();
   }
 
   /** Lets another host lead. This one stays a candidate. */
   async resign(): Promise<void> {
-    if (this.#leader?.name === this.#options.name) await this.#revoke(this.#lease);
+    if (this.#leader?.name === this.#options.name) await this.#revokeOwn();
   }
 
-  async #takePart(): Promise<void> {
-    const { client, name, address, clock } = this.#options;
-    const at = clock.now();
-    const { ID } = await client.lease.leaseGrant({ TTL: BigInt(leaseMs / 1000) }, { timeoutMs: answerMs });
-    this.#lease = ID;
-    this.#renewedAt = at;
-    const value = { key: encode(`${alivePrefix}${name}`), value: encode(address), lease: ID };
-    await client.kv.txn({ success: [{ request: { case: "requestPut", value } }] }, { timeoutMs: answerMs });
-  }
-
-  async #renew(signal: AbortSignal): Promise<void> {
-    const { client, clock } = this.#options;
-    let isLate = false;
-    for (;;) {
-      // While etcd elects a leader among its own members, the lease cannot be renewed for a second or two.
-      await clock.sleep(isLate ? againMs : renewMs, signal);
-      const at = clock.now();
-      // This is checked before renewing, because the process may have been stopped for a while.
-      if (at - this.#renewedAt >= leaseMs) throw new Error("the lease could not be renewed in time");
-      const left = await this.#renewOnce(client, signal).catch(() => undefined);
-      if (left === 0n) throw new Error("the lease is over");
-      isLate = left === undefined;
-      if (!isLate) this.#renewedAt = at;
-    }
+  /** While this host is known to be cut off from the majority, it knows no leader. */
+  setCutOff(isCutOff: boolean): void {
+    if (isCutOff === this.#isCutOff) return;
+    this.#isCutOff = isCutOff;
+    this.#publish();
   }
 
   /**
-   * Renews the lease once.
-   * @returns the number of seconds that are left; 0 if the lease is over.
+   * Ends the leases of a host that seems to be gone, and with them its lead. A lease that is still renewed stays,
+   * because then only this host cannot reach its owner.
    */
-  async #renewOnce(client: EtcdClient, signal: AbortSignal): Promise<bigint> {
-    const done = Promise.withResolvers<void>();
-    const ID = this.#lease;
-    async function* requests() {
-      yield { ID };
-      await done.promise;
+  async evict(name: string, signal: AbortSignal): Promise<void> {
+    const { client, clock, log } = this.#options;
+    const leader = this.#entries.get(leaderKey);
+    const owned = [this.#entries.get(`${alivePrefix}${name}`), decode(leader?.value) === name ? leader : undefined];
+    for (const ID of new Set(owned.flatMap((entry) => entry?.lease ?? []))) {
+      const { TTL, grantedTTL } = await hedged(clock, (call) => client.lease.leaseTimeToLive({ ID }, call), signal);
+      // A new leader of etcd extends all leases beyond their granted time. The next renewal undoes that.
+      if (TTL < 0n || (TTL < grantedTTL && TTL >= grantedTTL - freshSeconds)) continue;
+      log.info("a manager is gone", { node: name });
+      await hedged(clock, (call) => client.lease.leaseRevoke({ ID }, call), signal);
     }
-    try {
-      for await (const { TTL } of client.lease.leaseKeepAlive(requests(), { signal, timeoutMs: answerMs })) return TTL;
-      throw new Error("no answer");
-    } finally {
-      done.resolve();
+  }
+
+  async #repeat(work: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    while (!signal.aborted) {
+      await work().catch((error: unknown) => {
+        if (!signal.aborted) log.debug("no part in the election now", { error });
+      });
+      await clock.sleep(retryMs, signal).catch(() => {}); // ended
     }
+  }
+
+  /** Gets a lease and renews it until it is over. */
+  async #holdLease(signal: AbortSignal): Promise<void> {
+    const { client, name, address, clock } = this.#options;
+    const TTL = BigInt(leaseMs / 1000);
+    const { ID } = await hedged(clock, (call) => client.lease.leaseGrant({ TTL }, call), signal);
+    const ended = new AbortController();
+    const until = anySignal(signal, ended.signal);
+    this.#lease = { id: ID, ended };
+    this.#validate();
+    const value = { key: encode(`${alivePrefix}${name}`), value: encode(address), lease: ID };
+    await hedged(
+      clock,
+      (call) => client.kv.txn({ success: [{ request: { case: "requestPut", value } }] }, call),
+      until,
+    );
+    for (;;) {
+      await clock.sleep(renewMs, until);
+      if ((await hedged(clock, (call) => client.renewLease(ID, call), until)) <= 0n) break;
+      this.#validate();
+    }
+    this.#lease = undefined;
+    this.#publish();
+  }
+
+  #validate(): void {
+    const wasValid = this.#validity !== undefined;
+    this.#validity?.[Symbol.dispose]();
+    this.#validity = this.#options.clock.after(leaseMs, () => this.#invalidate());
+    if (!wasValid) this.#publish();
+  }
+
+  #invalidate(): void {
+    this.#validity?.[Symbol.dispose]();
+    this.#validity = undefined;
+    this.#publish();
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    const { client } = this.#options;
-    const { revision, entries } = await client.list(prefix, { signal, timeoutMs: answerMs });
-    this.#hasLooked = true;
-    const known = new Map(entries.map((entry) => [decode(entry.key), entry]));
-    await this.#heed(known, signal);
+    const { client, clock } = this.#options;
+    const { revision, entries } = await hedged(clock, (call) => client.list(prefix, call), signal);
+    this.#entries = new Map(entries.map((entry) => [decode(entry.key), entry]));
+    await this.#heed(signal);
     for await (const events of client.watch(prefix, revision + 1n, signal)) {
       for (const { type, kv } of events) {
-        if (kv === undefined || type === Event_EventType.DELETE) known.delete(decode(kv?.key));
-        else known.set(decode(kv.key), kv);
+        if (kv === undefined || type === Event_EventType.DELETE) this.#entries.delete(decode(kv?.key));
+        else this.#entries.set(decode(kv.key), kv);
       }
-      await this.#heed(known, signal);
+      await this.#heed(signal);
     }
   }
 
-  /** Acts on the election's entries, given by their keys. */
-  async #heed(entries: ReadonlyMap<string, KeyValue>, signal: AbortSignal): Promise<void> {
-    const alive = new Map<string, string>();
-    for (const [key, { value }] of entries) {
-      if (key.startsWith(alivePrefix)) alive.set(key.slice(alivePrefix.length), decode(value));
-    }
-    const entry = entries.get(leaderKey);
-    const leader = entry && { name: decode(entry.value), term: entry.createRevision };
-    // Nobody renews the lease of an earlier round or process. A term by it would end within seconds.
-    const isOutlived = leader?.name === this.#options.name && entry?.lease !== this.#lease;
-    this.#see(isOutlived ? undefined : leader, alive);
+  /** Acts on the election's entries. */
+  async #heed(signal: AbortSignal): Promise<void> {
+    const { client, clock } = this.#options;
+    this.#publish();
+    const entry = this.#entries.get(leaderKey);
     if (entry === undefined) await this.#stand(signal);
-    else if (isOutlived) await this.#revoke(entry.lease);
+    else if (this.#isOutlived(entry)) {
+      await hedged(clock, (call) => client.lease.leaseRevoke({ ID: entry.lease }, call), signal);
+    }
+  }
+
+  /** Whether this host leads by an earlier lease, of this process or another. Nobody renews that one. */
+  #isOutlived({ value, lease }: KeyValue): boolean {
+    return decode(value) === this.#options.name && lease !== this.#lease?.id;
   }
 
   /** Tries to become the leader. The watch tells who has won. */
   async #stand(signal: AbortSignal): Promise<void> {
-    const { client, name, isCandidate } = this.#options;
-    if (!isCandidate()) return;
-    const value = { key: encode(leaderKey), value: encode(name), lease: this.#lease };
-    await client.kv.txn(
-      { compare: [isCreatedBy(leaderKey, 0n)], success: [{ request: { case: "requestPut", value } }] },
-      { signal, timeoutMs: answerMs, headers: onlyWithLeader },
-    );
+    const { client, name, isCandidate, clock } = this.#options;
+    if (this.#lease === undefined || !isCandidate()) return;
+    const value = { key: encode(leaderKey), value: encode(name), lease: this.#lease.id };
+    const success = [{ request: { case: "requestPut" as const, value } }];
+    await hedged(clock, (call) => client.kv.txn({ compare: [isCreatedBy(leaderKey, 0n)], success }, call), signal);
   }
 
-  /** Ends a lease now. If that fails, it runs out by itself. */
-  async #revoke(ID: bigint): Promise<void> {
-    if (ID !== 0n) await this.#options.client.lease.leaseRevoke({ ID }, { timeoutMs: answerMs }).catch(() => {});
+  /** Ends this host's lease now. If that fails, it runs out or another host ends it. */
+  async #revokeOwn(): Promise<void> {
+    const lease = this.#lease;
+    if (lease === undefined) return;
+    this.#lease = undefined;
+    await this.#options.client.lease.leaseRevoke({ ID: lease.id }, { timeoutMs: revokeTimeoutMs }).catch(() => {});
+    lease.ended.abort(new Error("the lease was given up"));
   }
 
-  #see(leader: Elected | undefined, alive: ReadonlyMap<string, string>): void {
-    this.#leader = leader;
-    this.#alive = alive;
+  #publish(): void {
+    const entries = this.#validity === undefined || this.#isCutOff ? new Map<string, KeyValue>() : this.#entries;
+    const entry = entries.get(leaderKey);
+    this.#leader =
+      entry === undefined || this.#isOutlived(entry)
+        ? undefined
+        : { name: decode(entry.value), term: entry.createRevision };
+    const alive = [...entries].filter(([key]) => key.startsWith(alivePrefix));
+    this.#alive = new Map(alive.map(([key, { value }]) => [key.slice(alivePrefix.length), decode(value)]));
     this.changes.emit();
   }
 }

@@ -12,6 +12,7 @@ import { checkEtcd } from "./program.ts";
 import { checkUpgrade } from "./upgrade.ts";
 
 const readyMs = 60_000;
+const statusMs = 10_000;
 const lookMs = 50;
 const endMs = 10_000;
 const restartMs = 500;
@@ -117,7 +118,7 @@ export class EtcdMember implements AsyncDisposable {
     const until = this.#options.clock.now() + readyMs;
     while (this.#options.clock.now() < until) {
       try {
-        await client.maintenance.status({}, { signal, timeoutMs: 1000 });
+        await client.maintenance.status({}, { signal, timeoutMs: statusMs });
         return;
       } catch {
         await this.#options.clock.sleep(lookMs, signal);
@@ -257,6 +258,10 @@ function flagsOf(
     // etcd's own check is not needed, because manager/quorum/seats.ts looks which members are alive before it changes
     // them.
     "--strict-reconfig-check=false",
+    // A member sends nothing while it syncs its disk or waits for the processor. With the default of 1 s, the members
+    // of a busy swarm elect one leader after another. A lost leader is replaced after one to two of these timeouts.
+    "--election-timeout=4000",
+    "--heartbeat-interval=250",
     "--pre-vote",
     "--logger=zap",
     "--log-level=warn",

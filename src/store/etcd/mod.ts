@@ -2,7 +2,7 @@
  * The store that several hosts share: etcd's members as child processes, the election of a leader among them, and
  * records that all can read and the leader writes. Connections between hosts are carried by whoever opens a member.
  */
-export { EtcdClient } from "./client.ts";
+export { EtcdClient, encode } from "./client.ts";
 export { type Elected, Election, leaderKey } from "./election.ts";
 export { type EtcdCluster, EtcdMember } from "./member.ts";
 export { checkEtcd, mayJoin } from "./program.ts";

@@ -6,12 +6,11 @@ import type { Log } from "../../base/log.ts";
 import { type Event, Event_EventType, type KeyValue, type TxnResponse } from "../../wire/gen/etcd_pb.ts";
 import type { Change, Entry, Store, StoreEvent } from "../store.ts";
 import { decode, type EtcdClient, encode, hasValue, isCreatedBy } from "./client.ts";
+import { hedged } from "./hedged.ts";
 
-const tryMs = 1500;
-const retryMs = 100;
-/** How long a write waits for a majority of the managers. */
-const patienceMs = 6000;
-const reconnectMs = 200;
+/** How long a write waits for managers that are slow. It fails as soon as this host no longer leads. */
+const writeTimeoutMs = 60_000;
+const reconnectMs = 500;
 const readMs = 30_000;
 /** The limits for one transaction when all records are copied into etcd. */
 const copyBytes = 1 << 20;
@@ -67,6 +66,8 @@ export class SharedStore implements Store {
   #home: Home = { kind: "here" };
   /** The revision of etcd up to which the copy is complete. */
   #copied = 0n;
+  /** Cancels the write in progress. */
+  #writing: AbortController | undefined;
 
   constructor(options: SharedStoreOptions) {
     this.#options = options;
@@ -122,10 +123,8 @@ export class SharedStore implements Store {
   async lead(term: bigint, signal: AbortSignal): Promise<void> {
     const home = this.#home;
     if (home.kind === "here") throw new EngineError("internal", "nothing is shared yet");
-    const { kvs } = await home.client.kv.range(
-      { key: encode(this.#options.versionKey) },
-      { signal, timeoutMs: readMs },
-    );
+    const { versionKey, clock } = this.#options;
+    const { kvs } = await hedged(clock, (call) => home.client.kv.range({ key: encode(versionKey) }, call), signal);
     await withSignal(this.#arrived(kvs[0]?.modRevision ?? 1n), signal);
     this.#home = { ...home, term };
   }
@@ -133,6 +132,7 @@ export class SharedStore implements Store {
   /** From now on writes fail, including those in progress. */
   resign(): void {
     if (this.#home.kind === "etcd") this.#home = { ...this.#home, term: undefined };
+    this.#writing?.abort();
     for (const waiting of this.#waiting) {
       if (!waiting.isOfLeader) continue;
       this.#waiting.delete(waiting);
@@ -181,11 +181,17 @@ export class SharedStore implements Store {
   /** Keeps the copy here complete until `signal` aborts, or until the records are moved back to this host. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
+    let isCompared = false;
     while (!signal.aborted && this.#home.kind === "etcd") {
+      const { client } = this.#home;
       try {
-        await this.#copyChanges(this.#home.client, signal);
+        if (!isCompared) await this.#copyAll(client, signal);
+        isCompared = true;
+        await this.#copyChanges(client, signal);
       } catch (error) {
         if (signal.aborted) return;
+        // A watch that etcd's election has ended goes on where it was. Reading all again would add to the load.
+        isCompared &&= error instanceof ConnectError && error.code === Code.Unavailable;
         log.debug("the copy of the swarm's state waits for etcd", { error });
         await clock.sleep(reconnectMs, signal).catch(() => {}); // ended
       }
@@ -197,7 +203,7 @@ export class SharedStore implements Store {
     await withSignal(this.#arrived(1n, false), signal);
   }
 
-  async #copyChanges(client: EtcdClient, signal: AbortSignal): Promise<void> {
+  async #copyAll(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { prefix, local, ownKey } = this.#options;
     // Everything is read, because changes from before the watch may be compacted. This also corrects the copy after a
     // fault.
@@ -214,7 +220,10 @@ export class SharedStore implements Store {
     for (const [key, value] of shared) changes.push({ kind: "put", key, value });
     if (changes.length > 0) await this.#copy(changes);
     this.#arrive(revision);
-    for await (const events of client.watch(prefix, revision + 1n, signal)) {
+  }
+
+  async #copyChanges(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    for await (const events of client.watch(this.#options.prefix, this.#copied + 1n, signal)) {
       // A member that has caught up may report a change again.
       const fresh = events.filter(({ kv }) => (kv?.modRevision ?? 0n) > this.#copied);
       if (fresh.length === 0) continue;
@@ -266,22 +275,19 @@ export class SharedStore implements Store {
         request: { case: "requestRange" as const, value: { key: encode(key) } },
       })),
     };
-    const until = clock.now() + patienceMs;
-    for (;;) {
-      const response = await client.kv.txn(request, { timeoutMs: tryMs }).catch(ConnectError.from);
-      if (!(response instanceof ConnectError)) {
-        if (response.succeeded) return response.header?.revision ?? 0n;
-        const [leader, found] = valuesIn(response);
-        const isDone = found !== undefined && Buffer.from(found.value).equals(version.value);
-        if (leader?.createRevision === term && isDone) return found.modRevision;
-        throw this.#options.refusal();
-      }
-      if (response.code === Code.ResourceExhausted || response.code === Code.InvalidArgument) {
-        throw new EngineError("exhausted", `the managers' store refuses the change: ${response.rawMessage}`);
-      }
-      if (clock.now() > until || !this.#isLeading(term)) throw this.#options.refusal(response);
-      await clock.sleep(retryMs, new AbortController().signal);
-    }
+    if (!this.#isLeading(term)) throw this.#options.unwritten();
+    const writing = new AbortController();
+    this.#writing = writing;
+    using _timeout = clock.after(writeTimeoutMs, () => writing.abort());
+    const response = await hedged(clock, (call) => client.kv.txn(request, call), writing.signal).catch((error) => {
+      if (!(error instanceof ConnectError)) throw this.#options.refusal(error);
+      throw new EngineError("exhausted", `the managers' store refuses the change: ${error.rawMessage}`);
+    });
+    if (response.succeeded) return response.header?.revision ?? 0n;
+    const [leader, found] = valuesIn(response);
+    const isDone = found !== undefined && Buffer.from(found.value).equals(version.value);
+    if (leader?.createRevision === term && isDone) return found.modRevision;
+    throw this.#options.refusal();
   }
 
   #isLeading(term: bigint): boolean {

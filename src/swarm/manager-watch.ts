@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../base/clock.ts";
 
 /** Silence, in heartbeat periods, after which the manager's kernel is asked whether its host runs. */
 const silentPeriods = 1.8;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { type Clock, systemClock } from "../../base/clock.ts";
+import { type Clock, systemClock } from "../base/clock.ts";
 import { ManagerWatch } from "./manager-watch.ts";
 
 const host = "192.0.2.1";

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
+import { NodeStatus_State, NodeStatusSchema } from "../../wire/gen/swarm_types_pb.ts";
+import { keepReturnedTasks } from "./returned-tasks.ts";
+import { ServiceWorld } from "./testing.ts";
+import { type ServiceOptions, withImage } from "./testing-specs.ts";
+
+/** Loses the first of two nodes, does `meanwhile`, and lets it return. @returns how many tasks run that ran before. */
+async function keptTasks(
+  spec: ServiceOptions,
+  meanwhile: (world: ServiceWorld, id: string) => Promise<unknown>,
+): Promise<number> {
+  const world = await ServiceWorld.open({ nodes: 2 });
+  const id = await world.createService("web", spec);
+  await world.settle();
+  const before = world.running(id).filter(({ nodeId }) => nodeId === "n1");
+  assert.equal(before.length, 1);
+  await world.setState("n1", NodeStatus_State.DOWN);
+  await meanwhile(world, id);
+  await world.objects.write((draft) => {
+    const node = draft.get("node", "n1") ?? assert.fail();
+    draft.put("node", { ...node, status: create(NodeStatusSchema, { state: NodeStatus_State.READY }) });
+    keepReturnedTasks(draft, "n1");
+  });
+  await world.run(120_000);
+  const running = world.running(id);
+  assert.equal(running.length, spec.mode === "global" ? 2 : spec.replicas, world.show(id));
+  return running.filter((task) => task.id === before[0]?.id).length;
+}
+
+test("a node that returns keeps a task whose replacement has not started", async () => {
+  assert.equal(await keptTasks({ replicas: 2 }, async () => {}), 1);
+  assert.equal(await keptTasks({ replicas: 2 }, (world) => world.step().then(() => world.step())), 1);
+  assert.equal(await keptTasks({ mode: "global" }, (world) => world.settle()), 1);
+});
+
+test("it keeps none that is replaced or outdated, and none if it was drained", async () => {
+  assert.equal(await keptTasks({ replicas: 2 }, (world) => world.settle()), 0);
+  assert.equal(await keptTasks({ replicas: 2 }, (world, id) => world.updateService(id, withImage("new"))), 0);
+  assert.equal(
+    await keptTasks({ replicas: 2 }, (world) => world.setAvailability("n1", NodeSpec_Availability.DRAIN)),
+    0,
+  );
+});
