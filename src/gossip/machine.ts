@@ -48,7 +48,7 @@ export type NodeInput =
   | { readonly kind: "packet"; readonly from: Endpoint; readonly messages: readonly PacketMessage[] }
   /** The first message of a conversation that another node opened. */
   | { readonly kind: "stream"; readonly message: StreamMessage }
-  | { readonly kind: "stream-ack"; readonly sequence: number }
+  | Extract<SwimInput, { kind: "stream-ack" | "stream-state" }>
   | { readonly kind: "push-pull-answer"; readonly isJoin: boolean; readonly message: PushPull }
   /** A user message could not be delivered over TCP. */
   | { readonly kind: "stream-failed"; readonly to: string }
@@ -108,6 +108,7 @@ export function step(node: GossipNode, input: NodeInput, now: Instant): NodeOutp
       stream(turn, input.message);
       break;
     case "stream-ack":
+    case "stream-state":
       toSwim(turn, input);
       break;
     case "push-pull-answer":

@@ -15,7 +15,7 @@ import { decodePacket, encodePackets } from "./swim/packet.ts";
 import { cutOff, withoutUdp } from "./swim/probing.ts";
 import { membersOf } from "./swim/state.ts";
 import { encodeStream, StreamDecoder } from "./swim/stream.ts";
-import { openTransport, type Transport } from "./transport.ts";
+import { type ConverseOptions, openTransport, type Transport } from "./transport.ts";
 import { type GossipTroubles, TroubleBook } from "./troubles.ts";
 
 export interface GossipDeps {
@@ -279,9 +279,7 @@ class GossipEngine implements Gossip {
       }
       case "stream-ping":
         // Like the two calls below, this one logs its own failures.
-        void this.#converse(output.to, output.message, output.timeoutMs).then((answer) => {
-          if (answer?.kind === "ack") this.#run({ kind: "stream-ack", sequence: answer.sequence });
-        });
+        void this.#streamPing(output);
         return;
       case "push-pull":
         void this.#pushPull(output);
@@ -301,6 +299,14 @@ class GossipEngine implements Gossip {
       case "note":
         this.#log[output.level](output.message, output.facts);
     }
+  }
+
+  async #streamPing({ to, message, timeoutMs }: Extract<machine.NodeOutput, { kind: "stream-ping" }>): Promise<void> {
+    const { sequence } = message;
+    const onConnect = () => void this.#run({ kind: "stream-state", sequence, isOpen: true });
+    const answer = await this.#converse(to, message, { timeoutMs, onConnect });
+    if (answer?.kind === "ack") this.#run({ kind: "stream-ack", sequence: answer.sequence });
+    else this.#run({ kind: "stream-state", sequence, isOpen: false });
   }
 
   async #pushPull({ to, message }: Extract<machine.NodeOutput, { kind: "push-pull" }>): Promise<void> {
@@ -327,10 +333,13 @@ class GossipEngine implements Gossip {
     }
   }
 
-  async #converse(to: Endpoint, message: StreamMessage, timeoutMs?: number): Promise<StreamMessage | undefined> {
+  async #converse(
+    to: Endpoint,
+    message: StreamMessage,
+    options: Omit<ConverseOptions, "awaitAnswer"> = {},
+  ): Promise<StreamMessage | undefined> {
     try {
-      const limit = timeoutMs === undefined ? {} : { timeoutMs };
-      const answer = await this.#transport?.converse(to, message, { awaitAnswer: true, ...limit });
+      const answer = await this.#transport?.converse(to, message, { awaitAnswer: true, ...options });
       this.#troubles.conversed(to.address, "answered");
       if (answer?.kind !== "error") return answer;
       this.#log.warn("a gossip peer refused us", { to: formatEndpoint(to), error: answer.message });

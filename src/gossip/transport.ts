@@ -14,6 +14,8 @@ import type { StreamDecoder } from "./swim/stream.ts";
 /** Limits of reference: network-data-plane 5.1. */
 const conversationTimeoutMs = 10_000;
 const receiveBufferBytes = 2 << 20;
+/** While this process is stalled, others' probes wait in this queue. If it is full, the host seems to be gone. */
+const backlog = 4096;
 /** The shortest time between two log entries about invalid packets. */
 const complaintMs = 10_000;
 
@@ -27,15 +29,18 @@ interface TransportHandlers {
   request(message: StreamMessage): StreamMessage | undefined;
 }
 
+export interface ConverseOptions {
+  readonly awaitAnswer: boolean;
+  readonly timeoutMs?: number;
+  /** Called when the other host's kernel has accepted the connection. */
+  readonly onConnect?: () => void;
+}
+
 export interface Transport extends AsyncDisposable {
   /** Sends a datagram, which may get lost. Failures are only logged. */
   send(to: Endpoint, datagram: Uint8Array): void;
   /** Sends one message. Resolves with the answer if one is expected; rejects on failure or after `timeoutMs`. */
-  converse(
-    to: Endpoint,
-    message: StreamMessage,
-    options: { readonly awaitAnswer: boolean; readonly timeoutMs?: number },
-  ): Promise<StreamMessage | undefined>;
+  converse(to: Endpoint, message: StreamMessage, options: ConverseOptions): Promise<StreamMessage | undefined>;
 }
 
 interface TransportOptions {
@@ -62,7 +67,7 @@ export async function openTransport(
   try {
     udp.bind(where);
     await once(udp, "listening", { signal });
-    tcp.listen({ port: where.port, host: where.address });
+    tcp.listen({ port: where.port, host: where.address, backlog });
     await once(tcp, "listening", { signal });
     acceptSmallSegments(tcp);
   } catch (error) {
@@ -116,16 +121,13 @@ class SocketTransport implements Transport {
     });
   }
 
-  converse(
-    to: Endpoint,
-    message: StreamMessage,
-    options: { readonly awaitAnswer: boolean; readonly timeoutMs?: number },
-  ): Promise<StreamMessage | undefined> {
+  converse(to: Endpoint, message: StreamMessage, options: ConverseOptions): Promise<StreamMessage | undefined> {
     if (this.#isClosed) return Promise.reject(new EngineError("unavailable", "the gossip transport is closed"));
     const { promise, resolve, reject } = Promise.withResolvers<StreamMessage | undefined>();
     const socket = connectWithSmallSegments(to.address, (host) => connect({ ...host, port: to.portHostOrder }));
     this.#own(socket, options.timeoutMs ?? conversationTimeoutMs);
     socket.on("error", reject);
+    socket.once("connect", () => options.onConnect?.());
     socket.on("close", () => reject(new EngineError("unavailable", `${formatEndpoint(to)} closed the conversation`)));
     const request = this.#handlers.encode(message);
     if (!options.awaitAnswer) {

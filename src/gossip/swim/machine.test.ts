@@ -243,3 +243,48 @@ test("push/pull grows rarer in a large cluster", () => {
     [30_000, 30_000, 60_000, 60_000, 90_000, 180_000],
   );
 });
+
+/** Ticks up to `end`. Each TCP ping is accepted, and closed at once if `isClosed`. */
+function runAccepting(swim: Swim, end: number, isClosed = false): void {
+  for (let now = nextDeadline(swim); now <= end; now = nextDeadline(swim)) {
+    for (const output of step(swim, { kind: "tick" }, now)) {
+      if (output.kind !== "stream-ping") continue;
+      const { sequence } = output.message;
+      step(swim, { kind: "stream-state", sequence, isOpen: true }, now);
+      if (isClosed) step(swim, { kind: "stream-state", sequence, isOpen: false }, now);
+    }
+  }
+}
+
+test("a member whose kernel accepts connections is not suspected, until it has sent nothing for a minute", () => {
+  const swim = newSwim();
+  receive(swim, alive("a", 2));
+  runAccepting(swim, 50_000);
+  step(swim, { kind: "packet", from: at(2), message: { kind: "ack", sequence: 0 } }, 50_000);
+  runAccepting(swim, 109_000);
+  assert.equal(stateOf(swim, "a")?.state, "alive");
+  assert.deepEqual(cutOff(swim), []);
+  runAccepting(swim, 120_000);
+  assert.equal(stateOf(swim, "a")?.state, "dead");
+});
+
+test("the former name of a restarted daemon dies as soon as ever", () => {
+  const swim = newSwim();
+  receive(swim, alive("a", 2));
+  runAccepting(swim, 6000, true);
+  assert.equal(stateOf(swim, "a")?.state, "dead");
+});
+
+test("after a stall of this process, responses are read before anybody is suspected or dead", () => {
+  const swim = newSwim();
+  receive(swim, alive("a", 2));
+  runTo(swim, 1500);
+  step(swim, { kind: "tick" }, 9000);
+  assert.equal(stateOf(swim, "a")?.state, "alive");
+  runTo(swim, 9500);
+  assert.equal(stateOf(swim, "a")?.state, "suspect");
+  step(swim, { kind: "tick" }, 30_000);
+  assert.equal(stateOf(swim, "a")?.state, "suspect");
+  step(swim, { kind: "tick" }, 31_000);
+  assert.equal(stateOf(swim, "a")?.state, "dead");
+});

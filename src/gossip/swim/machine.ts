@@ -5,7 +5,17 @@ import { highestIncarnation } from "../plausible.ts";
 import { type Alive, type Dead, encodeMessage, type PacketMessage, type PushPull, type Suspect } from "./codec.ts";
 import type { MemberRecord, MemberState } from "./members.ts";
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "./model.ts";
-import { acked, adjustAwareness, checkProbe, endRelays, nacked, probeNext, relay, streamAck } from "./probing.ts";
+import {
+  acked,
+  adjustAwareness,
+  checkProbe,
+  endRelays,
+  nacked,
+  probeNext,
+  relay,
+  streamAck,
+  streamState,
+} from "./probing.ts";
 import { aliveOf, gossip, pick, sendEagerly, sendUser, sendWithGossip } from "./sending.ts";
 import {
   isUp,
@@ -54,10 +64,14 @@ export function step(swim: Swim, input: SwimInput, now: Instant): SwimOutput[] {
       tick(turn);
       break;
     case "packet":
+      swim.stalls.delete(input.from.address);
       receive(turn, input.message, input.from);
       break;
     case "stream-ack":
       streamAck(turn, input.sequence);
+      break;
+    case "stream-state":
+      streamState(turn, input.sequence, input.isOpen);
       break;
     case "push-pull-request":
       turn.out.push({ kind: "push-pull-reply", message: localState(swim, input.message.isJoin) });
@@ -90,8 +104,15 @@ export function hasMemberAt(swim: Swim, endpoint: Endpoint): boolean {
 
 function tick(turn: Turn): void {
   const { swim, now } = turn;
-  for (const { name, incarnation, state } of swim.members.suspects()) {
-    if (deadlineOf(state.suspicion) > now) continue;
+  for (const member of swim.members.suspects()) {
+    const { name, incarnation, state } = member;
+    const lateMs = now - deadlineOf(state.suspicion);
+    if (lateMs < 0) continue;
+    if (lateMs >= timing.lateTickMs && state.suspicion.extendedTo === undefined) {
+      const suspicion = { ...state.suspicion, extendedTo: now + timing.probeTimeoutMs };
+      swim.members.put({ ...member, state: { ...state, suspicion } });
+      continue;
+    }
     note(turn, "debug", "marking a member as failed", { member: name });
     dead(turn, { kind: "dead", incarnation, node: name, from: swim.config.name });
   }

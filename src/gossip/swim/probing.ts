@@ -4,6 +4,7 @@ import { encodeMessage, type IndirectPing, type Ping, type PingSource } from "./
 import type { MemberRecord } from "./members.ts";
 import type { Endpoint } from "./model.ts";
 import { pick, protocolMax, sendWithGossip, understandsCrc } from "./sending.ts";
+import { overdueStall, toleratesStall } from "./stalls.ts";
 import { isUp, note, type Probe, type Swim, type Turn, timing } from "./state.ts";
 
 // Each second one member is pinged. If it does not answer, others ping it too, and it is tried over TCP. machine.ts
@@ -11,6 +12,7 @@ import { isUp, note, type Probe, type Swim, type Turn, timing } from "./state.ts
 
 const indirectChecks = 3;
 const awarenessMax = 8;
+const streamLingerMs = 5000;
 /** So many probes in a row must get no answer to our own packets before it is no accident. */
 const detoursThatCount = 2;
 
@@ -35,7 +37,7 @@ type IndirectProbe = Extract<Probe, { kind: "indirect" }>;
 
 export function probeNext(turn: Turn): void {
   const { swim, now } = turn;
-  const target = nextTarget(turn);
+  const target = overdueStall(turn) ?? nextTarget(turn);
   if (target === undefined) return;
   const sequence = nextSequence(swim);
   const ping: Ping = { kind: "ping", sequence, node: target.name, source: sourceOf(swim) };
@@ -95,7 +97,12 @@ function forgetTheDead({ swim, now }: Turn): void {
 export function checkProbe(turn: Turn): MemberRecord | undefined {
   const { swim, now } = turn;
   if (swim.probe?.kind === "direct" && swim.probe.indirectAt <= now) probeIndirectly(turn, swim.probe);
-  return swim.probe !== undefined && swim.probe.deadline <= now ? probeFailed(turn, swim.probe) : undefined;
+  const { probe } = swim;
+  if (probe === undefined || probe.deadline > now) return undefined;
+  if (probe.kind === "direct" || probe.isExtended || now - probe.deadline < timing.lateTickMs)
+    return probeFailed(turn, probe);
+  swim.probe = { ...probe, deadline: now + timing.probeTimeoutMs, isExtended: true };
+  return undefined;
 }
 
 function probeIndirectly(turn: Turn, probe: Extract<Probe, { kind: "direct" }>): void {
@@ -105,6 +112,8 @@ function probeIndirectly(turn: Turn, probe: Extract<Probe, { kind: "direct" }>):
     swim.probe = undefined;
     return;
   }
+  // If this process is late, the member still gets its full time.
+  const deadline = probe.deadline + now - probe.indirectAt;
   let expectedNacks = 0;
   const helpers = pick(turn, indirectChecks, ({ name, state }) => name !== target.name && state.kind === "alive");
   for (const helper of helpers) {
@@ -122,9 +131,10 @@ function probeIndirectly(turn: Turn, probe: Extract<Probe, { kind: "direct" }>):
   }
   if (protocolMax(target) >= 3) {
     const message: Ping = { kind: "ping", sequence: probe.sequence, node: target.name, source: sourceOf(swim) };
-    turn.out.push({ kind: "stream-ping", to: target, message, timeoutMs: Math.max(1, probe.deadline - now) });
+    // The connection outlasts the probe, whose end asks whether it is open.
+    turn.out.push({ kind: "stream-ping", to: target, message, timeoutMs: deadline - now + streamLingerMs });
   }
-  const { target: name, sequence, deadline } = probe;
+  const { target: name, sequence } = probe;
   swim.probe = {
     kind: "indirect",
     target: name,
@@ -134,6 +144,8 @@ function probeIndirectly(turn: Turn, probe: Extract<Probe, { kind: "direct" }>):
     nacks: 0,
     isReachedByStream: false,
     isReachedByOthers: false,
+    isStreamOpen: false,
+    isExtended: false,
   };
 }
 
@@ -144,6 +156,7 @@ function probeFailed(turn: Turn, probe: Probe): MemberRecord | undefined {
   const target = swim.members.get(probe.target);
   if (target === undefined || !isUp(target.state)) return undefined;
   if (probe.kind === "indirect") {
+    if (probe.isStreamOpen && !probe.isReachedByStream && toleratesStall(turn, target)) return undefined;
     tookDetour(swim, probe);
     if (probe.isReachedByOthers) return undefined;
     if (probe.isReachedByStream) {
@@ -198,6 +211,10 @@ export function nacked({ swim }: Turn, sequence: number): void {
 export function streamAck({ swim }: Turn, sequence: number): void {
   if (swim.probe?.kind !== "indirect" || swim.probe.sequence !== sequence) return;
   swim.probe = { ...swim.probe, isReachedByStream: true };
+}
+
+export function streamState({ swim }: Turn, sequence: number, isStreamOpen: boolean): void {
+  if (swim.probe?.kind === "indirect" && swim.probe.sequence === sequence) swim.probe = { ...swim.probe, isStreamOpen };
 }
 
 /** Pings a member for another one that got no answer from it. */

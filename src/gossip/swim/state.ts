@@ -1,4 +1,5 @@
 import type { Instant } from "../../base/clock.ts";
+import type { IpAddress } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
 import { BroadcastQueue } from "../broadcast-queue.ts";
 import type { PacketMessage, Ping, PushPull } from "./codec.ts";
@@ -12,6 +13,8 @@ const quietMs = 10_000;
 export const timing = {
   probeIntervalMs: 1000,
   probeTimeoutMs: 500,
+  /** A tick that is so late follows a stall of this process, so responses may be waiting unread. */
+  lateTickMs: 100,
   gossipIntervalMs: 200,
   pushPullIntervalMs: 30_000,
   /** How long dead members still get gossip before they are forgotten. */
@@ -61,6 +64,10 @@ export type Probe =
       readonly isReachedByStream: boolean;
       /** Whether the member has answered to another one that we asked to ping it. */
       readonly isReachedByOthers: boolean;
+      /** Whether the connection of our TCP ping is open. */
+      readonly isStreamOpen: boolean;
+      /** Whether the deadline was moved, because this process was late. That happens once. */
+      readonly isExtended: boolean;
     };
 
 /** A member that did not answer to our own packets. */
@@ -88,6 +95,8 @@ export interface Swim {
   readonly relays: Map<number, Relay>;
   /** The members that did not answer to our last packets, by name. */
   readonly detours: Map<string, Detour>;
+  /** The members that have sent nothing since a probe found them stalled, by address. */
+  readonly stalls: Map<IpAddress, { readonly name: string; readonly since: Instant; readonly isRetried: boolean }>;
   probeOrder: string[];
   probe: Probe | undefined;
   /** Whether nobody has answered since a probe failed, so that this node itself may be cut off. */
@@ -109,6 +118,8 @@ export type SwimInput =
   | { readonly kind: "packet"; readonly from: Endpoint; readonly message: PacketMessage }
   /** Somebody answered our TCP ping. */
   | { readonly kind: "stream-ack"; readonly sequence: number }
+  /** The connection of our TCP ping was accepted, or has ended. */
+  | { readonly kind: "stream-state"; readonly sequence: number; readonly isOpen: boolean }
   /** Another node's push/pull. The reply is created before the merge. */
   | { readonly kind: "push-pull-request"; readonly message: PushPull }
   /** The answer to our push/pull. */
@@ -164,6 +175,7 @@ export function createSwim(config: SwimConfig, now: Instant): Swim {
     broadcasts: new BroadcastQueue(),
     relays: new Map(),
     detours: new Map(),
+    stalls: new Map(),
     probeOrder: [],
     probe: undefined,
     isUnanswered: false,

@@ -11,6 +11,8 @@ export interface Suspicion {
   /** The number of confirmations that shorten the time. Further ones have no effect. */
   readonly wanted: number;
   readonly accusers: readonly string[];
+  /** The new deadline, if this process was stalled at the first one. The refutation may be waiting unread. */
+  readonly extendedTo?: Instant;
 }
 
 export function suspect(accuser: string, members: number, probeIntervalMs: number, now: Instant): Suspicion {
@@ -28,7 +30,8 @@ export function confirm(suspicion: Suspicion, accuser: string): Suspicion | unde
 
 /** When the suspected member counts as dead. */
 export function deadlineOf(suspicion: Suspicion): Instant {
-  const { startedAt, minMs, maxMs, wanted } = suspicion;
+  const { startedAt, minMs, maxMs, wanted, extendedTo } = suspicion;
+  if (extendedTo !== undefined) return extendedTo;
   if (wanted === 0) return startedAt + minMs;
   const share = Math.log(confirmations(suspicion) + 1) / Math.log(wanted + 1);
   return startedAt + Math.max(minMs, maxMs - (maxMs - minMs) * share);
