@@ -1,8 +1,9 @@
+import { equals } from "@bufbuild/protobuf";
 import { withSignal } from "../../base/async.ts";
 import type { Log } from "../../base/log.ts";
 import { formerConfig, storedRoute } from "../../swarm/former-routes.ts";
 import { type Assignment, type WeftRoute, WeftRoute_Kind } from "../../wire/gen/swarm_dispatcher_pb.ts";
-import type { Config, Secret } from "../../wire/gen/swarm_objects_pb.ts";
+import { type Config, ConfigSchema, type Secret } from "../../wire/gen/swarm_objects_pb.ts";
 import type { TaskRecords } from "./task-records.ts";
 
 /** A secret or config of a task. */
@@ -41,6 +42,8 @@ export class Dependencies {
   #changed = Promise.withResolvers<void>();
   /** The last write. Writes happen in the manager's order. */
   #writing: Promise<void> = Promise.resolve();
+  /** Whether a write has failed, so that the store may lack something that is known here. */
+  #hasFailed = false;
 
   constructor(records: TaskRecords, log: Log, listener?: RouteListener) {
     this.#records = records;
@@ -58,8 +61,12 @@ export class Dependencies {
 
   /** @returns the key of what was received, for `keepOnly`. */
   put(item: Assignment["item"]): string {
+    const before = this.#known.get(keyOf(item))?.config;
     const config = this.#put(item);
-    if (config !== undefined) this.#write(() => this.#records.putConfig(config));
+    if (config === undefined) return keyOf(item);
+    // Each new session repeats all configs.
+    const isStored = before !== undefined && !this.#hasFailed && equals(ConfigSchema, before, config);
+    if (!isStored) this.#write(() => this.#records.putConfig(config));
     return keyOf(item);
   }
 
@@ -115,6 +122,7 @@ export class Dependencies {
 
   #write(act: () => Promise<void>): void {
     this.#writing = this.#writing.then(act).catch((error: unknown) => {
+      this.#hasFailed = true;
       this.#log.error("cannot store what the manager sent for tasks", { error });
     });
   }

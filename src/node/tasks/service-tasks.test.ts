@@ -32,9 +32,11 @@ const signal = new AbortController().signal;
 /** A store on a disk that can be full. */
 class FailingStore extends MemoryStore {
   isFailing = false;
+  commits = 0;
 
   override async commit(changes: Parameters<Store["commit"]>[0]): Promise<number> {
     if (this.isFailing) throw new Error("database or disk is full");
+    this.commits += 1;
     return super.commit(changes);
   }
 }
@@ -116,6 +118,31 @@ test("a task that is over uses its networks no more, though it is kept for its h
   await host.restart();
   await eventually("read again", () => host.tasks.tasks().length === 2);
   assert.deepEqual(host.tasks.usedNetworks(), ["ov2"]);
+});
+
+test("a new session writes nothing and repeats only the reports that the manager lacks", async () => {
+  await using host = new Host();
+  const [first, second] = [on("t1", "ov1"), on("t2", "ov1")];
+  host.assign(first, second);
+  await host.reached("t1", TaskState.RUNNING);
+  await host.reached("t2", TaskState.RUNNING);
+  const status = host.told.get("t1") ?? assert.fail();
+  host.told.clear();
+  host.store.commits = 0;
+  host.assign({ ...first, status }, second);
+  await host.reached("t2", TaskState.RUNNING);
+  assert.deepEqual([[...host.told.keys()], host.store.commits], [["t2"], 0]);
+});
+
+test("messages that queue up are merged: a task that is already removed again never starts", async () => {
+  await using host = new Host();
+  const removed = on("t1", "ov1");
+  host.assign(removed, on("t2", "ov1"));
+  const assignment = { item: { case: "task", value: removed } as const };
+  const changes = [{ action: AssignmentChange_AssignmentAction.REMOVE, assignment }];
+  host.tasks.assign(create(AssignmentsMessageSchema, { type: AssignmentsMessage_Type.INCREMENTAL, changes }));
+  await host.reached("t2", TaskState.RUNNING);
+  assert.deepEqual([[...host.told.keys()], host.fake.calls], [["t2"], ["create", "start"]]);
 });
 
 test("a store that fails keeps no task from running, and none from ending", async () => {

@@ -1,4 +1,4 @@
-import { create } from "@bufbuild/protobuf";
+import { create, equals } from "@bufbuild/protobuf";
 import { withSignal } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import type { Log } from "../../base/log.ts";
@@ -9,18 +9,19 @@ import {
   type AssignmentsMessage,
   AssignmentsMessage_Type,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
-import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { type Task, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { type TaskStatus, TaskStatusSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { adoptContainers } from "./adoption.ts";
 import { Dependencies, type RouteListener } from "./dependencies.ts";
 import type { TaskEngine } from "./engine.ts";
 import { SilentRegistries } from "./images.ts";
 import { removeLeftovers } from "./leftovers.ts";
+import { StartLimiter } from "./start-limiter.ts";
 import { TaskFiles } from "./task-files.ts";
 import { TaskRecords } from "./task-records.ts";
 import { isEnd, type RunnerContext, type RunnerEngine, TaskRunner } from "./task-runner.ts";
 
-export interface ServiceTasksOptions extends Omit<RunnerContext, "save"> {
+export interface ServiceTasksOptions extends Omit<RunnerContext, "save" | "starts"> {
   readonly records: TaskRecords;
   readonly scope: Scope;
   /** Called when a task has ended, because its networks may be unused now. */
@@ -84,6 +85,9 @@ export class ServiceTasks {
   readonly #options: ServiceTasksOptions;
   readonly #runners = new Map<string, TaskRunner>();
   readonly #ready: Promise<void>;
+  readonly #starts: StartLimiter;
+  /** The messages that came while an earlier one was stored, as one. */
+  #queued: AssignmentsMessage | undefined;
   #taking: Promise<void> = Promise.resolve();
   #isSwept = false;
   #isLeaving = false;
@@ -91,6 +95,7 @@ export class ServiceTasks {
 
   constructor(options: ServiceTasksOptions) {
     this.#options = options;
+    this.#starts = new StartLimiter(options.clock);
     this.#ready = this.#resume();
     // Whoever waits for the start gets the error.
     this.#ready.catch(() => {});
@@ -110,11 +115,15 @@ export class ServiceTasks {
     return [...this.#runners.values()].map(({ task }) => task);
   }
 
-  /** Messages are handled one after another, when the stored tasks have been read. */
+  /** Messages are handled in order, when the stored tasks have been read. Those that queue up share their writes. */
   assign(message: AssignmentsMessage): void {
+    const queued = this.#queued;
+    const isAddition = queued !== undefined && message.type !== AssignmentsMessage_Type.COMPLETE;
+    this.#queued = isAddition ? { ...queued, changes: queued.changes.concat(message.changes) } : message;
+    if (queued !== undefined) return;
     this.#taking = this.#taking
       .then(() => this.#ready)
-      .then(() => this.#take(message))
+      .then(() => this.#takeQueued())
       .catch((error: unknown) => this.#options.log.error("cannot take what the manager assigned", { error }));
   }
 
@@ -147,36 +156,38 @@ export class ServiceTasks {
     for (const stored of await records.tasks()) this.#start(new TaskRunner(this.#runnerContext, stored));
   }
 
-  async #take(message: AssignmentsMessage): Promise<void> {
-    if (this.#isLeaving) return;
+  async #takeQueued(): Promise<void> {
+    const message = this.#queued;
+    this.#queued = undefined;
+    if (message === undefined || this.#isLeaving) return;
     const { dependencies } = this.#options;
     const isComplete = message.type === AssignmentsMessage_Type.COMPLETE;
-    const named = { task: new Set<string>(), other: new Set<string>() };
-    const tasks: Task[] = [];
+    const tasks = new Map<string, Task>();
+    const others = new Set<string>();
     for (const { action, assignment } of message.changes) {
       const item = assignment?.item;
       const isRemoved = action === AssignmentChange_AssignmentAction.REMOVE;
       if (item?.case === "task") {
-        if (isRemoved) this.#runners.get(item.value.id)?.unassign();
-        else if (isServiceTask(item.value)) {
-          named.task.add(item.value.id);
-          tasks.push(item.value);
-        }
+        if (isRemoved) {
+          tasks.delete(item.value.id);
+          this.#runners.get(item.value.id)?.unassign();
+        } else if (isServiceTask(item.value)) tasks.set(item.value.id, item.value);
       } else if (item?.case === "secret" || item?.case === "config" || item?.case === "weftRoute") {
         if (isRemoved) dependencies.remove(item);
-        else named.other.add(dependencies.put(item));
+        else others.add(dependencies.put(item));
       }
     }
     if (isComplete) {
-      dependencies.keepOnly(named.other);
+      dependencies.keepOnly(others);
       for (const [id, runner] of this.#runners) {
-        if (named.task.has(id)) runner.reportAgain();
-        else runner.unassign();
+        const task = tasks.get(id);
+        if (task === undefined) runner.unassign();
+        else if (!isSameStatus(task.status, runner.status)) runner.reportAgain();
       }
     }
     // They are stored before a task that needs them arrives.
     await dependencies.written();
-    await Promise.all(tasks.map((task) => this.#assignTask(task)));
+    await Promise.all(tasks.values().map((task) => this.#assignTask(task)));
     if (isComplete && !this.#isSwept) {
       this.#isSwept = true;
       this.#options.scope.run("task-sweep", (signal) => this.#sweep(signal));
@@ -186,8 +197,10 @@ export class ServiceTasks {
   async #assignTask(task: Task): Promise<void> {
     const known = this.#runners.get(task.id);
     if (known !== undefined) {
+      // Each new session repeats all tasks.
+      const isChanged = !equals(TaskSchema, withoutProgress(known.task), withoutProgress(task));
       known.update(task);
-      await this.#save(task, known.status);
+      if (isChanged) await this.#save(task, known.status);
       return;
     }
     const status = task.status ?? create(TaskStatusSchema, {});
@@ -213,6 +226,7 @@ export class ServiceTasks {
     const { records, report, onEnd } = this.#options;
     return {
       ...this.#options,
+      starts: this.#starts,
       save: (task, status) => records.putTask({ task, status }),
       report: (taskId, status) => {
         if (isEnd(status)) onEnd();
@@ -248,6 +262,17 @@ export class ServiceTasks {
     const engine = await withSignal(this.#options.engine(), signal);
     await removeLeftovers(engine, { isKept: (taskId) => this.#runners.has(taskId), log: this.#options.log }, signal);
   }
+}
+
+/** Whether the manager has stored this report already. */
+function isSameStatus(stored: TaskStatus | undefined, { state, timestamp }: TaskStatus): boolean {
+  if (stored?.state !== state || timestamp === undefined) return false;
+  return stored.timestamp?.seconds === timestamp.seconds && stored.timestamp.nanos === timestamp.nanos;
+}
+
+/** The task without the fields that change with each of this node's own reports. */
+function withoutProgress({ status: _status, meta: _meta, ...task }: Task): Task {
+  return task;
 }
 
 /**

@@ -15,6 +15,7 @@ import { Mount_Type, PortConfig_PublishMode, TaskState, type TaskStatus } from "
 import { Dependencies } from "./dependencies.ts";
 import { FakeEngine } from "./fake-engine.ts";
 import { SilentRegistries } from "./images.ts";
+import { StartLimiter } from "./start-limiter.ts";
 import { TaskRecords } from "./task-records.ts";
 import { TaskRunner } from "./task-runner.ts";
 import { testNode, testTask } from "./testing.ts";
@@ -62,6 +63,7 @@ function world(
       checkAble,
       dependencies: new Dependencies(records, silentLog),
       silent: new SilentRegistries(),
+      starts: new StartLimiter(systemClock),
       report: (_id, reported) => {
         told.push(reported);
         changes.emit(undefined);

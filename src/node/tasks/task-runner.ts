@@ -29,6 +29,7 @@ import {
 import type { Dependencies } from "./dependencies.ts";
 import { ensureImage, type SilentRegistries } from "./images.ts";
 import { lackIsOver, whenPortIsFree } from "./obstacles.ts";
+import type { StartLimiter } from "./start-limiter.ts";
 import { containerOf, taskContainer } from "./task-container.ts";
 import type { TaskFiles } from "./task-files.ts";
 import { taskFiles } from "./task-payloads.ts";
@@ -56,6 +57,7 @@ export interface RunnerContext {
   readonly checkAble: (task: Task) => void;
   readonly dependencies: Dependencies;
   readonly silent: SilentRegistries;
+  readonly starts: StartLimiter;
   readonly report: (taskId: string, status: TaskStatus) => void;
   readonly save: (task: Task, status: TaskStatus) => Promise<void>;
   readonly clock: Clock;
@@ -255,7 +257,7 @@ export class TaskRunner {
     const files = await this.#ensureFiles(engine, signal);
     if (existing !== undefined) return existing;
     const { name, spec } = taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files });
-    const { id } = await engine.containers.create(spec, name, signal);
+    const { id } = await this.#context.starts.run("create", () => engine.containers.create(spec, name, signal), signal);
     crashPoint("task.created");
     return engine.containers.find(id);
   }
@@ -279,7 +281,7 @@ export class TaskRunner {
     else {
       await this.#context.ensureNetworks(this.#task, signal);
       await this.#ensureFiles(engine, signal);
-      await startContainer(containers, containerId, signal);
+      await this.#context.starts.run("start", () => startContainer(containers, containerId, signal), signal);
       crashPoint("task.started");
     }
     const exited = containers.wait(containerId, "not-running", signal);
