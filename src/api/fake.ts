@@ -53,7 +53,12 @@ const fakeDoctor: Doctor = {
   examinePath: () => Promise.reject(new EngineError("not-found", "these rooms are in memory alone")),
   answer: () => Promise.reject(new EngineError("unsupported", "these rooms are in memory alone")),
   [Symbol.asyncDispose]: async () => {},
-  glance: async () => ({ findings: [], connections: undefined, neighbours: undefined }),
+  glance: async () => ({
+    findings: [],
+    connections: undefined,
+    neighbours: undefined,
+    load: { perProcessor: 0, cpuPressure: 0, cpuSteal: 0, ioPressure: 0, slowestWriteMs: 0 },
+  }),
   examineHost: async () => ({
     node: fakeHost.hostname,
     time: new Date(0).toISOString(),

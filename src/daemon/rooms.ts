@@ -135,6 +135,7 @@ export async function openRooms(options: RoomsOptions, signal: AbortSignal): Pro
       missingFiles: (until) => findMissingFiles({ containerd: containerd.client, containers, images, volumes }, until),
       dnsServers: () => config().networks.dns.servers,
       dataPath: () => swarm.networks.dataPath,
+      slowestWriteMs: () => store.slowestWriteMs(),
     }),
   );
   opened.resolve(doctor);

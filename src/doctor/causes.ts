@@ -40,6 +40,8 @@ export const causes = {
   WEFT316: "a volume has other options than a container asks for",
   WEFT317: "the directory of a volume is gone",
   WEFT318: "layers of images or files of containers are gone",
+  WEFT320: "the host is short of CPU",
+  WEFT321: "the disk of the data root is slow",
   WEFT401: "two hosts' clocks differ",
   WEFT402: "this node cannot take part in its swarm",
   WEFT403: "no manager answers",

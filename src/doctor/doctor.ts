@@ -4,6 +4,7 @@ import type { Gossip } from "../gossip/mod.ts";
 import type { NetworkExaminer } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import { hostChecks } from "./host/checks.ts";
+import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
 import { type ReadOptions, readHost } from "./host/read.ts";
@@ -24,8 +25,8 @@ const firewallAgeMs = 300_000;
 /** Limits the search for missing files, so that the other findings are reported even if containerd hangs. */
 const missingFilesTimeoutMs = 10_000;
 
-/** The result of a regular look: what is wrong, and how full the kernel's tables are. */
-export interface Glance extends Pick<HostReadings, "connections" | "neighbours"> {
+/** The result of a regular look: what is wrong, how full the kernel's tables are, and how busy the host is. */
+export interface Glance extends Pick<HostReadings, "connections" | "neighbours" | "load"> {
   readonly findings: readonly Finding[];
 }
 
@@ -48,44 +49,52 @@ export interface Doctor extends AsyncDisposable {
 
 type Shared = "containers" | "examiner" | "gossip" | "networks";
 
-export interface DoctorOptions extends Omit<ReadOptions, Shared>, Omit<AnswersOptions, Shared | "swarm"> {
+export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<AnswersOptions, Shared | "swarm"> {
   readonly examiner: NetworkExaminer;
   readonly gossip: () => Gossip | undefined;
   readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
   readonly containers: AnswersOptions["containers"];
   readonly networks: ReadOptions["networks"] & AnswersOptions["networks"];
   readonly swarm: ReadOptions["swarm"] & Pick<Swarm, "askNode">;
+  /** The longest write of the store in the last minute. */
+  readonly slowestWriteMs: () => number;
 }
 
 export function openDoctor(options: DoctorOptions): Doctor {
   const { clock, swarm } = options;
   const answers = new Answers(options);
+  const load = new LoadReader(clock, options.slowestWriteMs);
+  load.start();
+  const sources = { ...options, load };
   let last: HostReadings | undefined;
   let firewallReadAt: Instant | undefined;
   return {
     examinePath: (request, signal) => examinePath(request, { answers, swarm, clock }, signal),
     answer: (question, signal) => answers.answer(question, signal),
-    [Symbol.asyncDispose]: () => answers[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: async () => {
+      load[Symbol.dispose]();
+      await answers[Symbol.asyncDispose]();
+    },
     glance: async (signal) => {
       const isFresh = firewallReadAt !== undefined && clock.now() - firewallReadAt < firewallAgeMs;
       if (!isFresh) firewallReadAt = clock.now();
-      const now = await readHost(options, signal, isFresh && last !== undefined ? last : {});
+      const now = await readHost(sources, signal, isFresh && last !== undefined ? last : {});
       const { findings } = judgeHost([last ?? now, now]);
       last = now;
-      return { findings, connections: now.connections, neighbours: now.neighbours };
+      return { findings, connections: now.connections, neighbours: now.neighbours, load: now.load };
     },
     examineHost: async (only, signal) => {
       const startedMs = clock.now();
       const isTrying = hostChecks.some((check) => check.isTrying && (only.length === 0 || only.includes(check.name)));
       const checksFiles = only.length === 0 || only.includes(missingFilesCheck.name);
       const [first, tries, missingFiles] = await Promise.all([
-        readHost(options, signal),
+        readHost(sources, signal),
         isTrying ? tryHost(options, signal) : undefined,
         checksFiles ? options.missingFiles(AbortSignal.any([signal, clock.timeout(missingFilesTimeoutMs)])) : undefined,
       ]);
       const isOver = !needsAnotherLook(first);
       if (!isOver) await clock.sleep(lookApartMs, signal);
-      const second = isOver ? first : await readHost(options, signal);
+      const second = isOver ? first : await readHost(sources, signal);
       const { findings, checks } = judgeHost([first, { ...second, tries, missingFiles }], only);
       return {
         node: options.node,

@@ -48,6 +48,7 @@ const worker: MetricSources = {
       ],
       connections: { used: 90, limit: 120 },
       neighbours: undefined,
+      load: { perProcessor: 1, cpuPressure: 0.5, cpuSteal: 0.25, ioPressure: undefined, slowestWriteMs: 1500 },
     }),
   },
 };
@@ -97,6 +98,9 @@ describe("metrics", () => {
       'weft_doctor_findings{code="WEFT306",severity="warning"} 2',
       'weft_drift_repairs_total{kind="fdb"} 1',
       "weft_conntrack_used_ratio 0.75",
+      "weft_cpu_pressure_ratio 0.5",
+      "weft_cpu_steal_ratio 0.25",
+      "weft_store_slowest_write_seconds 1.5",
       'weft_certificate_expiry_timestamp_seconds{kind="node"} 2000000000',
     ]) {
       assert.ok(text.includes(`${line}\n`), `${line} is missing in\n${text}`);

@@ -94,6 +94,7 @@ export class OwnMetrics {
       }),
     );
     this.#sampleTables(glance);
+    this.#sampleLoad(glance);
     this.#sampleCertificates(sources, swarm);
     const peers = members();
     this.#set(
@@ -133,6 +134,15 @@ export class OwnMetrics {
     const ratio = (fill: Glance["connections"]) => (fill === undefined ? [] : [[{}, fill.used / fill.limit] as const]);
     this.#set("weft_conntrack_used_ratio", "How full the kernel's table of connections is", ratio(connections));
     this.#set("weft_neighbours_used_ratio", "How full the kernel's table of neighbours is", ratio(neighbours));
+  }
+
+  #sampleLoad({ load }: Glance): void {
+    const set = (name: string, help: string, value: number | undefined) =>
+      this.#set(name, `${help}, in the last minute`, value === undefined ? [] : [[{}, value]]);
+    set("weft_cpu_pressure_ratio", "Part of the time in which a process waited for a processor", load.cpuPressure);
+    set("weft_cpu_steal_ratio", "Part of the processors' time that the hypervisor withheld", load.cpuSteal);
+    set("weft_io_pressure_ratio", "Part of the time in which all work waited for a disk", load.ioPressure);
+    set("weft_store_slowest_write_seconds", "The longest write of weftd's store", load.slowestWriteMs / 1000);
   }
 
   #sampleCertificates({ swarm }: MetricSources, { hostCertificates }: SwarmView): void {

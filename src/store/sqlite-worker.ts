@@ -73,8 +73,9 @@ try {
       return;
     }
     try {
+      const startMs = performance.now();
       write(message);
-      say({ kind: "written", batch: message.batch });
+      say({ kind: "written", batch: message.batch, tookMs: performance.now() - startMs });
     } catch (error) {
       say({ kind: "failed", batch: message.batch, message: reasonOf(error) });
     }

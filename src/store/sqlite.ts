@@ -4,6 +4,7 @@ import { programPath } from "../base/installation.ts";
 import type { Log } from "../base/log.ts";
 import { conflictOn } from "./fake.ts";
 import { type Change, type Entry, keyOf, type Store, type StoreEvent } from "./store.ts";
+import { WriteTimes } from "./write-times.ts";
 
 /** A request to the worker: one transaction for all commits that waited during the last sync. */
 export interface WriteBatch {
@@ -23,7 +24,7 @@ export interface ScrubRequest {
 export type WorkerReply =
   | { readonly kind: "ready"; readonly entries: readonly Entry[]; readonly revision: number }
   | { readonly kind: "failed-to-open"; readonly message: string }
-  | { readonly kind: "written"; readonly batch: number }
+  | { readonly kind: "written"; readonly batch: number; readonly tookMs: number }
   | { readonly kind: "failed"; readonly batch: number; readonly message: string }
   | { readonly kind: "scrubbed"; readonly scrub: number; readonly message?: string };
 
@@ -44,7 +45,7 @@ interface Pending {
 export async function openSqliteStore(
   options: { readonly path: string; readonly log: Log },
   signal: AbortSignal,
-): Promise<Store & AsyncDisposable> {
+): Promise<Store & AsyncDisposable & { slowestWriteMs(): number }> {
   signal.throwIfAborted();
   const worker = new Worker(programPath("store-worker"), { workerData: { path: options.path } });
   const first = await new Promise<WorkerReply>((resolve, reject) => {
@@ -70,6 +71,7 @@ class SqliteStore implements Store, AsyncDisposable {
     readonly prefix: string;
     readonly listener: (events: readonly StoreEvent[]) => void;
   }>();
+  readonly #times = new WriteTimes();
   #queue: Pending[] = [];
   #writing: readonly Pending[] = [];
   #revision: number;
@@ -133,6 +135,11 @@ class SqliteStore implements Store, AsyncDisposable {
     return { [Symbol.dispose]: () => this.#watchers.delete(watcher) };
   }
 
+  /** The longest write of the last minute, including one in progress. */
+  slowestWriteMs(): number {
+    return this.#times.slowestMs(performance.now());
+  }
+
   /** Waits for queued writes, then closes the file. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#closed) return;
@@ -147,6 +154,7 @@ class SqliteStore implements Store, AsyncDisposable {
     this.#writing = this.#queue;
     this.#queue = [];
     this.#batch += 1;
+    this.#times.begun(performance.now());
     const changes = this.#writing.flatMap((pending) =>
       pending.changes.map((change) => ({
         key: change.key,
@@ -162,6 +170,7 @@ class SqliteStore implements Store, AsyncDisposable {
     if (reply.kind === "scrubbed") this.#onScrubbed(reply.scrub, reply.message);
     if (reply.kind === "failed") this.#fail(reply.message);
     if (reply.kind !== "written" || reply.batch !== this.#batch) return;
+    this.#times.ended(performance.now(), reply.tookMs);
     const done = this.#writing;
     this.#writing = [];
     if (this.#queue.length > 0) this.#write();
@@ -206,6 +215,7 @@ class SqliteStore implements Store, AsyncDisposable {
    */
   #fail(message: string): void {
     this.#log.error("the store could not write", { error: message });
+    this.#times.ended(performance.now(), 0);
     const lost = [...this.#writing, ...this.#queue];
     this.#writing = [];
     this.#queue = [];

@@ -67,6 +67,9 @@ function claim(endpointId: string, ip: string, mac: string) {
 const allowance = "pps_allowance_exceeded of eth0";
 const counters = { reversePath: 5, backlog: 5, beyondAllowance: { [allowance]: 7 } };
 const complete = { volumes: [], containers: [], images: [], failure: undefined };
+/** Many processes wait, but for a disk. */
+const load = { perProcessor: 20, cpuPressure: 0.3, cpuSteal: 0.1, ioPressure: 0.5, slowestWriteMs: 300 };
+
 const healthy: HostReadings = {
   node: "host1",
   swarm,
@@ -88,6 +91,7 @@ const healthy: HostReadings = {
   connections: { used: 10, limit: 1000 },
   neighbours: { used: 10, limit: 1024 },
   disk: { used: 10, limit: 100 },
+  load,
   counters,
   volumeRemarks: [],
   missingFiles: complete,
@@ -218,6 +222,9 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
     { volumeRemarks: [{ of: "db", remark: 'volume "data" was made with other driver options' }] },
     /^volume "data" was made/,
   ],
+  ["WEFT320", { load: { ...load, cpuPressure: 0.99 } }, /short of CPU/],
+  ["WEFT320", { load: { ...load, perProcessor: 1, cpuSteal: 0.9 } }, /short of CPU/],
+  ["WEFT321", { load: { ...load, slowestWriteMs: 2500 } }, /disk of the data root is slow/],
   ["WEFT314", { disk: { used: 96, limit: 100 } }, /data root's disk/],
   [
     "WEFT409",

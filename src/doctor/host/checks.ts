@@ -3,6 +3,7 @@ import type { CauseCode } from "../causes.ts";
 import { cause, type HostCheck } from "./check.ts";
 import { findEncryptionFaults } from "./encryption.ts";
 import { holeCheck } from "./holes.ts";
+import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
 import type { Fill, HostReadings } from "./readings.ts";
@@ -145,6 +146,7 @@ export const hostChecks: readonly HostCheck[] = [
         }),
       ),
   },
+  ...loadChecks,
   {
     name: "packets in time",
     seen: ({ counters }) => `${counters.backlog} packets dropped so far`,

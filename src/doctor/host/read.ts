@@ -8,6 +8,7 @@ import { hasFullDisk, type Swarm } from "../../swarm/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { Runtime } from "./holes.ts";
+import type { LoadReader } from "./load.ts";
 import { findPortHolder } from "./port-holder.ts";
 import type { Counters, Fill, HostReadings, ReadNetwork, SwarmReadings, TakenPort } from "./readings.ts";
 
@@ -15,6 +16,7 @@ export interface ReadOptions {
   readonly node: string;
   readonly dataRoot: string;
   readonly kernel: Kernel;
+  readonly load: Pick<LoadReader, "read">;
   readonly containers: Pick<ContainerList, "list">;
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay">;
@@ -66,6 +68,7 @@ export async function readHost(
     connections: await readConnections(),
     neighbours: await readNeighbours(),
     disk: await readDisk(dataRoot),
+    load: await options.load.read(),
     forgetsAfterS: numberIn(await read("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established")),
     counters,
     runtimes: await options.runtimes(),

@@ -4,6 +4,7 @@ import type { GossipTroubles } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport } from "../../network/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
 import type { Runtime } from "./holes.ts";
+import type { HostLoad } from "./load.ts";
 
 /** The facts from which the checks of a host decide. */
 export interface HostReadings {
@@ -33,6 +34,7 @@ export interface HostReadings {
   readonly connections: Fill | undefined;
   readonly neighbours: Fill | undefined;
   readonly disk: Fill | undefined;
+  readonly load: HostLoad;
   /** The number of seconds without a packet after which this host forgets a TCP connection that it translates. */
   readonly forgetsAfterS: number | undefined;
   readonly counters: Counters;

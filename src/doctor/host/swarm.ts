@@ -125,7 +125,7 @@ function gossipFaults({ gossip, nodes, silent }: SwarmReadings): readonly Cause[
       ? []
       : [
           cause("WEFT408", "warning", {
-            what: "weftd gets too little processor time, so this node may be reported as lost, or report others as lost",
+            what: "weftd gets too little processor time, so names, tasks and commands are late on this node",
             evidence: [`late ${late.times} times in the last minute, by up to ${(late.worstMs / 1000).toFixed(1)} s`],
             remedy:
               "give this host fewer tasks or more processors, or weftd a higher priority: renice -n -10 -p $(pidof weftd)",
