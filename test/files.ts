@@ -149,6 +149,7 @@ export const about: Readonly<Record<string, readonly string[]>> = {
   "integration/516-managers-lost": ["node", "manager", "swarm", "store/etcd", "gossip"],
   "integration/517-managers-killed": ["manager/quorum", "node", "store/etcd"],
   "integration/518-five-managers": ["node", "manager", "swarm", "store/etcd"],
+  "integration/slow-is-not-gone": ["manager/quorum", "manager/dispatcher", "store/etcd", "node/agent", "gossip/swim"],
   "integration/519-managers-odds": ["manager/quorum", "node", "store/etcd"],
   "integration/520-managers-return": ["manager/quorum", "node", "store/etcd"],
   "integration/540-service-control": ["manager", "api/routes"],

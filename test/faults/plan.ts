@@ -6,6 +6,7 @@ import { diskFaults } from "./disk-faults.ts";
 import { type Fault, pick } from "./fault.ts";
 import { leaderlessRestart } from "./leaderless-restart.ts";
 import { networkFaults } from "./network-faults.ts";
+import { overloadFaults } from "./overload-faults.ts";
 import { processFaults } from "./process-faults.ts";
 
 /** A fault at a moment. */
@@ -31,10 +32,21 @@ export function planFaults(hosts: number, random: Random): readonly Planned[] {
     seed: random.below(1_000_000),
   });
   const planned = Array.from({ length: 2 + random.below(6) }, () =>
-    plan(pick(pick([processFaults, networkFaults, diskFaults], random), random)),
+    plan(pick(pick([processFaults, networkFaults, [...diskFaults, ...overloadFaults]], random), random)),
   );
   if (random.below(3) === 0) planned.push(plan(leaderlessRestart));
   return planned.toSorted((one, other) => one.atMs - other.atMs);
+}
+
+/** Plans to make each host slow, for longer than a host that is gone has. */
+export function planOverload(hosts: number, random: Random): readonly Planned[] {
+  return Array.from({ length: hosts }, (_, index) => ({
+    fault: pick(overloadFaults, random),
+    host: 1 + index,
+    atMs: random.below(5000),
+    forMs: 20_000 + random.below(10_000),
+    seed: random.below(1_000_000),
+  }));
 }
 
 export function describeFault({ fault, host, atMs, forMs }: Planned): string {

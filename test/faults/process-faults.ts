@@ -1,11 +1,12 @@
 // Faults of a host's programs: they are killed, frozen, short of memory, or see the clock jump.
-import { existsSync, globSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { cgroupParentOf, processesInCgroups } from "../../src/base/cgroup.ts";
 import { weftdIn } from "../../src/base/weftd-process.ts";
 import { type LabHost, startHost } from "../../src/lab/mod.ts";
 import { command, eventually } from "../support/lab.ts";
+import { confine, daemonsOf } from "../support/overload.ts";
 import { type Fault, pick } from "./fault.ts";
 
 type Find = (host: LabHost) => Promise<readonly number[]>;
@@ -112,38 +113,15 @@ const clockJumps: Fault = {
   },
 };
 
-/** The control group that counts a process's memory, a new one for the fault, and the file with the limit. */
-function memoryGroups(pid: number): { readonly own: string; readonly short: string; readonly limit: string } {
-  const groups = readFileSync(`/proc/${pid}/cgroup`, "utf8");
-  const [root, name] = ["/sys/fs/cgroup", `weft-short-${pid}`];
-  const old = /^\d+:memory:(.*)$/m.exec(groups)?.[1];
-  if (old !== undefined) {
-    const own = join(root, "memory", old);
-    return { own, short: join(own, name), limit: "memory.limit_in_bytes" };
-  }
-  return { own: join(root, /^0::(.*)$/m.exec(groups)?.[1] ?? ""), short: join(root, name), limit: "memory.max" };
-}
-
 /** Memory that the programs have already is not counted, so they get these megabytes more. Then the kernel kills one. */
 const memoryShort: Fault = {
   ...{ name: "memory short", part: "host" },
   async begin({ host, random }) {
-    const pids = [...(await weftd(host)), ...(await program(/(^|\/)(containerd|etcd)$/)(host))];
-    const { own, short, limit } = memoryGroups(pids[0] ?? process.pid);
-    const move = (pid: string | number, to: string) => ifAlive(() => writeFileSync(`${to}/cgroup.procs`, `${pid}`));
-    mkdirSync(short);
-    writeFileSync(join(short, limit), `${4 + random.below(30)}M`);
-    for (const pid of pids) move(pid, short);
+    const bytes = `${4 + random.below(30)}M`;
+    const limits = { v1: { "memory.limit_in_bytes": bytes }, v2: { "memory.max": bytes } };
+    const group = confine(await daemonsOf(host), "memory", limits);
     return async () => {
-      await eventually("all processes have left the control group", 0, () => {
-        for (const pid of readFileSync(`${short}/cgroup.procs`, "utf8").match(/\d+/g) ?? []) move(pid, own);
-        try {
-          rmdirSync(short);
-        } catch (error) {
-          if ((error as NodeJS.ErrnoException).code !== "EBUSY") throw error;
-        }
-        return !existsSync(short);
-      });
+      await group[Symbol.asyncDispose]();
       await revive(host);
     };
   },

@@ -11,6 +11,7 @@ import { askDocker } from "../support/ask-docker.ts";
 import "../support/etcd.ts";
 import { eventually, type TestLab, withLab } from "../support/lab.ts";
 import { votersOf } from "../support/managers.ts";
+import { watchReplacements } from "../support/replacements.ts";
 import { complaintsOf } from "./complaints.ts";
 import { makeDisks } from "./disk-faults.ts";
 import { promisedMs } from "./fault.ts";
@@ -18,8 +19,8 @@ import { examine } from "./found.ts";
 import { Ledger } from "./ledger.ts";
 import { LongFlows } from "./long-flows.ts";
 import { growthOf, type Usage, usageOf } from "./memory.ts";
-import { describeFault, letHappen, planFaults } from "./plan.ts";
-import { openSites, visitSites } from "./visitors.ts";
+import { describeFault, letHappen, planFaults, planOverload } from "./plan.ts";
+import { openSites, siteNames, visitSites } from "./visitors.ts";
 import { removeAll, work } from "./work.ts";
 
 const number = { type: "string" } as const;
@@ -36,6 +37,8 @@ const managers = Math.max(1, Math.min(Number(given.managers ?? 3), hosts));
 /** A busy machine gets more time than is promised. Whatever is still wrong then stays wrong. */
 const patienceMs = 120_000;
 const calmRoundMs = 30_000;
+/** Rounds whose seed is a multiple of this only have slow hosts, and nothing may be replaced in them. */
+const overloadEvery = 5;
 const logs = fileURLToPath(new URL(`../../.weft/faults/${firstSeed}`, import.meta.url));
 
 const print = (line: string) => void process.stdout.write(`${line}\n`);
@@ -75,7 +78,9 @@ async function recover(lab: TestLab): Promise<{ broken: readonly string[]; tookM
 /** One round under load. @returns what clients were told and is not true, or what visitors got wrongly */
 async function round(lab: TestLab, flows: LongFlows, seed: number): Promise<readonly string[]> {
   const random = seededRandom(seed);
-  const planned = isSoak ? [] : planFaults(hosts, random);
+  const isOverload = !isSoak && seed % overloadEvery === 0;
+  const planned = isSoak ? [] : (isOverload ? planOverload : planFaults)(hosts, random);
+  const replaced = isOverload ? await watchReplacements(lab, siteNames) : undefined;
   total.faults += planned.length;
   print(`round with seed ${seed}`);
   for (const fault of planned) print(`      # ${describeFault(fault)}`);
@@ -97,6 +102,7 @@ async function round(lab: TestLab, flows: LongFlows, seed: number): Promise<read
   print(`      # long flows checked for ${((performance.now() - recoveredAt) / 1000).toFixed(1)} s after that`);
   return [
     ...new Set([...broken, ...wrong, ...silent]),
+    ...((await replaced?.()) ?? []),
     ...(isSoak && failed > 0 ? [`${failed} visits have failed`] : []),
     ...(isSoak && ledger.unanswered > unansweredBefore ? [`a change has failed: ${ledger.lastUnanswered}`] : []),
   ];

@@ -11,6 +11,7 @@ import { command, type TestLab } from "../support/lab.ts";
 
 const script = fileURLToPath(new URL("visitor-child.ts", import.meta.url));
 const sites = { alpha: 8081, beta: 8082 } as const;
+export const siteNames = Object.keys(sites);
 const startAgainMs = 1000;
 /** The container on each host from which names are asked. */
 export const visitor = "visitor";
