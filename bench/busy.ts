@@ -27,7 +27,7 @@ const only = z.enum(["weft", "docker"]).optional().parse(options.engine);
 const replicas = 6;
 const port = 8080;
 const writePauseMs = 500;
-/** What the load has caused may only show when it is over. */
+/** Effects of the load may only show when it is over. */
 const settleMs = 5000;
 
 const Nodes = z.array(z.object({ ID: z.string(), ManagerStatus: z.object({ Leader: z.boolean().optional() }) }));

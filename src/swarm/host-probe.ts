@@ -10,7 +10,7 @@ import { gossipPort } from "../gossip/mod.ts";
 const timeoutMs = 500;
 
 /**
- * What a host's kernel says about its daemon. `listening`: the process exists, however slow or frozen it is. `refused`:
+ * The result of a probe. `listening`: the daemon's process exists, however slow or frozen it is. `refused`:
  * the host runs, the daemon does not. `silent`: the host has no power or no network.
  */
 export type ProbeResult = "listening" | "refused" | "silent";

@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from "node:fs";
 import type { TestLab } from "./lab.ts";
 
-const givenUp = /another manager leads the swarm|a manager is gone|a node is down|a gossip peer is suspected/;
+const givenUp = /another manager leads the swarm|a manager is gone|a node is down|marking a member as failed/;
 
 /** @returns a function that describes all that was given up since this call, including tasks of these services. */
 export async function watchReplacements(

@@ -256,10 +256,13 @@ function runAccepting(swim: Swim, end: number, isClosed = false): void {
   }
 }
 
-test("a member whose kernel accepts connections is not suspected, until it has sent nothing for a minute", () => {
+test("a member whose kernel accepts connections does not die, until it has sent nothing for a minute", () => {
   const swim = newSwim();
   receive(swim, alive("a", 2));
+  receive(swim, { kind: "suspect", node: "a", incarnation: 1, from: "dockerd" });
   runAccepting(swim, 50_000);
+  assert.equal(stateOf(swim, "a")?.state, "suspect");
+  receive(swim, alive("a", 2, 2), 50_000);
   step(swim, { kind: "packet", from: at(2), message: { kind: "ack", sequence: 0 } }, 50_000);
   runAccepting(swim, 109_000);
   assert.equal(stateOf(swim, "a")?.state, "alive");

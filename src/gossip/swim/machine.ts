@@ -113,7 +113,7 @@ function tick(turn: Turn): void {
       swim.members.put({ ...member, state: { ...state, suspicion } });
       continue;
     }
-    note(turn, "debug", "marking a member as failed", { member: name });
+    note(turn, "info", "marking a member as failed", { member: name });
     dead(turn, { kind: "dead", incarnation, node: name, from: swim.config.name });
   }
   endRelays(turn);

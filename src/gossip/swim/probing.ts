@@ -12,7 +12,8 @@ import { isUp, note, type Probe, type Swim, type Turn, timing } from "./state.ts
 
 const indirectChecks = 3;
 const awarenessMax = 8;
-const streamLingerMs = 5000;
+const maxExtensions = 4;
+const streamLingerMs = 10_000;
 /** So many probes in a row must get no answer to our own packets before it is no accident. */
 const detoursThatCount = 2;
 
@@ -99,9 +100,9 @@ export function checkProbe(turn: Turn): MemberRecord | undefined {
   if (swim.probe?.kind === "direct" && swim.probe.indirectAt <= now) probeIndirectly(turn, swim.probe);
   const { probe } = swim;
   if (probe === undefined || probe.deadline > now) return undefined;
-  if (probe.kind === "direct" || probe.isExtended || now - probe.deadline < timing.lateTickMs)
+  if (probe.kind === "direct" || probe.extensions === maxExtensions || now - probe.deadline < timing.lateTickMs)
     return probeFailed(turn, probe);
-  swim.probe = { ...probe, deadline: now + timing.probeTimeoutMs, isExtended: true };
+  swim.probe = { ...probe, deadline: now + timing.probeTimeoutMs, extensions: probe.extensions + 1 };
   return undefined;
 }
 
@@ -145,7 +146,7 @@ function probeIndirectly(turn: Turn, probe: Extract<Probe, { kind: "direct" }>):
     isReachedByStream: false,
     isReachedByOthers: false,
     isStreamOpen: false,
-    isExtended: false,
+    extensions: 0,
   };
 }
 

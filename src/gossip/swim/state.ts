@@ -66,8 +66,8 @@ export type Probe =
       readonly isReachedByOthers: boolean;
       /** Whether the connection of our TCP ping is open. */
       readonly isStreamOpen: boolean;
-      /** Whether the deadline was moved, because this process was late. That happens once. */
-      readonly isExtended: boolean;
+      /** How often the deadline was moved, because this process was late. */
+      readonly extensions: number;
     };
 
 /** A member that did not answer to our own packets. */

@@ -11,7 +11,7 @@ export interface Suspicion {
   /** The number of confirmations that shorten the time. Further ones have no effect. */
   readonly wanted: number;
   readonly accusers: readonly string[];
-  /** The new deadline, if this process was stalled at the first one. The refutation may be waiting unread. */
+  /** A later deadline, if the member is stalled, or this process was and may not have read the refutation yet. */
   readonly extendedTo?: Instant;
 }
 

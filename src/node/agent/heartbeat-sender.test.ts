@@ -44,7 +44,7 @@ test("a manager that does not serve the stream gets calls, and its refusals arri
   await assert.rejects(sender.send(), { code: Code.NotFound });
 });
 
-test("a refusal in the stream keeps its code, and a heartbeat without a response ends with its session", async ({ signal }) => {
+test("a refusal in the stream keeps its code, and silence ends with the session", async ({ signal }) => {
   const after = (end: (signal: AbortSignal) => Promise<void>) => (router: ConnectRouter) =>
     router.service(Heartbeats, {
       async *exchange(_requests, context) {

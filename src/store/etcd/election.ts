@@ -104,11 +104,11 @@ export class Election {
     const leader = this.#entries.get(leaderKey);
     const owned = [this.#entries.get(`${alivePrefix}${name}`), decode(leader?.value) === name ? leader : undefined];
     for (const ID of new Set(owned.flatMap((entry) => entry?.lease ?? []))) {
-      const { TTL, grantedTTL } = await hedged(clock, (call) => client.lease.leaseTimeToLive({ ID }, call), signal);
+      const { TTL, grantedTTL } = await hedged({ clock }, (call) => client.lease.leaseTimeToLive({ ID }, call), signal);
       // A new leader of etcd extends all leases beyond their granted time. The next renewal undoes that.
       if (TTL < 0n || (TTL < grantedTTL && TTL >= grantedTTL - freshSeconds)) continue;
       log.info("a manager is gone", { node: name });
-      await hedged(clock, (call) => client.lease.leaseRevoke({ ID }, call), signal);
+      await hedged({ clock }, (call) => client.lease.leaseRevoke({ ID }, call), signal);
     }
   }
 
@@ -126,20 +126,20 @@ export class Election {
   async #holdLease(signal: AbortSignal): Promise<void> {
     const { client, name, address, clock } = this.#options;
     const TTL = BigInt(leaseMs / 1000);
-    const { ID } = await hedged(clock, (call) => client.lease.leaseGrant({ TTL }, call), signal);
+    const { ID } = await hedged({ clock }, (call) => client.lease.leaseGrant({ TTL }, call), signal);
     const ended = new AbortController();
     const until = anySignal(signal, ended.signal);
     this.#lease = { id: ID, ended };
     this.#validate();
     const value = { key: encode(`${alivePrefix}${name}`), value: encode(address), lease: ID };
     await hedged(
-      clock,
+      { clock },
       (call) => client.kv.txn({ success: [{ request: { case: "requestPut", value } }] }, call),
       until,
     );
     for (;;) {
       await clock.sleep(renewMs, until);
-      if ((await hedged(clock, (call) => client.renewLease(ID, call), until)) <= 0n) break;
+      if ((await hedged({ clock }, (call) => client.renewLease(ID, call), until)) <= 0n) break;
       this.#validate();
     }
     this.#lease = undefined;
@@ -161,7 +161,7 @@ export class Election {
 
   async #follow(signal: AbortSignal): Promise<void> {
     const { client, clock } = this.#options;
-    const { revision, entries } = await hedged(clock, (call) => client.list(prefix, call), signal);
+    const { revision, entries } = await hedged({ clock }, (call) => client.list(prefix, call), signal);
     this.#entries = new Map(entries.map((entry) => [decode(entry.key), entry]));
     await this.#heed(signal);
     for await (const events of client.watch(prefix, revision + 1n, signal)) {
@@ -180,7 +180,7 @@ export class Election {
     const entry = this.#entries.get(leaderKey);
     if (entry === undefined) await this.#stand(signal);
     else if (this.#isOutlived(entry)) {
-      await hedged(clock, (call) => client.lease.leaseRevoke({ ID: entry.lease }, call), signal);
+      await hedged({ clock }, (call) => client.lease.leaseRevoke({ ID: entry.lease }, call), signal);
     }
   }
 
@@ -195,7 +195,7 @@ export class Election {
     if (this.#lease === undefined || !isCandidate()) return;
     const value = { key: encode(leaderKey), value: encode(name), lease: this.#lease.id };
     const success = [{ request: { case: "requestPut" as const, value } }];
-    await hedged(clock, (call) => client.kv.txn({ compare: [isCreatedBy(leaderKey, 0n)], success }, call), signal);
+    await hedged({ clock }, (call) => client.kv.txn({ compare: [isCreatedBy(leaderKey, 0n)], success }, call), signal);
   }
 
   /** Ends this host's lease now. If that fails, it runs out or another host ends it. */

@@ -18,7 +18,7 @@ function setUp(t: test.TestContext) {
     await nextTurn();
     t.mock.timers.tick(ms);
   };
-  return { attempts, stop, pass, result: hedged(systemClock, call, stop.signal) };
+  return { attempts, stop, pass, result: hedged({ clock: systemClock, maxHedgeMs: 4000 }, call, stop.signal) };
 }
 
 test("a slow attempt is not wasted: its response counts, and ends the later ones", async (t) => {

@@ -2,7 +2,6 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
 
 const firstHedgeMs = 1500;
-const maxHedgeMs = 4000;
 const retryMs = 250;
 /** Longer than etcd's own limit for a request, which is 5 s and two election timeouts. */
 const attemptTimeoutMs = 15_000;
@@ -18,10 +17,11 @@ interface CallOptions {
  * which looks just like a slow disk or processor. So a late attempt is not cancelled: another one runs beside it, and
  * the first response counts.
  *
+ * @param timing.maxHedgeMs up to this the time between attempts doubles, for requests that are costly.
  * @throws {ConnectError} if etcd refuses the request itself; otherwise only the reason of `signal`.
  */
 export async function hedged<T>(
-  clock: Clock,
+  { clock, maxHedgeMs = firstHedgeMs }: { readonly clock: Clock; readonly maxHedgeMs?: number },
   call: (options: CallOptions) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {

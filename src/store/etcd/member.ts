@@ -260,7 +260,7 @@ function flagsOf(
     "--strict-reconfig-check=false",
     // A member sends nothing while it syncs its disk or waits for the processor. With the default of 1 s, the members
     // of a busy swarm elect one leader after another. A lost leader is replaced after one to two of these timeouts.
-    "--election-timeout=4000",
+    "--election-timeout=3500",
     "--heartbeat-interval=250",
     "--pre-vote",
     "--logger=zap",

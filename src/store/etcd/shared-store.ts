@@ -10,6 +10,7 @@ import { hedged } from "./hedged.ts";
 
 /** How long a write waits for managers that are slow. It fails as soon as this host no longer leads. */
 const writeTimeoutMs = 60_000;
+const maxHedgeMs = 4000;
 const reconnectMs = 500;
 const readMs = 30_000;
 /** The limits for one transaction when all records are copied into etcd. */
@@ -124,7 +125,7 @@ export class SharedStore implements Store {
     const home = this.#home;
     if (home.kind === "here") throw new EngineError("internal", "nothing is shared yet");
     const { versionKey, clock } = this.#options;
-    const { kvs } = await hedged(clock, (call) => home.client.kv.range({ key: encode(versionKey) }, call), signal);
+    const { kvs } = await hedged({ clock }, (call) => home.client.kv.range({ key: encode(versionKey) }, call), signal);
     await withSignal(this.#arrived(kvs[0]?.modRevision ?? 1n), signal);
     this.#home = { ...home, term };
   }
@@ -279,10 +280,12 @@ export class SharedStore implements Store {
     const writing = new AbortController();
     this.#writing = writing;
     using _timeout = clock.after(writeTimeoutMs, () => writing.abort());
-    const response = await hedged(clock, (call) => client.kv.txn(request, call), writing.signal).catch((error) => {
-      if (!(error instanceof ConnectError)) throw this.#options.refusal(error);
-      throw new EngineError("exhausted", `the managers' store refuses the change: ${error.rawMessage}`);
-    });
+    const response = await hedged({ clock, maxHedgeMs }, (call) => client.kv.txn(request, call), writing.signal).catch(
+      (error) => {
+        if (!(error instanceof ConnectError)) throw this.#options.refusal(error);
+        throw new EngineError("exhausted", `the managers' store refuses the change: ${error.rawMessage}`);
+      },
+    );
     if (response.succeeded) return response.header?.revision ?? 0n;
     const [leader, found] = valuesIn(response);
     const isDone = found !== undefined && Buffer.from(found.value).equals(version.value);
