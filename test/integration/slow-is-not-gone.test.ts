@@ -85,6 +85,8 @@ async function play(t: test.TestContext, lab: TestLab): Promise<void> {
     await using disks = new AsyncDisposableStack();
     for (const host of lab.hosts) disks.use(slowDisk(host, 2000));
     part.diagnostic(await writeInTurns(lab));
+    // The swarm's writes wait in etcd, and reach weftd's own store between two stalls. These go there directly.
+    for (const name of ["one", "two", "three"]) await sleep(200).then(() => lab.ok(1, "network", "create", name));
     await disks.disposeAsync();
     assert.match(await told(lab, 1, "WEFT321"), /slowest write of the last minute took [1-9]/);
     assert.deepEqual(await replaced(), []);
