@@ -49,7 +49,9 @@ function freeze(lab: TestLab, host: number): Disposable {
 async function failOver(lab: TestLab, harm: (leader: number) => Promise<() => Promise<unknown>>): Promise<string> {
   const leader = await eventually("all three are there", 0, async () => {
     const shown = await lab.ok(1, "node", "ls", "--format", "{{.Status}} {{.ManagerStatus}}").catch(() => "");
-    return shown.match(/Ready (Leader|Reachable)/g)?.length === 3 && (await leaderSeenBy(lab, 1));
+    // A former leader that was cut off for a moment may not know yet.
+    const seen = await Promise.all(lab.hosts.map(({ number }) => leaderSeenBy(lab, number)));
+    return shown.match(/Ready (Leader|Reachable)/g)?.length === 3 && new Set(seen).size === 1 && seen[0];
   });
   const other = (leader % 3) + 1;
   const start = performance.now();
