@@ -45,7 +45,11 @@ export function openNode(
         const runDirectory = join(execRoot, "wireguard");
         return openTunnels({ kernel: later.kernel, runDirectory, clock, random, log: log("underlay") }, start);
       },
-      continuity: { directory: join(execRoot, "gossip"), recovered: later.engine, probe: probeHost },
+      continuity: {
+        directory: join(execRoot, "gossip"),
+        recovered: later.engine,
+        probe: async (host, until) => (await probeHost(host, until)) !== "silent",
+      },
       answer: async (question, until) => (await withSignal(later.doctor, until)).answer(question, until),
       hostname: hostname(),
       engineVersion: dockerVersion,
