@@ -8,7 +8,7 @@ import { obstacleGone } from "./state/tasks.ts";
 import { trustLabel } from "./state/trust.ts";
 
 test("what hosts of other releases look for keeps its name", () => {
-  const names = ["weft-advertised", "weft-agent", "weft-leaving", "weft-returning", "weft-routes"];
+  const names = ["weft-advertised", "weft-agent", "weft-leaving", "weft-returning", "weft-routes", "weft-shared"];
   assert.deepEqual(Object.values(headers).toSorted(), names);
   assert.deepEqual([etcdHeader, managerFaultHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionFaultLabel], ["weft.encryption", "weft.encryption.fault"]);
