@@ -112,7 +112,7 @@ async function measure(nodes: number, directory: string): Promise<string> {
     for (const { kind, id, after } of changes) {
       if (kind === "task" && after?.status?.state === TaskState.RUNNING) running.add(id);
     }
-    progress.ring();
+    progress.notify();
   });
   let services = 0;
   const deploy = async (count: number, networkId: string) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseGoBool, parseGoDuration, parseGoSize } from "./go-values.ts";
+import { formatGoDuration, parseGoBool, parseGoDuration, parseGoSize } from "./go-values.ts";
 
 test("truth values are the twelve that Go knows", () => {
   assert.deepEqual(["1", "t", "T", "true", "TRUE", "True"].map(parseGoBool), Array(6).fill(true));
@@ -32,4 +32,19 @@ test("sizes take one space and the units of go-units", () => {
   for (const [text, bytes] of cases) assert.equal(parseGoSize(text, 1024), bytes, text);
   assert.equal(parseGoSize("10k", 1000), 10_000);
   for (const bad of ["", "m", "-1", "5ib", "5  m", "5mm", "5x"]) assert.equal(parseGoSize(bad, 1024), undefined, bad);
+});
+
+test("formatGoDuration() prints as Go does", () => {
+  const ms = [0, 1e-6, 0.0015, 250, 10_000, 60_000, 90_500, 3_600_000, -1500];
+  assert.deepEqual(ms.map(formatGoDuration), [
+    "0s",
+    "1ns",
+    "1.5µs",
+    "250ms",
+    "10s",
+    "1m0s",
+    "1m30.5s",
+    "1h0m0s",
+    "-1.5s",
+  ]);
 });

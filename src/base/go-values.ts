@@ -40,6 +40,17 @@ export function parseGoDuration(text: string): number | undefined {
   return sign === "-" ? -ms : ms;
 }
 
+/** Does the same as `time.Duration.String`, such as `1h0m30s` or `1.5ms`. */
+export function formatGoDuration(ms: number): string {
+  if (ms < 0) return `-${formatGoDuration(-ms)}`;
+  const ns = Math.round(ms * 1e6);
+  if (ns === 0) return "0s";
+  if (ns < 1e9) return ns < 1e3 ? `${ns}ns` : ns < 1e6 ? `${ns / 1e3}µs` : `${ns / 1e6}ms`;
+  const [hours, minutes] = [Math.floor(ns / 3600e9), Math.floor((ns % 3600e9) / 60e9)];
+  const seconds = `${((ns % 60e9) / 1e9).toFixed(9).replace(/\.?0+$/, "")}s`;
+  return hours > 0 ? `${hours}h${minutes}m${seconds}` : minutes > 0 ? `${minutes}m${seconds}` : seconds;
+}
+
 const size = new RegExp(`^(${number}) ?(?:([kmgtp])(?:i?b)?|b)?$`, "i");
 
 /**

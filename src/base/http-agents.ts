@@ -4,14 +4,12 @@ import { type AgentOptions, Agent as HttpsAgent, request as httpsRequest } from 
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import type { Clock } from "./clock.ts";
+import { TimeoutError } from "./http-client.ts";
 import { openTunnel } from "./proxy-tunnel.ts";
 import { type ProxyEnvironment, proxyFor } from "./proxy-variables.ts";
 
 /** The time limit for a connection with its handshakes, as in dockerd. */
 export const connectTimeoutMs = 30_000;
-
-/** A time limit of ours has passed. Another attempt may succeed. */
-export class TimeoutError extends Error {}
 
 /** Sends HTTP requests directly or through the proxy that the environment names for them, and keeps the connections. */
 export class HttpAgents implements Disposable {

@@ -1,18 +1,30 @@
 import { withSignal } from "./async.ts";
+import type { Clock } from "./clock.ts";
 
-/** Tells a loop to look again. Any number of `ring`s before the next `wait` count as one. */
+/** Wakes one loop. A `notify` is remembered until the next wait, and several count as one. */
 export class Wakeup {
-  #rung = Promise.withResolvers<void>();
+  #notified = Promise.withResolvers<void>();
 
-  ring(): void {
-    this.#rung.resolve();
+  notify(): void {
+    this.#notified.resolve();
   }
 
-  /** Resolves when `ring` was called since the last wait. Rejects with the signal's reason. */
+  /** Resolves when `notify` was called since the last wait. Rejects with the signal's reason. */
   async wait(signal: AbortSignal): Promise<void> {
-    await withSignal(this.#rung.promise, signal);
+    await withSignal(this.#notified.promise, signal);
     // If both have happened, the signal wins.
     signal.throwIfAborted();
-    this.#rung = Promise.withResolvers<void>();
+    this.#notified = Promise.withResolvers<void>();
+  }
+
+  /** As `wait`, but resolves with false after `timeoutMs`. */
+  async waitAtMost(timeoutMs: number, clock: Clock, signal: AbortSignal): Promise<boolean> {
+    const done = new AbortController();
+    const until = AbortSignal.any([signal, done.signal]);
+    try {
+      return await Promise.race([clock.sleep(timeoutMs, until).then(() => false), this.wait(until).then(() => true)]);
+    } finally {
+      done.abort();
+    }
   }
 }

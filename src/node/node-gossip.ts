@@ -59,12 +59,12 @@ export class NodeGossip implements AsyncDisposable {
     this.#keys = keys;
     this.#opened?.setKeys(keys);
     this.#options.keysFile?.write([...keys]);
-    this.#wakeup.ring();
+    this.#wakeup.notify();
   }
 
   /** Synchronises with the seeds again. */
   rejoin(): void {
-    this.#wakeup.ring();
+    this.#wakeup.notify();
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -108,7 +108,7 @@ export class NodeGossip implements AsyncDisposable {
   #useSavedKeys(): void {
     if (this.#keys.length > 0 || this.#options.isShutOut()) return;
     this.#keys = this.#options.keysFile?.read() ?? [];
-    this.#wakeup.ring();
+    this.#wakeup.notify();
   }
 
   async #open(signal: AbortSignal): Promise<Gossip> {

@@ -58,12 +58,12 @@ export class Renewal {
   /** Called when a manager wants this node to renew now. */
   force(): void {
     this.#isForced = true;
-    this.#wakeup.ring();
+    this.#wakeup.notify();
   }
 
   /** Called when a manager is back, so that earlier failures may succeed now. */
   lookAgain(): void {
-    this.#wakeup.ring();
+    this.#wakeup.notify();
   }
 
   /** Whether managers no longer accept this node. */

@@ -99,7 +99,7 @@ export class Tunnels implements AsyncDisposable {
     this.#probes = this.#parts.use(openProbeSocket((bytes, from) => this.#receive(bytes, from)));
     const onOpen = (nodeId: string, place: HostPort) => {
       this.#running?.machine.streamOpened(nodeId, place, clock.now());
-      this.#wakeup.ring();
+      this.#wakeup.notify();
     };
     const port = () => this.#setting.directory.port;
     this.#streams = this.#parts.use(new Streams({ clock, port, connect: start.connect, onOpen }));
@@ -112,7 +112,7 @@ export class Tunnels implements AsyncDisposable {
     let pauseMs = await this.#tryTurn(this.#scope.signal);
     this.#scope.keep("underlay", async (signal) => {
       for (;;) {
-        using _timer = clock.after(pauseMs, () => this.#wakeup.ring());
+        using _timer = clock.after(pauseMs, () => this.#wakeup.notify());
         await this.#wakeup.wait(signal);
         const began = clock.now();
         pauseMs = await this.#tryTurn(signal);
@@ -135,7 +135,7 @@ export class Tunnels implements AsyncDisposable {
   set(setting: TunnelsSetting): void {
     this.#setting = setting;
     this.#isStale = true;
-    this.#wakeup.ring();
+    this.#wakeup.notify();
   }
 
   /** A manager, or any one if no id is given, unless its tunnel is known not to work. */
@@ -188,7 +188,7 @@ export class Tunnels implements AsyncDisposable {
   #receive(bytes: Uint8Array, from: HostPort): void {
     const { answer, isNews } = this.#running?.machine.receive(bytes, from, this.#options.clock.now()) ?? {};
     if (answer !== undefined) this.#probes.send(answer.bytes, answer.to);
-    if (isNews) this.#wakeup.ring();
+    if (isNews) this.#wakeup.notify();
   }
 
   /** @returns the time until the next turn. */

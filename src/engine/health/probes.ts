@@ -1,5 +1,6 @@
 import type { Clock, Instant } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
+import { formatGoDuration } from "../../base/go-values.ts";
 import type { Log } from "../../base/log.ts";
 import { type Meter, timed } from "../../base/meter.ts";
 import { afterRunningFor } from "../../base/running-time.ts";
@@ -123,7 +124,7 @@ export class Probes {
       if ((await Promise.race([ended, timeout.promise])) === "late") {
         await execs.kill(id);
         // compat:
-        return result(-1, `Health check exceeded timeout (${goDuration(timeoutMs)})${output.suffix()}`);
+        return result(-1, `Health check exceeded timeout (${formatGoDuration(timeoutMs)})${output.suffix()}`);
       }
       return result(execs.find(id).exitCode ?? -1, output.text());
     } finally {
@@ -170,11 +171,4 @@ class Output {
   suffix(): string {
     return this.#bytes.length === 0 ? "" : `: ${this.text()}`;
   }
-}
-
-/** Writes a duration in Go's notation, in whole and partial seconds. */
-function goDuration(ms: number): string {
-  if (ms < 1000) return `${ms}ms`;
-  const [minutes, seconds] = [Math.floor(ms / 60_000), (ms % 60_000) / 1000];
-  return minutes === 0 ? `${seconds}s` : `${minutes}m${seconds}s`;
 }

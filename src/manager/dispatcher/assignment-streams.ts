@@ -91,7 +91,7 @@ export class AssignmentStreams {
   #noteTouched(one: Touched): void {
     for (const { touched, wakeup } of [...this.#open.values()].flatMap((streams) => [...streams])) {
       touched.add(one);
-      wakeup.ring();
+      wakeup.notify();
     }
   }
 
@@ -104,7 +104,7 @@ export class AssignmentStreams {
   #sendShared(): void {
     if (this.#isSharedPaused) return;
     const waiting = [...this.#open.values()].flatMap((streams) => [...streams]).filter(({ shared }) => shared?.size);
-    for (const { wakeup } of waiting) wakeup.ring();
+    for (const { wakeup } of waiting) wakeup.notify();
     if (waiting.length <= maxUnpausedStreams) return;
     this.#isSharedPaused = true;
     this.#clock.after(waiting.length * sharedPausePerStreamMs, () => {
@@ -116,7 +116,7 @@ export class AssignmentStreams {
   #noteFor(nodeId: string, taskId: string): void {
     for (const { dirty, wakeup } of this.#open.get(nodeId) ?? []) {
       dirty.add(taskId);
-      wakeup.ring();
+      wakeup.notify();
     }
   }
 

@@ -231,7 +231,7 @@ export class Dispatcher implements Disposable {
         this.#ringAll();
       }
       if (change.kind !== "node") continue;
-      this.#sessions.get(change.id)?.stream.ring();
+      this.#sessions.get(change.id)?.stream.notify();
       if (change.after !== undefined) continue;
       const address = this.#addressOf(change.id) || (change.before?.status?.addr ?? "");
       this.#removed = [...this.#removed, address].slice(-maxRemoved);
@@ -361,7 +361,7 @@ export class Dispatcher implements Disposable {
   }
 
   #ringAll(): void {
-    for (const { stream } of this.#sessions.values()) stream.ring();
+    for (const { stream } of this.#sessions.values()) stream.notify();
   }
 
   #periodOf({ nodeId, isOurs }: SessionCaller): Period {

@@ -46,10 +46,10 @@ export class Seating implements AsyncDisposable {
     const { objects, quorum } = options;
     this.#listening.use(
       objects.changes.listen((changes) => {
-        if (changes.some(({ kind }) => kind === "node")) this.#wakeup.ring();
+        if (changes.some(({ kind }) => kind === "node")) this.#wakeup.notify();
       }),
     );
-    this.#listening.use(quorum.changes.listen(() => this.#wakeup.ring()));
+    this.#listening.use(quorum.changes.listen(() => this.#wakeup.notify()));
     this.#scope.keep("swarm-managers", (signal) => this.#run(signal));
   }
 

@@ -193,12 +193,12 @@ export class Agent {
    */
   report(taskId: string, status: TaskStatus): void {
     this.#statuses.set(taskId, status);
-    this.#statusWakeup.ring();
+    this.#statusWakeup.notify();
   }
 
   /** Called when the node's description may have changed, so that it is sent now and not at the next check. */
   describeAgain(): void {
-    this.#descriptionWakeup.ring();
+    this.#descriptionWakeup.notify();
   }
 
   /** Opens a new session, for example after a change of the certificate. */

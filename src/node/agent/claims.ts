@@ -57,7 +57,7 @@ export class Claims {
     this.#listed = listed;
     this.#changed.resolve();
     this.#changed = Promise.withResolvers<void>();
-    this.#wakeup.ring();
+    this.#wakeup.notify();
   }
 
   /** Marks a request as under way, until this is disposed. It must have called `use` by then, if it has succeeded. */
@@ -66,7 +66,7 @@ export class Claims {
     return {
       [Symbol.dispose]: () => {
         this.#asking.delete(wanted);
-        this.#wakeup.ring();
+        this.#wakeup.notify();
       },
     };
   }
@@ -99,7 +99,7 @@ export class Claims {
   /** Gives an attachment back as soon as a manager answers. */
   release(attachmentId: string): void {
     this.#uses.set(attachmentId, "released");
-    this.#wakeup.ring();
+    this.#wakeup.notify();
   }
 
   /** Like `release`, but waits some seconds for the manager if it has listed the attachment. */
@@ -116,7 +116,7 @@ export class Claims {
     for (const [id, use] of this.#uses) {
       if (use === "inherited") this.#uses.set(id, attachmentIds.has(id) ? "used" : "released");
     }
-    this.#wakeup.ring();
+    this.#wakeup.notify();
   }
 
   /** Gives back what nobody uses. */

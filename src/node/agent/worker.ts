@@ -82,14 +82,14 @@ export class Worker {
 
   setNode(node: Node): void {
     this.#node = node;
-    this.#taskWakeup.ring();
-    this.#ingressWakeup.ring();
+    this.#taskWakeup.notify();
+    this.#ingressWakeup.notify();
     this.#notify();
   }
 
   /** Called when a service's task has ended, because its networks may be unused now. */
   lookAgain(): void {
-    this.#taskWakeup.ring();
+    this.#taskWakeup.notify();
   }
 
   /**
@@ -136,7 +136,7 @@ export class Worker {
       for (const id of named) if (this.#progress.get(id)?.kind === "running") this.#progress.delete(id);
     }
     if (this.#inherited !== undefined) this.claims.setListed(this.#tasks.values());
-    this.#taskWakeup.ring();
+    this.#taskWakeup.notify();
     this.#notify();
   }
 

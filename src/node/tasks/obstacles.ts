@@ -51,7 +51,7 @@ export function hasImage(images: Pick<Images, "toRun">, image: string): Promise<
 
 async function imageComes(images: Pick<Images, "toRun" | "events">, image: string, signal: AbortSignal): Promise<void> {
   const wakeup = new Wakeup();
-  using _listener = images.events(() => wakeup.ring());
+  using _listener = images.events(() => wakeup.notify());
   while (!(await hasImage(images, image))) await wakeup.wait(signal);
 }
 
