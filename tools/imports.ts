@@ -78,7 +78,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ...["reach", "shared", "sandbox", "ingress", "services", "local", "catalogue", "dns", "ipam", "portmapping"],
     ...["drivers", "firewall", "plugins"],
   ],
-  node: ["underlay", "agent", "questions", "tasks", "peers"],
+  node: ["underlay", "agent", "queries", "tasks", "peers"],
   "take-over": ["swarm", "formats"],
   swarm: ["templates", "state", "ca", "tokens"],
 };

@@ -21,7 +21,7 @@ export class FakeSwarm implements Swarm {
   node: Node | undefined;
   workers: Node[] = [];
 
-  askNode(): Promise<string> {
+  queryNode(): Promise<string> {
     return Promise.reject(new EngineError("unsupported", "no node answers in memory"));
   }
 

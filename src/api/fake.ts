@@ -51,7 +51,7 @@ export function fakeRooms(settings: Partial<ApiSettings> = {}): FakeRooms {
 /** Finds every host healthy. */
 const fakeDoctor: Doctor = {
   examinePath: () => Promise.reject(new EngineError("not-found", "these rooms are in memory alone")),
-  answer: () => Promise.reject(new EngineError("unsupported", "these rooms are in memory alone")),
+  handleQuery: () => Promise.reject(new EngineError("unsupported", "these rooms are in memory alone")),
   [Symbol.asyncDispose]: async () => {},
   glance: async () => ({
     findings: [],

@@ -19,7 +19,7 @@ export type {
   NodeTraffic,
   NodeTunnels,
   RebalanceReport,
-  Talk,
+  TrafficFlow,
   TrafficRow,
   UnderlayStatus,
   VersionReport,

@@ -44,7 +44,7 @@ test("what a dead host left half done is put in order, and nothing that somebody
   const half = await networks.create(overlaySpec("half"), signal);
 
   const { audit, time, swaps, keys, addresses } = openAudit(kv);
-  await audit.look(signal);
+  await audit.check(signal);
   time.now = 70_000;
   // These records are from hosts that died: between address and endpoint, after the count, and while removing a
   // network.
@@ -52,13 +52,13 @@ test("what a dead host left half done is put in order, and nothing that somebody
   await swaps.swap(keys.count(network.id), () => '{"Count":7}', signal);
   await swaps.swap(keys.network(half.id), (value) => markRemoval(value ?? assert.fail(), true), signal);
   const damaged = await valuesOf(kv);
-  await audit.look(signal);
+  await audit.check(signal);
   time.now += 59_000;
-  await audit.look(signal);
+  await audit.check(signal);
   assert.deepEqual(await valuesOf(kv), damaged, "too early");
 
   time.now += 2000;
-  await audit.look(signal);
+  await audit.check(signal);
   const left = await valuesOf(kv);
   const pools = keys.pools.slice(0, -1);
   assert.deepEqual(JSON.parse(left[pools] ?? ""), JSON.parse(whole[pools] ?? ""));
@@ -75,17 +75,17 @@ test("a fault that goes by itself begins anew when it comes again", async () => 
   const free = await row();
   await addresses.hold(subnet, address, signal);
   const taken = await row();
-  await audit.look(signal);
+  await audit.check(signal);
   time.now = 40_000;
   await addresses.free(subnet, address, signal);
-  await audit.look(signal);
+  await audit.check(signal);
   await addresses.hold(subnet, address, signal);
   time.now = 50_000;
-  await audit.look(signal);
+  await audit.check(signal);
   time.now = 100_000;
-  await audit.look(signal);
+  await audit.check(signal);
   assert.equal(await row(), taken);
   time.now = 110_000;
-  await audit.look(signal);
+  await audit.check(signal);
   assert.equal(await row(), free);
 });

@@ -13,7 +13,7 @@ import { decodeCount, decodeEndpoint, type EndpointRecord, encodeCount } from ".
 import type { Keys } from "./records/keys.ts";
 import { decodeNetwork } from "./records/network.ts";
 
-const longestPauseMs = 300_000;
+const maxRetryDelayMs = 300_000;
 /**
  * How long a fault must last before it is repaired. Hosts that create or remove a container or a network are done long
  * before.
@@ -35,7 +35,7 @@ export interface AuditDeps {
 }
 
 /** Something in the store that nobody will finish, because its host has died while it worked on it. */
-interface Fault {
+interface Inconsistency {
   readonly what: string;
   readonly repair: (signal: AbortSignal) => Promise<void>;
 }
@@ -56,7 +56,7 @@ interface Seen {
 export class Audit {
   readonly #deps: AuditDeps;
   /** When each fault was first seen, by its description. */
-  #faults: ReadonlyMap<string, Instant> = new Map();
+  #firstSeen: ReadonlyMap<string, Instant> = new Map();
 
   constructor(deps: AuditDeps) {
     this.#deps = deps;
@@ -64,23 +64,24 @@ export class Audit {
 
   async run(signal: AbortSignal): Promise<void> {
     const { forgetAfterMs, clock } = this.#deps;
-    const pauseMs = forgetAfterMs === 0 ? longestPauseMs : Math.min(longestPauseMs, Math.max(1000, forgetAfterMs / 4));
+    const pauseMs =
+      forgetAfterMs === 0 ? maxRetryDelayMs : Math.min(maxRetryDelayMs, Math.max(1000, forgetAfterMs / 4));
     for (;;) {
       await clock.sleep(pauseMs, signal);
-      await this.look(signal);
+      await this.check(signal);
     }
   }
 
-  async look(signal: AbortSignal): Promise<void> {
+  async check(signal: AbortSignal): Promise<void> {
     const { hosts, clock, log } = this.#deps;
     const seen = await this.#read(signal);
     hosts.setFound(new Set(seen.endpoints.map(({ endpoint }) => endpoint.host)));
     await this.#forgetHosts(seen, signal);
     const now = clock.now();
-    const faults = await this.#faultsOf(seen, signal);
-    this.#faults = new Map(faults.map(({ what }) => [what, this.#faults.get(what) ?? now]));
-    for (const { what, repair } of faults) {
-      if (now - (this.#faults.get(what) ?? now) < certainAfterMs) continue;
+    const inconsistencies = await this.#inconsistenciesOf(seen, signal);
+    this.#firstSeen = new Map(inconsistencies.map(({ what }) => [what, this.#firstSeen.get(what) ?? now]));
+    for (const { what, repair } of inconsistencies) {
+      if (now - (this.#firstSeen.get(what) ?? now) < certainAfterMs) continue;
       log.info("put in order in the cluster store", { what });
       await repair(signal);
     }
@@ -122,38 +123,38 @@ export class Audit {
     }
   }
 
-  async #faultsOf(seen: Seen, signal: AbortSignal): Promise<readonly Fault[]> {
+  async #inconsistenciesOf(seen: Seen, signal: AbortSignal): Promise<readonly Inconsistency[]> {
     const { kv, keys, directory } = this.#deps;
     const counts = new Map((await kv.list(keys.counts, signal)).map((entry) => [entry.key, entry.value]));
-    const faults: Fault[] = [];
+    const inconsistencies: Inconsistency[] = [];
     for (const { network, isBeingRemoved } of seen.networks) {
       const { id, spec } = network;
       if (isBeingRemoved) {
         const what = `network ${spec.name} (${id}) was removed by half`;
-        faults.push({ what, repair: (until) => directory.finishRemoval(network, until) });
+        inconsistencies.push({ what, repair: (until) => directory.finishRemoval(network, until) });
         continue;
       }
       const there = seen.endpoints.filter(({ networkId }) => networkId === id).length;
-      const said = counts.get(keys.count(id).slice(0, -1));
-      if (said !== undefined && decodeCount(said) === there) continue;
-      const what = `network ${spec.name} (${id}) has ${there} containers, and ${said ?? "no number"} stood there`;
-      faults.push({ what, repair: (until) => this.#setCount(id, there, until) });
+      const storedCount = counts.get(keys.count(id).slice(0, -1));
+      if (storedCount !== undefined && decodeCount(storedCount) === there) continue;
+      const what = `network ${spec.name} (${id}) has ${there} containers, and ${storedCount ?? "no number"} stood there`;
+      inconsistencies.push({ what, repair: (until) => this.#setCount(id, there, until) });
     }
-    return [...faults, ...(await this.#lostAddresses(seen, signal))];
+    return [...inconsistencies, ...(await this.#lostAddresses(seen, signal))];
   }
 
   #setCount(networkId: string, count: number, signal: AbortSignal): Promise<void> {
     return this.#deps.swaps.touch(this.#deps.keys.count(networkId), () => encodeCount(count), signal);
   }
 
-  async #lostAddresses({ networks, endpoints }: Seen, signal: AbortSignal): Promise<readonly Fault[]> {
+  async #lostAddresses({ networks, endpoints }: Seen, signal: AbortSignal): Promise<readonly Inconsistency[]> {
     const { kv, keys, addresses } = this.#deps;
     const used = new Set<IpAddress>([
       ...endpoints.map(({ endpoint }) => endpoint.address.address),
       ...networks.flatMap(({ network }) => network.pools.flatMap(reservedIn)),
     ]);
     const rows = await kv.list(keys.rows, signal);
-    return rows.flatMap(({ key, value }): readonly Fault[] => {
+    return rows.flatMap(({ key, value }): readonly Inconsistency[] => {
       const subnet = tryParseCidr(key.split("/").slice(-2).join("/"));
       // Other engines' networks may have IPv6. Such rows are too long to be searched.
       if (subnet === undefined || subnet.address.includes(":")) return [];

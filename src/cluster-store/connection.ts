@@ -3,7 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { Scope } from "../base/scope.ts";
-import { type Kv, KvFault } from "./kv/mod.ts";
+import { type Kv, KvError } from "./kv/mod.ts";
 
 const probeMs = 500;
 
@@ -65,7 +65,7 @@ export class Connection {
     try {
       return await act(anySignal(signal, here.signal));
     } catch (error) {
-      if (!signal.aborted && error instanceof KvFault) this.#lose(here, error);
+      if (!signal.aborted && error instanceof KvError) this.#lose(here, error);
       throw error;
     }
   }
@@ -78,7 +78,7 @@ export class Connection {
         await this.use(act, signal);
       } catch (error) {
         if (signal.aborted) return;
-        if (!(error instanceof KvFault)) throw error;
+        if (!(error instanceof KvError)) throw error;
       }
     }
   }

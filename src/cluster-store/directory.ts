@@ -241,8 +241,11 @@ function sameName(name: string): EngineError {
 
 /** Refuses options that no host supports, before anything is written. */
 function refuseWhatNobodyCan(spec: NetworkSpec): void {
-  const refuse = (why: string) =>
-    new EngineError("unsupported", `cannot create network ${JSON.stringify(spec.name)} in the cluster store: ${why}`);
+  const refuse = (reason: string) =>
+    new EngineError(
+      "unsupported",
+      `cannot create network ${JSON.stringify(spec.name)} in the cluster store: ${reason}`,
+    );
   if (spec.ingress) throw new EngineError("forbidden", "Ingress network can only be global scope network"); // compat:
   if (spec.configFrom !== undefined) throw refuse("its configuration cannot come from a network of one host");
   if (spec.enableIpv6) throw refuse("its networks have IPv4 only");

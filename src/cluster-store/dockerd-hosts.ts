@@ -58,7 +58,7 @@ export class DockerdHosts implements AsyncDisposable {
 
   joined(networkId: string, peer: OverlayPeer): void {
     this.#own.set(`${networkId} ${peer.endpointId}`, { networkId, peer });
-    this.#tell("join", networkId, peer);
+    this.#announce("join", networkId, peer);
   }
 
   left(networkId: string, endpointId: string): void {
@@ -66,7 +66,7 @@ export class DockerdHosts implements AsyncDisposable {
     const known = this.#own.get(key);
     if (known === undefined) return;
     this.#own.delete(key);
-    this.#tell("leave", networkId, known.peer);
+    this.#announce("leave", networkId, known.peer);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -88,10 +88,10 @@ export class DockerdHosts implements AsyncDisposable {
           // serf throws out one of two members with the same name, and hosts may have the same name. So the address is
           // part of it.
           name: `weft-${address}`,
-          ...{ address, portHostOrder: port, answer: (name, payload) => this.#answer(name, payload) },
+          ...{ address, portHostOrder: port, handleQuery: (name, payload) => this.#handleQuery(name, payload) },
           // Events need no handling, because the store has the same facts.
           onEvent: () => {},
-          onMember: () => this.#tellAgain(),
+          onMember: () => this.#reannounce(),
         },
         signal,
       );
@@ -107,19 +107,19 @@ export class DockerdHosts implements AsyncDisposable {
     this.#serf.join(this.#wanted);
   }
 
-  #tellAgain(): void {
+  #reannounce(): void {
     this.#retelling?.[Symbol.dispose]();
     this.#retelling = this.#deps.clock.after(retellMs, () => {
-      for (const { networkId, peer } of this.#own.values()) this.#tell("join", networkId, peer);
+      for (const { networkId, peer } of this.#own.values()) this.#announce("join", networkId, peer);
     });
   }
 
-  #tell(action: "join" | "leave", networkId: string, { vtep, endpointId, address, mac }: OverlayPeer): void {
+  #announce(action: "join" | "leave", networkId: string, { vtep, endpointId, address, mac }: OverlayPeer): void {
     const payload = `${action} ${address.address} ${maskOf(address)} ${mac}`;
-    this.#serf?.tell(`jl ${vtep} ${networkId} ${endpointId}`, payload);
+    this.#serf?.userEvent(`jl ${vtep} ${networkId} ${endpointId}`, payload);
   }
 
-  #answer(name: string, payload: string): string | undefined {
+  #handleQuery(name: string, payload: string): string | undefined {
     if (name !== "peerlookup") return undefined;
     const [networkId = "", address = ""] = payload.split(" ");
     const peer = this.#deps.find(networkId, address);

@@ -5,7 +5,7 @@ import type { Log } from "../base/log.ts";
 import { gossipPort } from "../gossip/mod.ts";
 
 const probeEveryMs = 5000;
-const answerTimeoutMs = 2000;
+const responseTimeoutMs = 2000;
 /** The port at which Docker's hosts on one overlay talk to each other. */
 /** Errors that only a living host causes, by refusing a connection. */
 const signsOfLife: ReadonlySet<unknown> = new Set(["ECONNREFUSED", "ECONNRESET"]);
@@ -83,21 +83,21 @@ export class Hosts {
     for (;;) {
       this.#soon = new AbortController();
       const { signal: soon } = this.#soon;
-      await this.#look(signal);
+      await this.#check(signal);
       await this.#deps.clock.sleep(probeEveryMs, AbortSignal.any([signal, soon])).catch(() => signal.throwIfAborted());
     }
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #check(signal: AbortSignal): Promise<void> {
     const { clock, log, onChange, isAnswering = answers } = this.#deps;
     const known = new Set([...this.#needed, ...this.#found]);
     const doubtful = [...known].filter((address) => !this.#registered.has(address));
     await Promise.all(
       doubtful.map(async (address) => {
         const ports = [...new Set([this.#ports.get(address) ?? gossipPort, gossipPort])];
-        const said = await Promise.all(ports.map((port) => isAnswering(address, port, signal)));
+        const results = await Promise.all(ports.map((port) => isAnswering(address, port, signal)));
         signal.throwIfAborted();
-        const isGone = !said.includes(true) && !this.#registered.has(address);
+        const isGone = !results.includes(true) && !this.#registered.has(address);
         if (isGone === this.#lost.has(address)) return;
         if (isGone) this.#lost.set(address, clock.now());
         else this.#lost.delete(address);
@@ -118,7 +118,7 @@ function answers(address: IpAddress, port: number, signal: AbortSignal): Promise
       socket.destroy();
       resolve(isAlive);
     };
-    socket.setTimeout(answerTimeoutMs, () => end(false));
+    socket.setTimeout(responseTimeoutMs, () => end(false));
     socket.on("connect", () => end(true));
     socket.on("error", (error: NodeJS.ErrnoException) => end(signsOfLife.has(error.code)));
   });

@@ -6,11 +6,11 @@ import type { Network, NetworkSpec, NodeNetworks, SwarmNetworks } from "../netwo
 import type { Claim, Claims, WantedClaim } from "./claims.ts";
 import type { Connection } from "./connection.ts";
 import type { Directory } from "./directory.ts";
-import type { Followed } from "./followed.ts";
 import type { Vnis } from "./vnis.ts";
+import type { WatchedFolder } from "./watched-folder.ts";
 
 /** How long a request waits for a store that is away. */
-const patienceMs = 5000;
+const timeoutMs = 5000;
 /** The longest time for a container or a network in all. */
 const workMs = 20_000;
 /** How long to wait until the store reports a change that was just made. */
@@ -23,7 +23,7 @@ type AttachRequest = Parameters<SwarmNetworks["attach"]>[0];
 export interface StoreNetworksDeps {
   readonly directory: Directory;
   /** The networks in the store. */
-  readonly folder: Followed;
+  readonly folder: WatchedFolder;
   readonly vnis: Vnis;
   readonly claims: Claims;
   readonly connection: Connection;
@@ -40,7 +40,7 @@ export class StoreNetworks implements SwarmNetworks {
   readonly role = "manager";
   readonly #deps: StoreNetworksDeps;
   readonly #mutex = new KeyedMutex();
-  #heard = deferred<void>();
+  #changed = deferred<void>();
   #listed: readonly Network[] | undefined;
   /** How many containers are joining each network, which must not be removed in the meantime. */
   readonly #coming = new Map<string, number>();
@@ -66,8 +66,8 @@ export class StoreNetworks implements SwarmNetworks {
   /** Called when the store's list has changed. */
   changed(): void {
     this.#listed = undefined;
-    this.#heard.resolve();
-    this.#heard = deferred<void>();
+    this.#changed.resolve();
+    this.#changed = deferred<void>();
   }
 
   create(spec: NetworkSpec, signal: AbortSignal): Promise<Network> {
@@ -160,7 +160,7 @@ export class StoreNetworks implements SwarmNetworks {
   /** Runs `act` with time limits: a short one for a store that is away, a longer one for a slow store. */
   async #work<T>(act: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
     const { connection, clock } = this.#deps;
-    await connection.whenHere(patienceMs, signal);
+    await connection.whenHere(timeoutMs, signal);
     const limit = clock.timeout(workMs);
     try {
       return await connection.use(act, anySignal(signal, limit));
@@ -180,6 +180,6 @@ export class StoreNetworks implements SwarmNetworks {
    */
   async #seen(isSo: () => boolean): Promise<void> {
     const limit = this.#deps.clock.timeout(echoMs);
-    while (!isSo() && !limit.aborted) await withSignal(this.#heard.promise, limit).catch(() => {}); // in time or not
+    while (!isSo() && !limit.aborted) await withSignal(this.#changed.promise, limit).catch(() => {}); // in time or not
   }
 }

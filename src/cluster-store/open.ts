@@ -13,7 +13,6 @@ import { Connection } from "./connection.ts";
 import { Directory } from "./directory.ts";
 import { DockerdHosts } from "./dockerd-hosts.ts";
 import { Endpoints } from "./endpoints.ts";
-import { copyCodec, Followed } from "./followed.ts";
 import { Hosts } from "./hosts.ts";
 import { type Kv, type KvEntry, openKv, Swaps } from "./kv/mod.ts";
 import { StoreNetworks } from "./networks.ts";
@@ -22,6 +21,7 @@ import { keysBelow } from "./records/keys.ts";
 import { Registration } from "./registration.ts";
 import { type ClusterStoreSettings, resolveAdvertise } from "./settings.ts";
 import { Vnis } from "./vnis.ts";
+import { copyCodec, WatchedFolder } from "./watched-folder.ts";
 
 export interface ClusterStoreOptions {
   readonly settings: ClusterStoreSettings;
@@ -89,7 +89,10 @@ export async function openClusterStore(options: ClusterStoreOptions): Promise<Cl
     ),
   );
   const follow = (prefix: string, onChange: () => void) =>
-    new Followed({ kv, connection, store, copies: local.copies }, { prefix, copy: local.copyOf(prefix), onChange });
+    new WatchedFolder(
+      { kv, connection, store, copies: local.copies },
+      { prefix, copy: local.copyOf(prefix), onChange },
+    );
   const folder = follow(keys.networks, () => networks.changed());
   const host = advertise?.address;
   const node = options.networks;

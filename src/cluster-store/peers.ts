@@ -7,10 +7,10 @@ import type { Scope } from "../base/scope.ts";
 import { type OverlayPeer, type PeerTable, type RemoteName, usualBalancing } from "../network/mod.ts";
 import type { Claims } from "./claims.ts";
 import type { DockerdHosts } from "./dockerd-hosts.ts";
-import type { Followed } from "./followed.ts";
 import type { Hosts } from "./hosts.ts";
 import type { KvEntry } from "./kv/mod.ts";
 import { decodeEndpoint, type EndpointRecord } from "./records/endpoint.ts";
+import type { WatchedFolder } from "./watched-folder.ts";
 
 /**
  * How long a network is still followed after its last container here has left. Containers that start again then find
@@ -24,7 +24,7 @@ export interface PeersDeps {
   readonly claims: Pick<Claims, "heldOn" | "rename" | "checkPresent">;
   readonly hosts: Pick<Hosts, "isLost" | "setNeeded">;
   /** Follows a network's endpoints in the store. */
-  readonly follow: (networkId: string, onChange: () => void) => Followed;
+  readonly follow: (networkId: string, onChange: () => void) => WatchedFolder;
   /** Is told of this host's endpoints, for hosts with dockerd. */
   readonly announcer: Pick<DockerdHosts, "joined" | "left"> | undefined;
   readonly host: IpAddress | undefined;
@@ -40,11 +40,11 @@ type NameListener = (endpointId: string, name: RemoteName | undefined) => void;
 
 interface Watch<T> {
   readonly listener: (endpointId: string, value: T | undefined) => void;
-  readonly told: Map<string, T>;
+  readonly reported: Map<string, T>;
 }
 
 interface Known {
-  readonly folder: Followed;
+  readonly folder: WatchedFolder;
   readonly stop: AbortController;
   /** Runs since no container here is on the network; ends the following. */
   leaving: Disposable | undefined;
@@ -87,7 +87,7 @@ export class StorePeers implements PeerTable, Disposable {
       this.#known.delete(networkId);
       known.stop.abort(new Error("left"));
       scope.run("cluster-store-forget", () => known.folder.forget());
-      this.#tellNeeded();
+      this.#notifyNeeded();
     });
   }
 
@@ -142,10 +142,10 @@ export class StorePeers implements PeerTable, Disposable {
   whenSynced(networkId: string, listener: () => void): Disposable {
     let isWanted = true;
     const { folder } = this.#follow(networkId);
-    const tell = () => {
+    const notify = () => {
       if (isWanted && !this.#closed.signal.aborted) listener();
     };
-    void folder.synced.then(tell); // never rejects
+    void folder.synced.then(notify); // never rejects
     return {
       [Symbol.dispose]: () => {
         isWanted = false;
@@ -162,7 +162,7 @@ export class StorePeers implements PeerTable, Disposable {
 
   /** Called when a host has gone or is back, because the names of its containers go and come with it. */
   hostsChanged(): void {
-    for (const networkId of this.#known.keys()) this.#tell(networkId);
+    for (const networkId of this.#known.keys()) this.#notify(networkId);
   }
 
   [Symbol.dispose](): void {
@@ -196,8 +196,8 @@ export class StorePeers implements PeerTable, Disposable {
     known.endpoints = newest(entries.flatMap((entry) => this.#decode(entry)));
     const ids = entries.map(({ key }) => key.slice(key.lastIndexOf("/") + 1));
     if (isSynced) this.#deps.claims.checkPresent(networkId, new Set(ids));
-    this.#tellNeeded();
-    this.#tell(networkId);
+    this.#notifyNeeded();
+    this.#notify(networkId);
   }
 
   #decode(entry: KvEntry): readonly (EndpointRecord & Pick<KvEntry, "createdAt">)[] {
@@ -218,16 +218,16 @@ export class StorePeers implements PeerTable, Disposable {
     }
   }
 
-  #tellNeeded(): void {
+  #notifyNeeded(): void {
     const hosts = [...this.#known.values()].flatMap(({ endpoints }) => endpoints.map(({ host }) => host));
     this.#deps.hosts.setNeeded(new Set(hosts));
   }
 
-  #tell(networkId: string): void {
+  #notify(networkId: string): void {
     const known = this.#known.get(networkId);
     if (known === undefined) return;
-    for (const watch of this.#peerWatches.get(networkId) ?? []) tellChanges(watch, this.#peersIn(known));
-    for (const watch of this.#nameWatches.get(networkId) ?? []) tellChanges(watch, this.#namesIn(known));
+    for (const watch of this.#peerWatches.get(networkId) ?? []) reportChanges(watch, this.#peersIn(known));
+    for (const watch of this.#nameWatches.get(networkId) ?? []) reportChanges(watch, this.#namesIn(known));
   }
 
   #watch<T>(
@@ -236,11 +236,11 @@ export class StorePeers implements PeerTable, Disposable {
     listener: Watch<T>["listener"],
     current: (known: Known) => ReadonlyMap<string, T>,
   ): Disposable {
-    const watch: Watch<T> = { listener, told: new Map() };
+    const watch: Watch<T> = { listener, reported: new Map() };
     const all = watches.get(networkId) ?? new Set();
     watches.set(networkId, all.add(watch));
     const known = this.#known.get(networkId);
-    if (known !== undefined) tellChanges(watch, current(known));
+    if (known !== undefined) reportChanges(watch, current(known));
     return { [Symbol.dispose]: () => all.delete(watch) };
   }
 
@@ -293,15 +293,15 @@ function newest<T extends EndpointRecord & Pick<KvEntry, "createdAt">>(endpoints
   return [...byAddress.values()];
 }
 
-function tellChanges<T>({ told, listener }: Watch<T>, current: ReadonlyMap<string, T>): void {
-  for (const id of [...told.keys()].filter((known) => !current.has(known))) {
-    told.delete(id);
+function reportChanges<T>({ reported, listener }: Watch<T>, current: ReadonlyMap<string, T>): void {
+  for (const id of [...reported.keys()].filter((known) => !current.has(known))) {
+    reported.delete(id);
     listener(id, undefined);
   }
   for (const [id, value] of current) {
-    const before = told.get(id);
+    const before = reported.get(id);
     if (before !== undefined && JSON.stringify(before) === JSON.stringify(value)) continue;
-    told.set(id, value);
+    reported.set(id, value);
     listener(id, value);
   }
 }

@@ -90,7 +90,7 @@ export function resolveAdvertise(
   links: readonly LinkInfo[],
 ): { readonly address: IpAddress; readonly port: string; readonly key: string } {
   const { host, port } = splitAdvertise(advertise);
-  const refuse = (why: string) => new EngineError("invalid", `discovery advertise parsing failed (${why})`); // compat:
+  const refuse = (reason: string) => new EngineError("invalid", `discovery advertise parsing failed (${reason})`); // compat:
   const ip = tryParseIp(host);
   if (ip !== undefined) {
     if (familyOf(ip) === 4 && !isUnspecified(ip)) return { address: ip, port, key: `${ip}:${port}` };
@@ -111,8 +111,8 @@ function splitAdvertise(text: string): { readonly host: string; readonly port: s
   const match = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(text);
   if (match !== null && Number(match[3]) <= 65535) return { host: match[1] ?? match[2] ?? "", port: match[3] ?? "" };
   // compat: up to the second colon.
-  const why = `invalid --cluster-advertise configuration: ${text}: expected ADDRESS:PORT or INTERFACE:PORT`;
-  throw new SyntaxError(`discovery advertise parsing failed (${why})`);
+  const reason = `invalid --cluster-advertise configuration: ${text}: expected ADDRESS:PORT or INTERFACE:PORT`;
+  throw new SyntaxError(`discovery advertise parsing failed (${reason})`);
 }
 
 function parseAddress(text: string, defaultPort: number, store: string): string {

@@ -86,10 +86,10 @@ export function attachRequest(target: string, name: string, address?: string) {
 
 export async function until<T>(
   what: string,
-  look: () => T | undefined | false | Promise<T | undefined | false>,
+  check: () => T | undefined | false | Promise<T | undefined | false>,
 ): Promise<T> {
   for (const end = Date.now() + 60_000; Date.now() < end; await sleep(10)) {
-    const found = await look();
+    const found = await check();
     if (found !== undefined && found !== false) return found;
   }
   throw new Error(`${what}: not within a minute`);

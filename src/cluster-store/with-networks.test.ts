@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openFakeKernel } from "../kernel/mod.ts";
-import { type NetworkEvent, type NetworkRoom, openFakeNetworks, type SandboxRequest } from "../network/mod.ts";
+import { type NetworkEvent, type NetworkModule, openFakeNetworks, type SandboxRequest } from "../network/mod.ts";
 import { FakeKv } from "./kv/mod.ts";
 import { openTestHost, overlaySpec, until } from "./testing.ts";
 
@@ -17,7 +17,7 @@ async function openFullHost(kv: FakeKv, number: number) {
   stack.defer(() => rm(directory, { recursive: true }));
   const kernel = openFakeKernel();
   const host = stack.use(await openTestHost(kv, number, { networks: () => room.node }));
-  const room: NetworkRoom = stack.use(
+  const room: NetworkModule = stack.use(
     await openFakeNetworks({ kernel, swarm: () => host.store.networks, peerTable: host.store.peerTable }, signal),
   );
   const request = (name: string, network: string): SandboxRequest => ({

@@ -14,11 +14,11 @@ import {
   WrittenLayers,
 } from "../engine/mod.ts";
 import type { GossipMember } from "../gossip/mod.ts";
-import { HeardRoutes, withProxyImage } from "../http-routing/mod.ts";
+import { ReceivedRoutes, withProxyImage } from "../http-routing/mod.ts";
 import { openKernel, openSocketKeeper, SocketFiles } from "../kernel/mod.ts";
 import {
   type ContainerNetworks,
-  type NetworkRoom,
+  type NetworkModule,
   type Networks,
   openNetworks,
   withdrawForwardRule,
@@ -81,7 +81,7 @@ export async function openRooms(options: RoomsOptions, signal: AbortSignal): Pro
   // The node needs rooms that are opened after it, and gets them by these.
   const engine = Promise.withResolvers<TaskEngine>();
   const opened = Promise.withResolvers<Doctor>();
-  const routes = new HeardRoutes(log("http"));
+  const routes = new ReceivedRoutes(log("http"));
   const later = { engine: engine.promise, doctor: opened.promise, networks: () => network.node };
   const swarm = stack.use(await openNode(context, { ...later, kernel, routes }, signal));
   const clusterStore = stack.use(await openStoreOfCluster(context, { ...later, kernel, swarm }));
@@ -92,7 +92,7 @@ export async function openRooms(options: RoomsOptions, signal: AbortSignal): Pro
     if (config().liveRestore || outliving.some()) return;
     await withdrawForwardRule({ chains: kernel.foreignChains, log: log("network") }, new AbortController().signal);
   });
-  const network: NetworkRoom = stack.use(
+  const network: NetworkModule = stack.use(
     await openNetworks(
       {
         ...base,

@@ -1,22 +1,22 @@
 import type { Instant } from "../base/clock.ts";
 import type { MissingFiles } from "../engine/mod.ts";
 import type { Gossip } from "../gossip/mod.ts";
-import type { NetworkExaminer } from "../network/mod.ts";
+import type { NetworkInspector } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import { hostChecks } from "./host/checks.ts";
 import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
+import { probeHost } from "./host/probes.ts";
 import { type ReadOptions, readHost } from "./host/read.ts";
-import type { HostReadings, Looks } from "./host/readings.ts";
-import { tryHost } from "./host/tries.ts";
+import type { HostReadings, Samples } from "./host/readings.ts";
 import { isLost } from "./host/underlay.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
-import { Answers, type AnswersOptions } from "./path/answers.ts";
 import { examinePath, type PathRequest } from "./path/examine.ts";
+import { QueryHandler, type QueryHandlerOptions } from "./path/query-handler.ts";
 
 /** The time between two looks. A counter that grows meanwhile shows a current problem. */
-const lookApartMs = 1000;
+const sampleIntervalMs = 1000;
 /**
  * For callers that look regularly, the chains of other firewalls are only read again after this time, because that is
  * costly.
@@ -26,7 +26,7 @@ const firewallAgeMs = 300_000;
 const missingFilesTimeoutMs = 10_000;
 
 /** The result of a regular look: what is wrong, how full the kernel's tables are, and how busy the host is. */
-export interface Glance extends Pick<HostReadings, "connections" | "neighbours" | "load"> {
+export interface HostSummary extends Pick<HostReadings, "connections" | "neighbours" | "load"> {
   readonly findings: readonly Finding[];
 }
 
@@ -39,47 +39,47 @@ export interface Doctor extends AsyncDisposable {
    */
   examinePath(request: PathRequest, signal: AbortSignal): Promise<PathReport>;
   /** Answers a manager's question about this host. Question and answer are JSON. */
-  answer(question: string, signal: AbortSignal): Promise<string>;
+  handleQuery(query: string, signal: AbortSignal): Promise<string>;
   /**
    * The same as `examineHost` for callers that look regularly. It does not wait, because it compares with the previous
    * call, and it sends nothing to other hosts.
    */
-  glance(signal: AbortSignal): Promise<Glance>;
+  glance(signal: AbortSignal): Promise<HostSummary>;
 }
 
 type Shared = "containers" | "examiner" | "gossip" | "networks";
 
-export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<AnswersOptions, Shared | "swarm"> {
-  readonly examiner: NetworkExaminer;
+export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<QueryHandlerOptions, Shared | "swarm"> {
+  readonly examiner: NetworkInspector;
   readonly gossip: () => Gossip | undefined;
   readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
-  readonly containers: AnswersOptions["containers"];
-  readonly networks: ReadOptions["networks"] & AnswersOptions["networks"];
-  readonly swarm: ReadOptions["swarm"] & Pick<Swarm, "askNode">;
+  readonly containers: QueryHandlerOptions["containers"];
+  readonly networks: ReadOptions["networks"] & QueryHandlerOptions["networks"];
+  readonly swarm: ReadOptions["swarm"] & Pick<Swarm, "queryNode">;
   /** The longest write of the store in the last minute. */
   readonly slowestWriteMs: () => number;
 }
 
 export function openDoctor(options: DoctorOptions): Doctor {
   const { clock, swarm } = options;
-  const answers = new Answers(options);
+  const handler = new QueryHandler(options);
   const load = new LoadReader(clock, options.slowestWriteMs);
   load.start();
   const sources = { ...options, load };
   let last: HostReadings | undefined;
   let firewallReadAt: Instant | undefined;
   return {
-    examinePath: (request, signal) => examinePath(request, { answers, swarm, clock }, signal),
-    answer: (question, signal) => answers.answer(question, signal),
+    examinePath: (request, signal) => examinePath(request, { handler, swarm, clock }, signal),
+    handleQuery: (query, signal) => handler.handle(query, signal),
     [Symbol.asyncDispose]: async () => {
       load[Symbol.dispose]();
-      await answers[Symbol.asyncDispose]();
+      await handler[Symbol.asyncDispose]();
     },
     glance: async (signal) => {
       const isFresh = firewallReadAt !== undefined && clock.now() - firewallReadAt < firewallAgeMs;
       if (!isFresh) firewallReadAt = clock.now();
       const now = await readHost(sources, signal, isFresh && last !== undefined ? last : {});
-      const { findings } = judgeHost([last ?? now, now]);
+      const { findings } = diagnoseHost([last ?? now, now]);
       last = now;
       return { findings, connections: now.connections, neighbours: now.neighbours, load: now.load };
     },
@@ -89,13 +89,13 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const checksFiles = only.length === 0 || only.includes(missingFilesCheck.name);
       const [first, tries, missingFiles] = await Promise.all([
         readHost(sources, signal),
-        isTrying ? tryHost(options, signal) : undefined,
+        isTrying ? probeHost(options, signal) : undefined,
         checksFiles ? options.missingFiles(AbortSignal.any([signal, clock.timeout(missingFilesTimeoutMs)])) : undefined,
       ]);
-      const isOver = !needsAnotherLook(first);
-      if (!isOver) await clock.sleep(lookApartMs, signal);
+      const isOver = !needsSecondSample(first);
+      if (!isOver) await clock.sleep(sampleIntervalMs, signal);
       const second = isOver ? first : await readHost(sources, signal);
-      const { findings, checks } = judgeHost([first, { ...second, tries, missingFiles }], only);
+      const { findings, checks } = diagnoseHost([first, { ...second, tries, missingFiles }], only);
       return {
         node: options.node,
         time: clock.wall().toISOString(),
@@ -110,7 +110,7 @@ export function openDoctor(options: DoctorOptions): Doctor {
 /**
  * Whether a second look is needed: a counter of dropped packets may be growing, or a problem may be over in a moment.
  */
-function needsAnotherLook(now: Looks[0]): boolean {
+function needsSecondSample(now: Samples[0]): boolean {
   const { counters, encryption } = now;
   const stopped = encryption.networks.some(({ stoppedOut, stoppedIn }) => stoppedOut + stoppedIn > 0n);
   if (now.underlay?.peers.some(isLost) === true) return true;
@@ -118,13 +118,16 @@ function needsAnotherLook(now: Looks[0]): boolean {
 }
 
 /** Makes all checks, or those in `only`, and sorts the findings by severity. Pure. */
-export function judgeHost(looks: Looks, only: readonly string[] = []): Pick<DoctorReport, "findings" | "checks"> {
-  const [, now] = looks;
+export function diagnoseHost(
+  samples: Samples,
+  only: readonly string[] = [],
+): Pick<DoctorReport, "findings" | "checks"> {
+  const [, now] = samples;
   const findings: Finding[] = [];
   const checks: Check[] = [];
   for (const { name, seen, find } of hostChecks) {
     if (only.length > 0 && !only.includes(name)) continue;
-    const found = find(looks, only.length > 0).map((cause) => ({ ...cause, node: now.node }));
+    const found = find(samples, only.length > 0).map((cause) => ({ ...cause, node: now.node }));
     findings.push(...found);
     const detail = seen(now);
     if (typeof detail !== "string") checks.push({ name, outcome: "untested", detail: detail.untested });

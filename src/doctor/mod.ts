@@ -3,7 +3,7 @@
  * kernel know, and changes nothing.
  */
 export { type CauseCode, causes } from "./causes.ts";
-export { type Doctor, type DoctorOptions, type Glance, openDoctor } from "./doctor.ts";
-export type { Runtime } from "./host/holes.ts";
+export { type Doctor, type DoctorOptions, type HostSummary, openDoctor } from "./doctor.ts";
+export type { Runtime } from "./host/vulnerabilities.ts";
 export type * from "./model.ts";
 export type { PathRequest } from "./path/examine.ts";

@@ -13,7 +13,7 @@ export const smallProbeBytes = 100;
 const tries = 3;
 const tryApartMs = 50;
 /** How long to wait for answers after the last probe. */
-const patienceMs = 500;
+const timeoutMs = 500;
 const connectMs = 800;
 
 /** Answers probes with the same bytes until it is disposed. */
@@ -79,7 +79,7 @@ export async function sendProbes(
       }
       await clock.sleep(tryApartMs, until);
     }
-    await clock.sleep(patienceMs, until);
+    await clock.sleep(timeoutMs, until);
   };
   try {
     // If all answers come early, the rest of the waiting time is skipped.

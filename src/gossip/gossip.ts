@@ -1,5 +1,5 @@
 import type { IpAddress } from "../base/ip.ts";
-import type { GossipTroubles } from "./troubles.ts";
+import type { GossipProblems } from "./problems.ts";
 
 /** A 16-byte gossip key and the manager's Lamport time for it. */
 export interface GossipKey {
@@ -71,7 +71,7 @@ export interface Gossip extends AsyncDisposable {
   /** Reports every change of a table by other nodes, starting with existing entries. */
   watch(table: string, networkId: string, listener: (event: TableEvent) => void): Disposable;
   members(): readonly GossipMember[];
-  troubles(): GossipTroubles;
+  problems(): GossipProblems;
   /** The nodes on a network, including this one, as for `Peers` in network inspect. */
   networkPeers(networkId: string): readonly { readonly name: string; readonly address: IpAddress }[];
   /** Tells the cluster that we leave (NodeEvent LEAVE, memberlist leave), then closes. */

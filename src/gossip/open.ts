@@ -9,14 +9,14 @@ import type { Gossip, GossipKey, GossipMember, GossipOptions, TableEvent } from 
 import { type Keyring, keyringOf } from "./keyring.ts";
 import * as machine from "./machine.ts";
 import { entriesOf, isJoined, peersOf } from "./networkdb/model.ts";
+import { type GossipProblems, ProblemLog } from "./problems.ts";
 import type { StreamMessage } from "./swim/codec.ts";
 import { type DelegateVersions, type Endpoint, formatEndpoint } from "./swim/model.ts";
 import { decodePacket, encodePackets } from "./swim/packet.ts";
 import { cutOff, withoutUdp } from "./swim/probing.ts";
 import { membersOf } from "./swim/state.ts";
 import { encodeStream, StreamDecoder } from "./swim/stream.ts";
-import { type ConverseOptions, openTransport, type Transport } from "./transport.ts";
-import { type GossipTroubles, TroubleBook } from "./troubles.ts";
+import { type ExchangeOptions, openTransport, type Transport } from "./transport.ts";
 
 export interface GossipDeps {
   readonly clock: Clock;
@@ -82,7 +82,7 @@ class GossipEngine implements Gossip {
   readonly #node: machine.GossipNode;
   readonly #changes = new Hub<TableEvent>();
   readonly #syncs = new Map<string, (() => void)[]>();
-  readonly #troubles: TroubleBook;
+  readonly #problems: ProblemLog;
   readonly #onCutOff: NonNullable<GossipOptions["onCutOff"]>;
   #keyring: Keyring;
   #cutOff: readonly IpAddress[] = [];
@@ -100,7 +100,7 @@ class GossipEngine implements Gossip {
     this.#random = deps.random;
     this.#log = deps.log;
     this.#node = node;
-    this.#troubles = new TroubleBook(deps.clock);
+    this.#problems = new ProblemLog(deps.clock);
     this.#keyring = keyringOf(options.keys);
     this.#onCutOff = options.onCutOff ?? (() => {});
   }
@@ -194,11 +194,11 @@ class GossipEngine implements Gossip {
     return membersOf(this.#node.swim).map(({ name, address, state }) => ({ name, address, state }));
   }
 
-  troubles(): GossipTroubles {
+  problems(): GossipProblems {
     const { swim, db } = this.#node;
     const known = new Set(membersOf(swim).map(({ address }) => address));
     const lost = [...db.nodes.values()].filter(({ state, address }) => state.kind === "failed" && !known.has(address));
-    return { ...this.#troubles.report(), withoutUdp: withoutUdp(swim), lost: lost.map(({ address }) => address) };
+    return { ...this.#problems.report(), withoutUdp: withoutUdp(swim), lost: lost.map(({ address }) => address) };
   }
 
   networkPeers(networkId: string): readonly Pick<GossipMember, "name" | "address">[] {
@@ -236,11 +236,11 @@ class GossipEngine implements Gossip {
       const { messages, damaged } = decodePacket(bytes, this.#keyring);
       if (damaged > 0)
         this.#log.debug("parts of a gossip packet were left out", { from: formatEndpoint(from), damaged });
-      this.#troubles.readable(from.address);
+      this.#problems.readable(from.address);
       this.#run({ kind: "packet", from, messages });
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      if (error.field === "envelope") this.#troubles.unreadable(from.address);
+      if (error.field === "envelope") this.#problems.unreadable(from.address);
       this.#log.debug("a gossip packet could not be read", { from: formatEndpoint(from), error: error.message });
     }
   }
@@ -259,11 +259,11 @@ class GossipEngine implements Gossip {
       else this.#perform(output);
     }
     this.#schedule(input.kind === "tick");
-    this.#tellCutOff();
+    this.#reportCutOff();
     return reply;
   }
 
-  #tellCutOff(): void {
+  #reportCutOff(): void {
     const now = cutOff(this.#node.swim);
     if (now.join() === this.#cutOff.join()) return;
     this.#cutOff = now;
@@ -304,7 +304,7 @@ class GossipEngine implements Gossip {
   async #streamPing({ to, message, timeoutMs }: Extract<machine.NodeOutput, { kind: "stream-ping" }>): Promise<void> {
     const { sequence } = message;
     const onConnect = () => void this.#run({ kind: "stream-state", sequence, isOpen: true });
-    const answer = await this.#converse(to, message, { timeoutMs, onConnect });
+    const answer = await this.#exchange(to, message, { timeoutMs, onConnect });
     if (answer?.kind === "ack") this.#run({ kind: "stream-ack", sequence: answer.sequence });
     else this.#run({ kind: "stream-state", sequence, isOpen: false });
   }
@@ -312,7 +312,7 @@ class GossipEngine implements Gossip {
   async #pushPull({ to, message }: Extract<machine.NodeOutput, { kind: "push-pull" }>): Promise<void> {
     const round = message.isJoin ? this.#joinRound : undefined;
     if (round !== undefined) round.pending += 1;
-    const answer = await this.#converse(to, message);
+    const answer = await this.#exchange(to, message);
     if (answer?.kind === "push-pull") {
       this.#run({ kind: "push-pull-answer", isJoin: message.isJoin, message: answer });
       round?.done();
@@ -324,8 +324,8 @@ class GossipEngine implements Gossip {
 
   async #userStream({ to, endpoint, payload }: Extract<machine.NodeOutput, { kind: "user-stream" }>): Promise<void> {
     try {
-      await this.#transport?.converse(endpoint, { kind: "user", payload }, { awaitAnswer: false });
-      this.#troubles.conversed(endpoint.address, "answered");
+      await this.#transport?.exchange(endpoint, { kind: "user", payload }, { awaitResponse: false });
+      this.#problems.conversed(endpoint.address, "answered");
     } catch (error) {
       this.#unanswered(endpoint);
       this.#log.debug("a gossip message could not be delivered", { to, error: messageOf(error) });
@@ -333,14 +333,14 @@ class GossipEngine implements Gossip {
     }
   }
 
-  async #converse(
+  async #exchange(
     to: Endpoint,
     message: StreamMessage,
-    options: Omit<ConverseOptions, "awaitAnswer"> = {},
+    options: Omit<ExchangeOptions, "awaitResponse"> = {},
   ): Promise<StreamMessage | undefined> {
     try {
-      const answer = await this.#transport?.converse(to, message, { awaitAnswer: true, ...options });
-      this.#troubles.conversed(to.address, "answered");
+      const answer = await this.#transport?.exchange(to, message, { awaitResponse: true, ...options });
+      this.#problems.conversed(to.address, "answered");
       if (answer?.kind !== "error") return answer;
       this.#log.warn("a gossip peer refused us", { to: formatEndpoint(to), error: answer.message });
     } catch (error) {
@@ -352,7 +352,7 @@ class GossipEngine implements Gossip {
 
   #unanswered({ address }: Endpoint): void {
     const isAlive = this.members().some((member) => member.address === address && member.state === "alive");
-    this.#troubles.conversed(address, isAlive ? "failed" : "dead");
+    this.#problems.conversed(address, isAlive ? "failed" : "dead");
   }
 
   /**
@@ -383,7 +383,7 @@ class GossipEngine implements Gossip {
     if (this.#timer === undefined) return;
     this.#timer[Symbol.dispose]();
     this.#timer = undefined;
-    this.#troubles.rang(this.#clock.now() - this.#dueAt);
+    this.#problems.rang(this.#clock.now() - this.#dueAt);
   }
 
   async #resolve(address: string): Promise<Endpoint[]> {

@@ -6,7 +6,7 @@ import { DecodeError, EngineError, messageOf, runAll } from "../base/errors.ts";
 import { familyOf, formatHostPort, type IpAddress, parseIp } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import { acceptSmallSegments, connectWithSmallSegments } from "../kernel/mod.ts";
-import { Conversations } from "./conversations.ts";
+import { InboundConnections } from "./inbound-connections.ts";
 import type { StreamMessage } from "./swim/codec.ts";
 import { type Endpoint, formatEndpoint } from "./swim/model.ts";
 import type { StreamDecoder } from "./swim/stream.ts";
@@ -29,8 +29,8 @@ interface TransportHandlers {
   request(message: StreamMessage): StreamMessage | undefined;
 }
 
-export interface ConverseOptions {
-  readonly awaitAnswer: boolean;
+export interface ExchangeOptions {
+  readonly awaitResponse: boolean;
   readonly timeoutMs?: number;
   /** Called when the other host's kernel has accepted the connection. */
   readonly onConnect?: () => void;
@@ -40,7 +40,7 @@ export interface Transport extends AsyncDisposable {
   /** Sends a datagram, which may get lost. Failures are only logged. */
   send(to: Endpoint, datagram: Uint8Array): void;
   /** Sends one message. Resolves with the answer if one is expected; rejects on failure or after `timeoutMs`. */
-  converse(to: Endpoint, message: StreamMessage, options: ConverseOptions): Promise<StreamMessage | undefined>;
+  exchange(to: Endpoint, message: StreamMessage, options: ExchangeOptions): Promise<StreamMessage | undefined>;
 }
 
 interface TransportOptions {
@@ -74,8 +74,10 @@ export async function openTransport(
     udp.close();
     tcp.close();
     signal.throwIfAborted();
-    const place = formatHostPort(options.bindAddress, options.portHostOrder);
-    throw new EngineError("unavailable", `Cannot listen for gossip on ${place}: ${messageOf(error)}`, { cause: error });
+    const address = formatHostPort(options.bindAddress, options.portHostOrder);
+    throw new EngineError("unavailable", `Cannot listen for gossip on ${address}: ${messageOf(error)}`, {
+      cause: error,
+    });
   }
   return new SocketTransport(deps, udp, tcp);
 }
@@ -88,7 +90,7 @@ class SocketTransport implements Transport {
   readonly #tcp: Server;
   readonly #isDualStack: boolean;
   readonly #sockets = new Set<Socket>();
-  readonly #inbound = new Conversations();
+  readonly #inbound = new InboundConnections();
   #complaints = { count: 0, at: Number.NEGATIVE_INFINITY };
   #isClosed = false;
 
@@ -121,7 +123,7 @@ class SocketTransport implements Transport {
     });
   }
 
-  converse(to: Endpoint, message: StreamMessage, options: ConverseOptions): Promise<StreamMessage | undefined> {
+  exchange(to: Endpoint, message: StreamMessage, options: ExchangeOptions): Promise<StreamMessage | undefined> {
     if (this.#isClosed) return Promise.reject(new EngineError("unavailable", "the gossip transport is closed"));
     const { promise, resolve, reject } = Promise.withResolvers<StreamMessage | undefined>();
     const socket = connectWithSmallSegments(to.address, (host) => connect({ ...host, port: to.portHostOrder }));
@@ -130,7 +132,7 @@ class SocketTransport implements Transport {
     socket.once("connect", () => options.onConnect?.());
     socket.on("close", () => reject(new EngineError("unavailable", `${formatEndpoint(to)} closed the conversation`)));
     const request = this.#handlers.encode(message);
-    if (!options.awaitAnswer) {
+    if (!options.awaitResponse) {
       socket.end(request, () => resolve(undefined));
       socket.resume();
       return promise;
@@ -139,9 +141,9 @@ class SocketTransport implements Transport {
     const decoder = this.#handlers.decoder();
     socket.on("data", (chunk) => {
       try {
-        const answer = decoder.push(chunk);
-        if (answer === undefined) return;
-        resolve(answer);
+        const response = decoder.push(chunk);
+        if (response === undefined) return;
+        resolve(response);
         socket.destroy();
       } catch (error) {
         socket.destroy(error as Error);

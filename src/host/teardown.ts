@@ -18,7 +18,7 @@ export async function tearDown(signal: AbortSignal): Promise<void> {
   await using kernel = await openKernel({ log: silentLog }, signal);
   await kernel.sweep(`${hostPaths.execRoot}/netns`, signal);
   // This module is imported only here, because it is large and other commands do not need it.
-  const { giveForwardingBack, removeForwardRule } = await import("../network/mod.ts");
+  const { restoreForwarding: giveForwardingBack, removeForwardRule } = await import("../network/mod.ts");
   giveForwardingBack(hostPaths.execRoot);
   await removeForwardRule({ chains: kernel.foreignChains, log: silentLog }, signal);
   // The administrator's table is removed only if it is empty.

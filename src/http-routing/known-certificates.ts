@@ -18,7 +18,7 @@ export class KnownCertificates {
    * The certificates for all services, and those that single services name. Of several for one host, the first is
    * served. Only for managers.
    */
-  async look(
+  async refresh(
     control: Pick<OrdersControl, "secrets" | "secretData">,
     services: readonly RoutedService[],
   ): Promise<readonly KnownCertificate[]> {

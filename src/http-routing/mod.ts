@@ -4,7 +4,6 @@
  * runs the proxies as a service of its own.
  */
 export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/settings.ts";
-export { HeardRoutes } from "./heard-routes.ts";
 export { KnownCertificates } from "./known-certificates.ts";
 export { drainLabel, drainMsOf } from "./labels/own.ts";
 export type { RoutedService } from "./model.ts";
@@ -32,7 +31,8 @@ export {
   proxyServiceName,
   settingsOfProxy,
 } from "./proxy-service.ts";
+export { ReceivedRoutes } from "./received-routes.ts";
 export { type CertificateFacts, reportRoutes } from "./report.ts";
+export { type RouteChange, RoutePublisher, type SwarmObjects, type Touched, touchedBy } from "./route-publisher.ts";
 export { isRouted, readService, type SwarmFacts } from "./service.ts";
 export { swarmFacts } from "./swarm-facts.ts";
-export { type RouteChange, type SwarmObjects, ToldRoutes, type Touched, touchedBy } from "./told-routes.ts";

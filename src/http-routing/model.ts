@@ -98,7 +98,7 @@ export type Stickiness =
   | { readonly kind: "address" };
 
 /** Something that a service's labels ask for but do not get. */
-export interface Fault {
+export interface LabelProblem {
   /** The route that is not served, such as `shop.example.com/api`, or the label if it names no route. */
   readonly route: string;
   readonly reason: string;
@@ -108,5 +108,5 @@ export interface Fault {
 export interface Reading {
   readonly entries: readonly Entry[];
   readonly redirects?: readonly Redirect[];
-  readonly faults: readonly Fault[];
+  readonly faults: readonly LabelProblem[];
 }

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { Secret } from "../wire/gen/swarm_objects_pb.ts";
 import { countField, messageOf, portField } from "../wire/json/fields.ts";
-import { isWord } from "./haproxy/words.ts";
+import { isSafeToken } from "./haproxy/tokens.ts";
 import { secretsOf } from "./labels/certificate.ts";
 import type { Entry, EntryOptions, Redirect, RoutedService } from "./model.ts";
 
@@ -69,11 +69,11 @@ export function encodeService(service: RoutedService): Uint8Array {
 /** @throws if the service has a value that is out of bounds, or a text that HAProxy would misread. */
 export function decodeService(data: Uint8Array): RoutedService {
   const odd: string[] = [];
-  const told: unknown = JSON.parse(new TextDecoder().decode(data), (_key, value: unknown) => {
-    if (typeof value === "string" && value !== "" && !isWord(value)) odd.push(value);
+  const parsed: unknown = JSON.parse(new TextDecoder().decode(data), (_key, value: unknown) => {
+    if (typeof value === "string" && value !== "" && !isSafeToken(value)) odd.push(value);
     return value;
   });
-  const service = serviceMessage.safeParse(told);
+  const service = serviceMessage.safeParse(parsed);
   if (!service.success) throw new Error(`cannot use the manager's data about it: ${z.prettifyError(service.error)}`);
   if (odd[0] === undefined) return service.data;
   throw new Error(`HAProxy would misread ${JSON.stringify(odd[0])} of the service ${service.data.name}`);

@@ -10,14 +10,14 @@ import {
   type RunningContainer,
 } from "../engine/mod.ts";
 import type { NodeNetworks } from "../network/mod.ts";
-import type { HeardRoutes } from "./heard-routes.ts";
 import { directory } from "./proxy-service.ts";
+import type { ReceivedRoutes } from "./received-routes.ts";
 import { RunningProxy } from "./running-proxy.ts";
 
 export interface HttpProxyOptions {
   readonly containers: ContainerList & ContainerMoves;
   readonly networks: Pick<NodeNetworks, "follow">;
-  readonly routes: HeardRoutes;
+  readonly routes: ReceivedRoutes;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -40,7 +40,7 @@ export class HttpProxy implements AsyncDisposable {
     const { containers, routes } = options;
     this.#stack.use(
       containers.events(({ type, action }) => {
-        if (type === "container" && lookedAt.has(action)) this.#look();
+        if (type === "container" && lookedAt.has(action)) this.#reconcile();
       }),
     );
     this.#stack.use(
@@ -48,7 +48,7 @@ export class HttpProxy implements AsyncDisposable {
         for (const proxy of this.#running.values()) proxy.routesChanged();
       }),
     );
-    this.#look();
+    this.#reconcile();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -57,7 +57,7 @@ export class HttpProxy implements AsyncDisposable {
     await Promise.all(this.#ending);
   }
 
-  #look(): void {
+  #reconcile(): void {
     const found = new Set<string>();
     for (const { id, spec, state } of this.#options.containers.list()) {
       if (state.kind !== "running" || spec.task?.isHttpProxy !== true) continue;

@@ -65,8 +65,8 @@ export function reportRoutes(
       const leadsTo = leading.get(route) ?? "";
       const isShut = !plain.has(route) && !certificates.known.some((one) => covers(one, host));
       const own = isShut ? withoutCertificate : running === 0 ? "no running task" : "";
-      const fault = missing || (leadsTo === "" ? own : "");
-      return { ...row, route, certificate: certificateOf(host, certificates), leadsTo, fault };
+      const problem = missing || (leadsTo === "" ? own : "");
+      return { ...row, route, certificate: certificateOf(host, certificates), leadsTo, fault: problem };
     });
     const refused = read.faults.map(({ route, reason }) => ({ ...row, route, certificate: "-", fault: reason }));
     return [...served, ...refused];
@@ -83,11 +83,11 @@ const dayMs = 86_400_000;
 function certificateOf(host: string, { known, failures, nowMs }: CertificateFacts): string {
   const one = known.find((certificate) => covers(certificate, host));
   const failure = failures?.get(host);
-  const trouble = failure && `next try ${timeOf(failure.atMs + pauseMs(failure.count))}: ${failure.reason}`;
-  if (one === undefined) return trouble === undefined ? "-" : `none, ${trouble}`;
+  const retryNote = failure && `next try ${timeOf(failure.atMs + pauseMs(failure.count))}: ${failure.reason}`;
+  if (one === undefined) return retryNote === undefined ? "-" : `none, ${retryNote}`;
   const days = Math.floor((one.endsMs - nowMs) / dayMs);
   const left = days < 0 ? "has ended" : `${days} days`;
-  return `${one.isOrdered ? "automatic" : "own"}, ${left}${trouble === undefined ? "" : `, ${trouble}`}`;
+  return `${one.isOrdered ? "automatic" : "own"}, ${left}${retryNote === undefined ? "" : `, ${retryNote}`}`;
 }
 
 /** Formats a time as `2027-01-31 14:05 UTC`. */

@@ -28,7 +28,7 @@ interface Joined {
 }
 
 /** After this time a proxy serves what it can, although it is not on all networks yet. */
-const patienceMs = 10_000;
+const timeoutMs = 10_000;
 /** A stopping task waits no longer than this for its last requests, unless its service says so. */
 const divertMs = 2000;
 /** The part of an endpoint's id that is in the names of its servers. */
@@ -48,7 +48,7 @@ export class RunningProxy implements AsyncDisposable {
   /** Joins and leaves networks, by network id. */
   readonly #joining: KeyedLoop<string>;
   readonly #startedMs: number;
-  readonly #patience: Disposable;
+  readonly #timeout: Disposable;
   readonly #closed = new AbortController();
   #table: RouteTable | undefined;
   #isServing = false;
@@ -64,7 +64,7 @@ export class RunningProxy implements AsyncDisposable {
       restart: () => process.kill(container.pid, "SIGHUP"),
       onLost: () => {
         log.warn("HAProxy has ended by itself and is started again", { container: container.id });
-        this.#look();
+        this.#reconcile();
       },
     });
     this.#serving = new KeyedLoop({
@@ -92,13 +92,13 @@ export class RunningProxy implements AsyncDisposable {
       keysPerTurn: 1,
     });
     this.#startedMs = clock.now();
-    this.#patience = clock.after(patienceMs, () => this.#look());
-    this.#look();
+    this.#timeout = clock.after(timeoutMs, () => this.#reconcile());
+    this.#reconcile();
   }
 
   /** Never rejects. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#patience[Symbol.dispose]();
+    this.#timeout[Symbol.dispose]();
     this.#closed.abort(new Error("the proxy has ended"));
     await this.#joining.stop();
     await this.#serving.stop();
@@ -110,10 +110,10 @@ export class RunningProxy implements AsyncDisposable {
   /** Called when a manager has told this node of a change. */
   routesChanged(): void {
     this.#table = undefined;
-    this.#look();
+    this.#reconcile();
   }
 
-  #look(): void {
+  #reconcile(): void {
     this.#serving.mark(["proxy"]);
   }
 
@@ -125,7 +125,7 @@ export class RunningProxy implements AsyncDisposable {
     const { routes, containers, clock } = this.#options;
     if (networkIds.size === 0) return routes.isComplete;
     const container = containers.find(this.#container.id);
-    const isJoinOverdue = clock.now() >= this.#startedMs + patienceMs;
+    const isJoinOverdue = clock.now() >= this.#startedMs + timeoutMs;
     return [...networkIds].every((id) => this.#joined.get(id)?.isComplete ?? (isJoinOverdue && !isOn(container, id)));
   }
 
@@ -173,7 +173,7 @@ export class RunningProxy implements AsyncDisposable {
       onChange: (service) => {
         services.set(service.serviceId, service);
         if (service.backends.length === 0) services.delete(service.serviceId);
-        if (routes.get(service.serviceId) !== undefined) this.#look();
+        if (routes.get(service.serviceId) !== undefined) this.#reconcile();
       },
       diverted: (endpointId) => this.#diverted(services, endpointId),
     });
@@ -182,9 +182,9 @@ export class RunningProxy implements AsyncDisposable {
     this.#joined.set(networkId, here);
     void followed.complete.then(() => {
       here.isComplete = true;
-      this.#look();
+      this.#reconcile();
     });
-    this.#look();
+    this.#reconcile();
   }
 
   /**
@@ -196,14 +196,14 @@ export class RunningProxy implements AsyncDisposable {
     const { serviceId = "" } = [...services.values()].find(isOf) ?? {};
     const over = new AbortController();
     const until = anySignal(this.#closed.signal, over.signal);
-    const patience = clock.sleep(Math.max(divertMs, routes.get(serviceId)?.drainMs ?? 0), until).catch(() => {});
+    const timeout = clock.sleep(Math.max(divertMs, routes.get(serviceId)?.drainMs ?? 0), until).catch(() => {});
     const leaving = [...services.values()].flatMap(({ backends }) =>
       backends.filter((backend) => backend.endpointId === endpointId).map(({ address }) => `${address}:`),
     );
     const answered = withSignal(this.#serving.settle(), until)
       .then(() => this.#haproxy.diverted(until, endpointId.slice(0, nameLength), ...leaving))
       .catch(() => {});
-    await Promise.race([answered, patience]);
+    await Promise.race([answered, timeout]);
     over.abort(new Error("decided"));
   }
 }

@@ -47,9 +47,9 @@ test("TLS that is passed on cannot have what only its requests show", () => {
     "weft.http.sticky": "cookie",
     "com.docker.lb.ssl_cert": "open",
   })) {
-    const { service, faults } = read({ ...passed, [label]: value }) ?? {};
+    const { service, faults: problems } = read({ ...passed, [label]: value }) ?? {};
     assert.deepEqual(service?.entries, [], label);
-    assert.match(faults?.[0]?.reason ?? "", /^TLS ends at the tasks/);
+    assert.match(problems?.[0]?.reason ?? "", /^TLS ends at the tasks/);
   }
 });
 

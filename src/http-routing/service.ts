@@ -10,13 +10,13 @@ import type { ServiceFacts } from "./labels/target.ts";
 import { hasTraefik, readTraefik } from "./labels/traefik.ts";
 import { type SharedNames, traefikLabels, traefikLinks } from "./labels/traefik-names.ts";
 import { parseCluster } from "./labels/values.ts";
-import type { Entry, EntryOptions, Fault, Reading, RoutedService } from "./model.ts";
+import type { Entry, EntryOptions, LabelProblem, Reading, RoutedService } from "./model.ts";
 import { certificateLabel } from "./node-messages.ts";
 
 export interface ReadService {
   /** The service for the proxies. It has no entries if its labels cannot be followed. */
   readonly service: RoutedService;
-  readonly faults: readonly Fault[];
+  readonly faults: readonly LabelProblem[];
 }
 
 export interface NetworkFacts {
@@ -55,16 +55,16 @@ export function namesSecrets(service: Service): boolean {
 }
 
 /** The names by which other services' labels may affect this service. Cheap. */
-export function namesHeard(service: Service): readonly string[] {
-  return traefikLinks(service.spec?.annotations?.labels ?? {}).heard;
+export function namesConsumed(service: Service): readonly string[] {
+  return traefikLinks(service.spec?.annotations?.labels ?? {}).consumed;
 }
 
 /** The names by which a change of one service's labels may affect other services. Cheap. */
-export function namesTold(before: Service | undefined, after: Service | undefined): readonly string[] {
+export function namesProvided(before: Service | undefined, after: Service | undefined): readonly string[] {
   const labelsOf = (service: Service | undefined) => service?.spec?.annotations?.labels ?? {};
   const [old, next] = [labelsOf(before), labelsOf(after)];
   const isSame = JSON.stringify([...traefikLabels(old)]) === JSON.stringify([...traefikLabels(next)]);
-  return isSame ? [] : [...traefikLinks(old).told, ...traefikLinks(next).told];
+  return isSame ? [] : [...traefikLinks(old).provided, ...traefikLinks(next).provided];
 }
 
 /**
@@ -77,11 +77,11 @@ export function readService(
   proxies: readonly ProxySettings[],
 ): ReadService | undefined {
   if (!isRouted(service, proxies)) return undefined;
-  const { faults, ...read } = readLabels(factsOf(service, swarm), proxies, swarm.traefikNames);
+  const { faults: problems, ...read } = readLabels(factsOf(service, swarm), proxies, swarm.traefikNames);
   const { createdAt } = service.meta ?? {};
   const createdMs = createdAt === undefined ? 0 : timestampMs(createdAt);
   const name = service.spec?.annotations?.name ?? "";
-  return { service: { id: service.id, name, createdMs, ...read }, faults };
+  return { service: { id: service.id, name, createdMs, ...read }, faults: problems };
 }
 
 type ReadLabels = Omit<RoutedService, "id" | "name" | "createdMs"> & Pick<Reading, "faults">;
@@ -96,8 +96,8 @@ function readLabels(
   const serving = proxies.find(({ cluster }) => cluster === (labels[clusterLabel] ?? ""));
   const isDocker = hasDockerLb(labels) || hasHrm(labels);
   const readings = isDocker ? [readDockerLb(facts), readHrm(facts)] : [readTraefik(facts, serving, traefikNames())];
-  const faults = readings.flatMap((reading) => reading.faults);
-  const asked = readings.flatMap((reading) => reading.entries);
+  const problems = readings.flatMap((reading) => reading.faults);
+  const requested = readings.flatMap((reading) => reading.entries);
   try {
     const own = readOwn(labels);
     const drainMs = readDrainMs(labels);
@@ -105,40 +105,40 @@ function readLabels(
     const { hasNoTls } = own;
     const asking = readings.flatMap((reading) => reading.redirects ?? []);
     const redirects = hasNoTls === true ? asking.map((one) => ({ ...one, hasNoTls })) : asking;
-    const checked = asked.map((entry) => checkedEntry({ ...entry, options: { ...entry.options, ...own } }));
-    faults.push(...checked.flatMap(({ fault }) => fault ?? []));
+    const checked = requested.map((entry) => checkedEntry({ ...entry, options: { ...entry.options, ...own } }));
+    problems.push(...checked.flatMap(({ fault: problem }) => problem ?? []));
     return {
       entries: checked.flatMap(({ entry }) => entry ?? []),
       ...(redirects.length > 0 && { redirects }),
       ...(cluster !== "" && { cluster }),
       ...(!isDocker && { isTraefik: true }),
       ...(drainMs !== undefined && { drainMs }),
-      faults,
+      faults: problems,
     };
   } catch (error) {
-    return { entries: [], faults: [...faults, ...asked.map((entry) => faultOf(entry, messageOf(error)))] };
+    return { entries: [], faults: [...problems, ...requested.map((entry) => problemOf(entry, messageOf(error)))] };
   }
 }
 
 const clusterLabel = "com.docker.lb.service_cluster";
 
-function faultOf({ hosts, path }: Entry, reason: string): Fault {
+function problemOf({ hosts, path }: Entry, reason: string): LabelProblem {
   return { route: `${hosts.join()}${path}`, reason };
 }
 
 /** The entry without options that have no effect on it, or why it cannot be served. */
-function checkedEntry(entry: Entry): { readonly entry?: Entry; readonly fault?: Fault } {
+function checkedEntry(entry: Entry): { readonly entry?: Entry; readonly fault?: LabelProblem } {
   const { options, path, certificate } = entry;
   if (options.passesTls !== true) return { entry };
   const { sticky, isByVirtualIp, outage } = options;
   // These options would need the content of the connections, which only the tasks can read.
-  const asked = [
+  const requested = [
     path !== "/" && `the path ${path}`,
     sticky !== undefined && sticky.kind !== "address" && "sticky clients by cookie or header",
     certificate !== undefined && "a certificate in the proxies",
   ].find((one) => one !== false);
-  if (asked !== undefined) {
-    return { fault: faultOf(entry, `TLS ends at the tasks, so this is not possible: ${asked}`) };
+  if (requested !== undefined) {
+    return { fault: problemOf(entry, `TLS ends at the tasks, so this is not possible: ${requested}`) };
   }
   const kept: EntryOptions = {
     ...{ passesTls: true, hasNoTls: true },

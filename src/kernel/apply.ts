@@ -119,7 +119,7 @@ function forgetBehind(namespaces: Namespaces, step: StepOf<"fdb.remove">): void 
   }
 }
 
-interface Place {
+interface LinkLocation {
   readonly ns: Netns;
   readonly link: string;
 }
@@ -128,7 +128,7 @@ interface Place {
 function onLink(
   namespaces: Namespaces,
   step: Parameters<typeof describeStep>[0],
-  { ns, link }: Place,
+  { ns, link }: LinkLocation,
   message: (linkIndex: number) => MessageBuilder,
 ): void {
   const namespace = namespaces.get(ns);
@@ -193,21 +193,21 @@ function ensureRoute(namespaces: Namespaces, step: StepOf<"route.ensure">, conte
   const { ns, route } = step.object;
   // Namespaces of ours only have our routes. On the host, a route through another link belongs to somebody else.
   let mode: "add" | "replace" = ns === "host" || context.isRepair ? "add" : "replace";
-  const place = { ns, link: route.link };
-  const send = () => onLink(namespaces, step, place, (index) => newRoute(routeRequest(route, index), mode));
+  const location = { ns, link: route.link };
+  const send = () => onLink(namespaces, step, location, (index) => newRoute(routeRequest(route, index), mode));
   try {
     send();
   } catch (error) {
     if (!(error instanceof KernelError) || error.errno !== errno.EEXIST) throw error;
     // Either our route is there, or somebody replaced it on purpose. A replaced route stays.
     if (context.isRepair) return;
-    refuseStrangersRoute(namespaces, step);
+    refuseForeignRoute(namespaces, step);
     mode = "replace";
     send();
   }
 }
 
-function refuseStrangersRoute(namespaces: Namespaces, step: StepOf<"route.ensure">): void {
+function refuseForeignRoute(namespaces: Namespaces, step: StepOf<"route.ensure">): void {
   const { ns, route } = step.object;
   const { family, wanted } = {
     family: route.destination.address.includes(":") ? 6 : 4,

@@ -12,8 +12,8 @@ export interface SecuritySubject {
   readonly directory: string;
   /** All states and policies of the namespace with their keys, read independently. */
   security(ns: Netns): readonly KernelObject[];
-  putStrangersState(ns: Netns, state: XfrmState): void;
-  putStrangersPolicy(ns: Netns, policy: XfrmPolicy): void;
+  putForeignState(ns: Netns, state: XfrmState): void;
+  putForeignPolicy(ns: Netns, policy: XfrmPolicy): void;
   /** Removes all states and policies, as another program might. */
   flushSecurity(ns: Netns): void;
   /** Another process on the same machine, which knows nothing of this one. */
@@ -106,15 +106,15 @@ export function securityContract(name: string, open: () => Promise<SecuritySubje
     });
 
     test("another program's state with the SPI is left to it, and ours refused", async () => {
-      const strangers = state({ key: 9, reqid: 5 });
-      assert.ok(strangers.kind === "xfrm-state");
-      subject.putStrangersState(ns, strangers.state);
+      const foreign = state({ key: 9, reqid: 5 });
+      assert.ok(foreign.kind === "xfrm-state");
+      subject.putForeignState(ns, foreign.state);
       const refused = await kernel.reconcile("u", [state()], signal).catch((error: unknown) => error);
       assert.ok(isExists(refused), String(refused));
       assert.doesNotMatch(String(refused), /01020304|1,2,3,4/);
-      has(strangers);
+      has(foreign);
       await kernel.reconcile("u", [], signal);
-      has(strangers);
+      has(foreign);
     });
 
     test("two hosts whose SPIs are equal by chance: the second is refused as long as the first is there", async () => {
@@ -161,15 +161,15 @@ export function securityContract(name: string, open: () => Promise<SecuritySubje
 
     test("the sweep removes an earlier life's states and policies that no unit claims, and nothing of others'", async () => {
       await kernel.reconcile("u", [state(), policy(), state({}, 6), policy({}, 6)], signal);
-      const strangers = { state: state({ spi: 0x77, reqid: 5 }), policy: policy({ mark: 8, reqid: 5 }) };
-      assert.ok(strangers.state.kind === "xfrm-state" && strangers.policy.kind === "xfrm-policy");
-      subject.putStrangersState(ns, strangers.state.state);
-      subject.putStrangersPolicy(ns, strangers.policy.policy);
+      const foreign = { state: state({ spi: 0x77, reqid: 5 }), policy: policy({ mark: 8, reqid: 5 }) };
+      assert.ok(foreign.state.kind === "xfrm-state" && foreign.policy.kind === "xfrm-policy");
+      subject.putForeignState(ns, foreign.state.state);
+      subject.putForeignPolicy(ns, foreign.policy.policy);
       const second = await subject.restart();
       await second.reconcile("u", [state(), policy({ spi: 0x3003 })], signal);
       const removed = await second.sweepSecurity(ns, own, signal);
       assert.deepEqual(new Set(removed.map(objectKey)), new Set([state({}, 6), policy({}, 6)].map(objectKey)));
-      has(state(), policy({ spi: 0x3003 }), strangers.state, strangers.policy);
+      has(state(), policy({ spi: 0x3003 }), foreign.state, foreign.policy);
       assert.deepEqual(await second.sweepSecurity(ns, own, signal), []);
       await assert.rejects(second.sweepSecurity({ path: `${subject.directory}/none` }, own, signal), isNotFound);
     });
@@ -183,12 +183,12 @@ export function securityContract(name: string, open: () => Promise<SecuritySubje
     });
 
     test("associations are told with what they have carried, those with the asked reqid alone", async () => {
-      assert.equal(kernel.securityFault(ns), undefined);
-      assert.equal(kernel.securityFault(ns, 6), undefined);
+      assert.equal(kernel.securityProblem(ns), undefined);
+      assert.equal(kernel.securityProblem(ns, 6), undefined);
       has();
-      const strangers = state({ spi: 0x77, reqid: 5 });
-      assert.ok(strangers.kind === "xfrm-state");
-      subject.putStrangersState(ns, strangers.state);
+      const foreign = state({ spi: 0x77, reqid: 5 });
+      assert.ok(foreign.kind === "xfrm-state");
+      subject.putForeignState(ns, foreign.state);
       await kernel.reconcile("u", [state(), state({ spi: 0x1002 }, 6)], signal);
       const told = kernel.securityAssociations(ns, own.reqid).map(({ addedAt: _, ...rest }) => rest);
       const nothing = { bytes: 0n, packets: 0n, usedAt: undefined, replayed: 0, unauthentic: 0, outsideWindow: 0 };

@@ -13,8 +13,8 @@ export interface ContractSubject {
   elements(ns: Netns, table: { readonly family: "ip"; readonly name: string }, set: string): Promise<readonly string[]>;
   sysctl(ns: Netns, key: string): string | undefined;
   /** Makes a link that is not ours. */
-  addStrangersLink(ns: Netns, name: string): void;
-  removeStrangersLink(ns: Netns, name: string): void;
+  addForeignLink(ns: Netns, name: string): void;
+  removeForeignLink(ns: Netns, name: string): void;
   /** Another process on the same machine, which knows nothing of this one. */
   restart(): Promise<Kernel>;
   close(): Promise<void>;
@@ -139,7 +139,7 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
     test("a stranger's link is refused by name and left alone", async () => {
       const host = at("h");
       await kernel.reconcile("net", [netns(host)], signal);
-      subject.addStrangersLink(host, "br0");
+      subject.addForeignLink(host, "br0");
       const refused = await kernel.reconcile("u", [bridge(host)], signal).catch((error: unknown) => error);
       assert.ok(isExists(refused), String(refused));
       assert.match(String(refused), /"br0"/);
@@ -150,7 +150,7 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
     test("a stranger's link is moved into a namespace and given back", async () => {
       const inside = at("c");
       const outer = `sx${process.pid % 100000}`;
-      subject.addStrangersLink("host", outer);
+      subject.addForeignLink("host", outer);
       const adopted: KernelObject = {
         kind: "link",
         ns: inside,
@@ -171,7 +171,7 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
       await kernel.reconcile("u", [], signal);
       await kernel.reconcile("ns", [], signal);
       assert.ok(linkOf("host", outer));
-      subject.removeStrangersLink("host", outer);
+      subject.removeForeignLink("host", outer);
       const refused = await kernel.reconcile("u", objects, signal).catch((error: unknown) => error);
       assert.ok(isNotFound(refused), String(refused));
     });
@@ -300,7 +300,7 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
       const [host, inside] = [at("h"), at("c")];
       await kernel.reconcile("net", [netns(host), bridge(host)], signal);
       await kernel.reconcile("c", [netns(inside), veth(host, inside, { master: "br0" }), table(host)], signal);
-      subject.addStrangersLink(host, "other0");
+      subject.addForeignLink(host, "other0");
       kernel = await subject.restart();
       await kernel.reconcile("net", [netns(host), bridge(host)], signal);
       const removed = await kernel.sweep(subject.directory, signal);
@@ -367,18 +367,18 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
     test("listeners hear of addresses on a later tick, and not after they left", async () => {
       const host = at("h");
       await kernel.reconcile("u", [netns(host)], signal);
-      let heard = 0;
+      let received = 0;
       const watch = kernel.watchAddresses(host, () => {
-        heard += 1;
+        received += 1;
       });
       await kernel.reconcile("u", [netns(host), bridge(host), address(host, "10.1.0.1/24", "br0")], signal);
-      for (let wait = 0; heard === 0 && wait < 100; wait++) await new Promise((resolve) => setTimeout(resolve, 5));
-      assert.ok(heard > 0);
+      for (let wait = 0; received === 0 && wait < 100; wait++) await new Promise((resolve) => setTimeout(resolve, 5));
+      assert.ok(received > 0);
       watch[Symbol.dispose]();
-      const before = heard;
+      const before = received;
       await kernel.reconcile("u", [netns(host)], signal);
       await new Promise((resolve) => setTimeout(resolve, 20));
-      assert.equal(heard, before);
+      assert.equal(received, before);
     });
   });
 }

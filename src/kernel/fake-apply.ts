@@ -136,8 +136,8 @@ export function fakeAppliers(world: FakeWorld): Appliers {
 function ensureState(world: FakeWorld, step: StepOf<"xfrm-state.ensure">, { isClaimed }: StepContext): void {
   const { ns, state } = step.object;
   const { security } = world.get(ns);
-  if (world.securityFault !== undefined) {
-    throw new KernelError(describeStep(step), errno.EPROTONOSUPPORT, world.securityFault);
+  if (world.securityProblem !== undefined) {
+    throw new KernelError(describeStep(step), errno.EPROTONOSUPPORT, world.securityProblem);
   }
   if (state.aeadKey.reveal().length !== 20) throw new RangeError("a key has 20 bytes");
   for (const [key, object] of security) {
@@ -179,7 +179,7 @@ function ensureLink(world: FakeWorld, { ns, link }: LinkObject, doing: Doing): A
   if ("parent" in link) world.linkOf(doing.step, link.type === "vlan" ? ns : "host", link.parent);
   if (master !== undefined) world.linkOf(doing.step, ns, master);
   const found = adoptable(world, { kind: "link", ns, link }, doing);
-  if (found === undefined) makeRoom(world, ns, link, doing);
+  if (found === undefined) removeConflicts(world, ns, link, doing);
   const { name } = link;
   const mtuBytes = link.mtuBytes ?? found?.mtuBytes ?? 1500;
   const mac = ("mac" in link ? link.mac : undefined) ?? found?.mac ?? madeUpMac(`${nsKey(ns)} ${name}`);
@@ -207,7 +207,7 @@ function adoptable(world: FakeWorld, object: LinkObject, { step }: Doing): FakeL
 }
 
 /** @throws {KernelError} for anything that prevents a new link. */
-function makeRoom(world: FakeWorld, ns: Netns, link: Link, { step }: Doing): void {
+function removeConflicts(world: FakeWorld, ns: Netns, link: Link, { step }: Doing): void {
   if (link.type === "veth" && world.get(link.peer.ns).links.has(link.peer.name)) {
     const detail = `link "${link.peer.name}" exists in ${describeNetns(link.peer.ns)} and is not the other end of "${link.name}"`;
     throw new KernelError(step, errno.EEXIST, detail);

@@ -41,7 +41,7 @@ export interface FakeNamespace {
 export class FakeWorld {
   readonly namespaces = new Map<string, FakeNamespace>();
   /** Why this machine cannot encrypt; undefined if it can. */
-  securityFault: string | undefined;
+  securityProblem: string | undefined;
   readonly #changed: (ns: Netns) => void;
   #nextIndex = 2;
 

@@ -35,8 +35,8 @@ export interface FakeKernel extends Kernel, AsyncDisposable {
   namespaces(): readonly string[];
   tables(ns: Netns): readonly string[];
   /** Adds a link that is not ours, and that we must never touch. */
-  addStrangersLink(ns: Netns, name: string): void;
-  removeStrangersLink(ns: Netns, name: string): void;
+  addForeignLink(ns: Netns, name: string): void;
+  removeForeignLink(ns: Netns, name: string): void;
   /** A new process's view of the same world. */
   restart(): FakeKernel;
   /** `state SOURCE DESTINATION SPI` and `policy SOURCE DESTINATION SPI`, in order. */
@@ -46,8 +46,8 @@ export interface FakeKernel extends Kernel, AsyncDisposable {
   /** Adds a state or policy, as somebody else might. */
   putSecurity(object: Extract<KernelObject, { readonly kind: "xfrm-state" | "xfrm-policy" }>): void;
   flushSecurity(ns: Netns): void;
-  /** Sets the answer of `securityFault`, and makes states fail with it. */
-  setSecurityFault(fault: string | undefined): void;
+  /** Sets the answer of `securityProblem`, and makes states fail with it. */
+  setSecurityProblem(problem: string | undefined): void;
   /** All announcements in order: `link ip mac`. */
   readonly announced: readonly string[];
 }
@@ -156,8 +156,8 @@ class InMemoryKernel implements FakeKernel {
     this.#world.get(ns).security.clear();
   }
 
-  securityFault(_ns: Netns): string | undefined {
-    return this.#world.securityFault;
+  securityProblem(_ns: Netns): string | undefined {
+    return this.#world.securityProblem;
   }
 
   security(ns: Netns): readonly string[] {
@@ -169,8 +169,8 @@ class InMemoryKernel implements FakeKernel {
       .sort(compareText);
   }
 
-  setSecurityFault(fault: string | undefined): void {
-    this.#world.securityFault = fault;
+  setSecurityProblem(problem: string | undefined): void {
+    this.#world.securityProblem = problem;
   }
 
   tableError(_table: NftTable): string | undefined {
@@ -279,7 +279,7 @@ class InMemoryKernel implements FakeKernel {
     return [...this.#world.get(ns).tables.keys()].sort(compareText);
   }
 
-  addStrangersLink(ns: Netns, name: string): void {
+  addForeignLink(ns: Netns, name: string): void {
     const link = { type: "dummy", name, mtuBytes: 1500 } as const;
     this.#world.putLink(ns, {
       ...link,
@@ -292,7 +292,7 @@ class InMemoryKernel implements FakeKernel {
     });
   }
 
-  removeStrangersLink(ns: Netns, name: string): void {
+  removeForeignLink(ns: Netns, name: string): void {
     this.#world.removeLink(ns, name);
   }
 

@@ -40,7 +40,7 @@ export interface Kernel {
    *
    * @param family the family of the hosts' addresses, 4 by default.
    */
-  securityFault(ns: Netns, family?: IpFamily): string | undefined;
+  securityProblem(ns: Netns, family?: IpFamily): string | undefined;
   /** Reads the security associations with `reqid`. */
   securityAssociations(ns: Netns, reqid: number): readonly SecurityAssociation[];
 

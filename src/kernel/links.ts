@@ -189,7 +189,7 @@ function ensureVeth(work: Work<LinkOf<"veth">>): Applied {
     if (master !== undefined) silencePort(work);
     if (isBound) socket.request(step, newBound(found.index, link.peer.mac));
     const { mtuBytes, up, mac, index } = inside.found;
-    if (mac !== link.peer.mac) tellNeighbours(namespaces, link.peer);
+    if (mac !== link.peer.mac) announceToNeighbours(namespaces, link.peer);
     if (mtuBytes !== link.mtuBytes || mac !== link.peer.mac || !up) {
       inside.socket.request(step, changeLink(index, { mtuBytes: link.mtuBytes, mac: link.peer.mac, up: true }));
     }
@@ -375,7 +375,7 @@ function change(
     ...(mac !== undefined && found.mac !== mac && { mac }),
     ...(!found.up && { up: true as const }),
   };
-  if (differs.mac !== undefined) tellNeighbours(work.namespaces, { ns: work.ns, name: found.name });
+  if (differs.mac !== undefined) announceToNeighbours(work.namespaces, { ns: work.ns, name: found.name });
   // 0 removes the link from its bridge. Port flags need a port, so they come afterwards.
   if (found.master !== master) work.socket.request(work.step, changeLink(found.index, { master: master ?? 0 }));
   const portDiffers = port !== undefined && (found.master !== master || !isDeepStrictEqual(found.port, port));
@@ -387,7 +387,10 @@ function change(
  * Makes the kernel announce a hardware address to neighbours, for all addresses of the link. This must be set before
  * the address is corrected, otherwise neighbours would use a wrong one for up to a minute.
  */
-function tellNeighbours(namespaces: Namespaces, { ns, name }: { readonly ns: Netns; readonly name: string }): void {
+function announceToNeighbours(
+  namespaces: Namespaces,
+  { ns, name }: { readonly ns: Netns; readonly name: string },
+): void {
   const { fd } = namespaces.get(ns);
   ensureSysctl(fd, `net/ipv4/conf/${name}/arp_notify`, "1");
   ensureSysctl(fd, `net/ipv6/conf/${name}/ndisc_notify`, "1");

@@ -5,7 +5,7 @@ import type { Log } from "../base/log.ts";
 import { type Meter, noMeter } from "../base/meter.ts";
 import { kernelAppliers } from "./apply.ts";
 import { type ConntrackMatch, flushConnections } from "./conntrack/flush.ts";
-import { type Kept, openKept } from "./drift/open.ts";
+import { openSelfHealing, type SelfHealingReconciler } from "./drift/open.ts";
 import { LowDescriptors } from "./ffi/descriptors.ts";
 import { inNamespace, ownNamespaceFd } from "./ffi/namespace.ts";
 import {
@@ -30,15 +30,15 @@ import { type DnsChains, ensureDnsChains } from "./nftables/dns-chains.ts";
 import { type ForeignChains, openForeignChains } from "./nftables/foreign.ts";
 import { observeLinks, observePeers, observeRoutes } from "./observe.ts";
 import { Reconciler } from "./reconciler.ts";
-import { findSecurityFault } from "./security/fault.ts";
 import { observeSecurityAssociations } from "./security/observe.ts";
+import { findSecurityProblem } from "./security/probe.ts";
 import { openIfAble, sweepSecurity } from "./security/sweep.ts";
 import { openBoundSocket, openUnboundSocket, type SocketRequest } from "./sockets.ts";
 import { sweep, sweepPeers } from "./sweep.ts";
 import { isWithout } from "./without.ts";
 
 /** The most TCP sockets to read. Even so many take some milliseconds. */
-const mostConnections = 5000;
+const maxConnections = 5000;
 
 /** This machine's kernel, seen from the network namespace of this process. */
 export async function openKernel(
@@ -77,7 +77,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
   readonly #nft: NftContexts;
   readonly #units: Reconciler;
 
-  readonly #kept: Kept | undefined;
+  readonly #kept: SelfHealingReconciler | undefined;
 
   constructor(
     { log, clock = systemClock, meter = noMeter, keeps = false, namespaceNotes }: Parameters<typeof openKernel>[0],
@@ -91,7 +91,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     const appliers = kernelAppliers(this.#namespaces, this.#nft);
     if (keeps) {
       const announce: Kernel["announce"] = (...args) => this.announce(...args);
-      const kept = openKept({
+      const kept = openSelfHealing({
         ...{ appliers, namespaces: this.#namespaces, nft: this.#nft, clock, log, meter, announce },
       });
       this.#kept = kept;
@@ -121,8 +121,8 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     return sweepSecurity({ namespaces: this.#namespaces, units: this.#units }, ns, own);
   }
 
-  securityFault(ns: Netns, family: IpFamily = 4): string | undefined {
-    return findSecurityFault({
+  securityProblem(ns: Netns, family: IpFamily = 4): string | undefined {
+    return findSecurityProblem({
       open: () => this.#namespaces.get(ns).xfrm(),
       check: (script) => this.#checkNft(ns, script),
       family,
@@ -159,7 +159,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   tcpConnections(ns: Netns): readonly TcpConnection[] {
     using socket = this.#inside(ns, () => openNetlink("diag"));
-    return socket.dumpSome("list TCP sockets", dumpTcp(), mostConnections).map(decodeTcp);
+    return socket.dumpSome("list TCP sockets", dumpTcp(), maxConnections).map(decodeTcp);
   }
 
   watchAddresses(ns: Netns, listener: () => void): Disposable {

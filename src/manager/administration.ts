@@ -8,12 +8,12 @@ import type { JoinTokens, KeyRotationReport, Swarm, UnderlayRequest } from "../s
 import type { Cluster, Node } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { relockFor } from "./control/manager-lock.ts";
-import type { Managing } from "./managing.ts";
 import type { Asked, QuestionName, Told } from "./quorum/leader-questions.ts";
+import type { RunningManager } from "./running-manager.ts";
 
 interface AdministrationOptions extends Pick<HostOptions, "store" | "random"> {
   /** @throws {EngineError} if this node cannot be asked, with the reason. */
-  readonly managing: () => Managing;
+  readonly managing: () => RunningManager;
   /** The lock for changes of the manager's lock and of the membership. */
   readonly changing: KeyedMutex;
 }
@@ -23,7 +23,7 @@ export class Administration
   implements
     Pick<
       Swarm,
-      | "askNode"
+      | "queryNode"
       | "inspect"
       | "update"
       | "unlockKey"
@@ -73,25 +73,25 @@ export class Administration
   }
 
   async rotateNetworkKeys(): Promise<KeyRotationReport> {
-    return await this.#ask("swarm.rotateNetworkKeys", [], ({ manager }) => manager.term.networkKeys.rotate());
+    return await this.#onLeader("swarm.rotateNetworkKeys", [], ({ manager }) => manager.term.networkKeys.rotate());
   }
 
-  async askNode(...question: Parameters<Swarm["askNode"]>): Promise<string> {
-    const [nodeId, text] = question;
-    return await this.#ask("swarm.askNode", question, ({ manager }) => manager.term.questions.ask(nodeId, text));
+  async queryNode(...query: Parameters<Swarm["queryNode"]>): Promise<string> {
+    const [nodeId, text] = query;
+    return await this.#onLeader("swarm.askNode", query, ({ manager }) => manager.term.queries.query(nodeId, text));
   }
 
   async enableUnderlay(request: UnderlayRequest): Promise<void> {
-    await this.#ask("swarm.enableUnderlay", [request], ({ control }) => control.enableUnderlay(request));
+    await this.#onLeader("swarm.enableUnderlay", [request], ({ control }) => control.enableUnderlay(request));
   }
 
   async disableUnderlay(): Promise<void> {
-    await this.#ask("swarm.disableUnderlay", [], ({ manager }) => manager.term.underlay.disable());
+    await this.#onLeader("swarm.disableUnderlay", [], ({ manager }) => manager.term.underlay.disable());
   }
 
   async checkRecords(signal: AbortSignal): Promise<void> {
-    const { quorum, asking } = this.#managing();
-    if (!quorum.hasKnownLeader) await translatingRpc(() => asking.findLeader(signal));
+    const { quorum, leaderClient } = this.#managing();
+    if (!quorum.hasKnownLeader) await translatingRpc(() => leaderClient.findLeader(signal));
   }
 
   async nodes(): Promise<readonly Node[]> {
@@ -103,7 +103,7 @@ export class Administration
   }
 
   async updateNode(...change: Parameters<Swarm["updateNode"]>): Promise<void> {
-    await this.#ask("swarm.updateNode", change, ({ control }) => control.updateNode(...change));
+    await this.#onLeader("swarm.updateNode", change, ({ control }) => control.updateNode(...change));
   }
 
   /**
@@ -113,14 +113,14 @@ export class Administration
   async updateNodeForUser(...change: Parameters<Swarm["updateNode"]>): Promise<void> {
     const [id, , { desiredRole }] = change;
     const { quorum } = this.#managing();
-    const isLeader = quorum.reign?.nodeId === id;
+    const isLeader = quorum.leader?.nodeId === id;
     await this.updateNode(...change);
     if (isLeader && desiredRole === NodeRole.WORKER) await quorum.anotherLeads(id);
   }
 
   /** Lets a manager leave the swarm, even if the other managers lose their quorum by it. */
   async release(nodeId: string): Promise<void> {
-    await this.#ask("swarm.release", [nodeId], ({ control }) => control.release(nodeId));
+    await this.#onLeader("swarm.release", [nodeId], ({ control }) => control.release(nodeId));
   }
 
   /**
@@ -129,7 +129,7 @@ export class Administration
   async goOnAlone(signal: AbortSignal): Promise<void> {
     const { quorum, manager, control } = this.#managing();
     if (!quorum.isShared) return;
-    const hadLeader = quorum.reign !== undefined;
+    const hadLeader = quorum.leader !== undefined;
     await quorum.stayAlone("chosen");
     await translatingRpc(async () => {
       await manager.lead.untilHere(signal);
@@ -139,29 +139,29 @@ export class Administration
   }
 
   async removeNode(...change: Parameters<Swarm["removeNode"]>): Promise<void> {
-    await this.#ask("swarm.removeNode", change, ({ control }) => control.removeNode(...change));
+    await this.#onLeader("swarm.removeNode", change, ({ control }) => control.removeNode(...change));
   }
 
-  #managing(): Managing {
+  #managing(): RunningManager {
     return this.#options.managing();
   }
 
   /** Makes a change here if this manager leads, otherwise asks the leader for it. */
-  async #ask<K extends QuestionName>(
+  async #onLeader<K extends QuestionName>(
     name: K,
     values: Asked<K>,
-    here: (managing: Managing) => Promise<Told<K>>,
+    here: (managing: RunningManager) => Promise<Told<K>>,
   ): Promise<Told<K>> {
     const managing = this.#managing();
-    return await managing.asking.change(name, values, () => here(managing));
+    return await managing.leaderClient.change(name, values, () => here(managing));
   }
 
   /** Like `#ask`, for changes that must not happen during a change of the membership. */
   async #change<K extends QuestionName>(
     name: K,
     values: Asked<K>,
-    here: (managing: Managing) => Promise<Told<K>>,
+    here: (managing: RunningManager) => Promise<Told<K>>,
   ): Promise<Told<K>> {
-    return await this.#ask(name, values, () => this.#options.changing.run("", () => here(this.#managing())));
+    return await this.#onLeader(name, values, () => this.#options.changing.run("", () => here(this.#managing())));
   }
 }

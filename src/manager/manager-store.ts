@@ -7,8 +7,8 @@ import { ensureSwarmKeys } from "../swarm/state/first-keys.ts";
 import { ObjectStore } from "../swarm/state/objects.ts";
 import { SwarmKeys, type SwarmKeysOptions } from "../swarm/state/swarm-keys.ts";
 import { parseUnlockKey } from "../swarm/state/unlock-key.ts";
-import { notLeading } from "./control/leader-calls.ts";
-import { noLeader } from "./quorum/ask-leader.ts";
+import { notLeading } from "./control/leader-router.ts";
+import { noLeader } from "./quorum/leader-client.ts";
 
 /** A manager's opened swarm data. */
 export interface ManagerStore {

@@ -1,6 +1,6 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { Occurrence } from "../base/meter.ts";
-import type { Finding, Glance } from "../doctor/mod.ts";
+import type { Finding, HostSummary } from "../doctor/mod.ts";
 import { usedRatio } from "./addresses.ts";
 import type { MetricSources } from "./sources.ts";
 import type { SwarmView } from "./swarm-view.ts";
@@ -18,7 +18,7 @@ export interface Sample {
   readonly swarm: SwarmView;
   /** The traffic since the last sample, by network. */
   readonly traffic: ReadonlyMap<string, LinkCounts>;
-  readonly glance: Glance;
+  readonly glance: HostSummary;
 }
 
 /**
@@ -130,13 +130,14 @@ export class OwnMetrics {
     }
   }
 
-  #sampleTables({ connections, neighbours }: Glance): void {
-    const ratio = (fill: Glance["connections"]) => (fill === undefined ? [] : [[{}, fill.used / fill.limit] as const]);
+  #sampleTables({ connections, neighbours }: HostSummary): void {
+    const ratio = (fill: HostSummary["connections"]) =>
+      fill === undefined ? [] : [[{}, fill.used / fill.limit] as const];
     this.#set("weft_conntrack_used_ratio", "How full the kernel's table of connections is", ratio(connections));
     this.#set("weft_neighbours_used_ratio", "How full the kernel's table of neighbours is", ratio(neighbours));
   }
 
-  #sampleLoad({ load }: Glance): void {
+  #sampleLoad({ load }: HostSummary): void {
     const set = (name: string, help: string, value: number | undefined) =>
       this.#set(name, `${help}, in the last minute`, value === undefined ? [] : [[{}, value]]);
     set("weft_cpu_pressure_ratio", "Part of the time in which a process waited for a processor", load.cpuPressure);

@@ -7,12 +7,12 @@ import type { KnownNetworks } from "./catalogue/known-networks.ts";
 import type { NetworksConfig } from "./config.ts";
 import type { Endpoint, EndpointRequest, Network, NetworkEvent, Sandbox, SandboxRequest } from "./model.ts";
 import type { Networks } from "./networks.ts";
+import type { NetworkRecovery } from "./recovery.ts";
 import { checkEndpoint } from "./sandbox/check-endpoint.ts";
 import type { Sandboxes } from "./sandbox/sandboxes.ts";
-import { asSeen } from "./scope.ts";
+import { withVisibleScope } from "./scope.ts";
 import type { SharedNetworks } from "./shared/shared-networks.ts";
 import type { SwarmNetworks } from "./swarm.ts";
-import type { TakeOver } from "./take-over.ts";
 
 /** Containers' networking, from creation to removal: the door for the engine. */
 export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
@@ -65,7 +65,7 @@ interface HostContainersDeps {
   readonly known: KnownNetworks;
   readonly sandboxes: Sandboxes;
   readonly shared: Pick<SharedNetworks, "reapSoon">;
-  readonly takeOver: TakeOver;
+  readonly recovery: NetworkRecovery;
   readonly swarm: () => SwarmNetworks;
   readonly events: Hub<NetworkEvent>;
   readonly config: NetworksConfig;
@@ -80,7 +80,7 @@ export class HostContainers implements ContainerNetworks {
   }
 
   async find(term: string): Promise<Network> {
-    return asSeen(this.#deps.known.find(term));
+    return withVisibleScope(this.#deps.known.find(term));
   }
 
   events(listener: (event: NetworkEvent) => void): Disposable {
@@ -172,6 +172,6 @@ export class HostContainers implements ContainerNetworks {
   }
 
   recovered(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    return this.#deps.takeOver.finish(liveSandboxes, signal);
+    return this.#deps.recovery.finish(liveSandboxes, signal);
   }
 }

@@ -8,7 +8,7 @@ import { seededRandom } from "../base/random.ts";
 import { type Kernel, openFakeKernel } from "../kernel/mod.ts";
 import { aesSeal, MemoryStore, type Store } from "../store/mod.ts";
 import { defaultNetworksConfig, type NetworksConfig } from "./config.ts";
-import { type NetworkRoom, openNetworks } from "./open.ts";
+import { type NetworkModule, openNetworks } from "./open.ts";
 import type { PeerTable, SwarmNetworks } from "./swarm.ts";
 
 export interface FakeNetworksOptions {
@@ -53,9 +53,9 @@ export const noPeers: PeerTable = {
  * Opens the real service on a kernel, store and resolver in memory. Everything that decides is the real code. Only a
  * sandbox's files are written, to the directory in its request.
  */
-export async function openFakeNetworks(options: FakeNetworksOptions, signal: AbortSignal): Promise<NetworkRoom> {
+export async function openFakeNetworks(options: FakeNetworksOptions, signal: AbortSignal): Promise<NetworkModule> {
   const execRoot = await mkdtemp(join(tmpdir(), "weft-fake-networks-"));
-  const room = await openNetworks(
+  const module = await openNetworks(
     {
       kernel: withSockets(options.kernel ?? openFakeKernel()),
       store: options.store ?? new MemoryStore(),
@@ -79,8 +79,8 @@ export async function openFakeNetworks(options: FakeNetworksOptions, signal: Abo
     },
     signal,
   );
-  const dispose = room[Symbol.asyncDispose];
-  return Object.assign(room, {
+  const dispose = module[Symbol.asyncDispose];
+  return Object.assign(module, {
     async [Symbol.asyncDispose]() {
       await dispose();
       await rm(execRoot, { recursive: true, force: true });
@@ -95,7 +95,7 @@ function withSockets(kernel: Kernel): Kernel {
     sweep: (directory, signal) => kernel.sweep(directory, signal),
     sweepPeers: (ns, signal) => kernel.sweepPeers(ns, signal),
     sweepSecurity: (ns, own, signal) => kernel.sweepSecurity(ns, own, signal),
-    securityFault: (ns) => kernel.securityFault(ns),
+    securityProblem: (ns) => kernel.securityProblem(ns),
     tableError: (table) => kernel.tableError(table),
     nftCounters: (ns, table) => kernel.nftCounters(ns, table),
     securityAssociations: (ns, reqid) => kernel.securityAssociations(ns, reqid),

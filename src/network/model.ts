@@ -83,7 +83,10 @@ export interface EndpointRequest {
 }
 
 /** The name of a removed network, such as `db`, also finds one whose id begins so. The request does not mean that. */
-export function ifMeant({ network, isByName }: EndpointRequest, found: Network | undefined): Network | undefined {
+export function unlessIdPrefixMatch(
+  { network, isByName }: EndpointRequest,
+  found: Network | undefined,
+): Network | undefined {
   return isByName && found?.spec.name !== network ? undefined : found;
 }
 

@@ -9,25 +9,25 @@ import { MemoryStore } from "../store/mod.ts";
 import { networkCodec } from "./catalogue/records.ts";
 import { noSwarm, openFakeNetworks } from "./fake.ts";
 import type { NetworkEvent, NetworkSpec, Sandbox } from "./model.ts";
-import type { NetworkRoom } from "./open.ts";
-import { type Requests, requests, withNetworks } from "./test-room.ts";
+import type { NetworkModule } from "./open.ts";
+import { type Requests, requests, withNetworks } from "./test-module.ts";
 import { testNetwork, testRequest, testSpec } from "./testing.ts";
 
 const signal = new AbortController().signal;
 
 test("a fresh host has bridge, host and none, and keeps them", async () => {
-  await withNetworks(async ({ room }) => {
-    const list = (await room.networks.list()).map(({ spec, scope }) => `${spec.name} ${spec.driver} ${scope}`);
+  await withNetworks(async ({ module }) => {
+    const list = (await module.networks.list()).map(({ spec, scope }) => `${spec.name} ${spec.driver} ${scope}`);
     assert.deepEqual(list.sort(), ["bridge bridge local", "host host local", "none null local"]);
     const message = "bridge is a pre-defined network and cannot be removed";
-    await assert.rejects(room.networks.remove("bridge", signal), { code: "forbidden", message });
+    await assert.rejects(module.networks.remove("bridge", signal), { code: "forbidden", message });
   });
 });
 
 test("create() refuses in Docker's words and changes nothing", async () => {
-  await withNetworks(async ({ room }) => {
+  await withNetworks(async ({ module }) => {
     const refused = async (change: Parameters<typeof testSpec>[1], expected: string, name = "x") =>
-      assert.rejects(room.networks.create(testSpec(name, change), signal), { message: expected });
+      assert.rejects(module.networks.create(testSpec(name, change), signal), { message: expected });
     const noPlugin = (name: string) => `could not find plugin ${name} in v1 plugin registry: plugin not found`;
     await refused({ driver: "nodriver" }, noPlugin("nodriver"));
     await refused(
@@ -36,24 +36,24 @@ test("create() refuses in Docker's words and changes nothing", async () => {
     );
     await refused({ driver: "host" }, 'only one instance of "host" network is allowed');
     await refused({}, "operation is not permitted on predefined none network ", "none");
-    await room.networks.create(testSpec("x"), signal);
+    await module.networks.create(testSpec("x"), signal);
     await refused({}, "network with name x already exists");
     await refused(
       { ipam: { driver: "default", options: {}, pools: [{ subnet: parseCidr("172.18.0.0/24"), auxiliary: {} }] } },
       "invalid pool request: Pool overlaps with other one on this address space",
       "y",
     );
-    assert.equal((await room.networks.list()).length, 4);
+    assert.equal((await module.networks.list()).length, 4);
   });
 });
 
 test("a swarm's networks have IPv4", async () => {
   const message = "IPv4 cannot be disabled in a Swarm scoped network";
   await withNetworks(
-    async ({ room }) => {
+    async ({ module }) => {
       for (const change of [{ driver: "overlay" }, { driver: "bridge", scope: "swarm" as const, enableIpv6: true }]) {
         const spec = testSpec("x", { ...change, enableIpv4: false });
-        await assert.rejects(room.networks.create(spec, signal), { code: "invalid", message });
+        await assert.rejects(module.networks.create(spec, signal), { code: "invalid", message });
       }
     },
     { swarm: () => ({ ...noSwarm, role: "manager" }) },
@@ -61,7 +61,7 @@ test("a swarm's networks have IPv4", async () => {
 });
 
 test("a VPN's routes are kept clear of as long as that leaves a subnet, and keep no network from being made", async () => {
-  await withNetworks(async ({ room, kernel }) => {
+  await withNetworks(async ({ module, kernel }) => {
     const subnetOf = async (name: string, ...routes: readonly string[]) => {
       const tun = { kind: "link", ns: "host", link: { type: "dummy", name: "tun0", mtuBytes: 1400 } } as const;
       const address = { kind: "address", ns: "host", link: "tun0", address: parseCidr("172.20.0.9/16") } as const;
@@ -70,7 +70,7 @@ test("a VPN's routes are kept clear of as long as that leaves a subnet, and keep
         return { kind: "route", ns: "host", route } as const;
       });
       await kernel.reconcile("vpn", [tun, address, ...objects], signal);
-      const { network } = await room.networks.create(testSpec(name), signal);
+      const { network } = await module.networks.create(testSpec(name), signal);
       return network.pools.map(({ subnet }) => formatCidr(subnet)).join();
     };
     assert.equal(await subnetOf("a", "172.16.0.0/12"), "192.168.0.0/20");
@@ -80,9 +80,9 @@ test("a VPN's routes are kept clear of as long as that leaves a subnet, and keep
 });
 
 test("check() refuses aliases and addresses on the default bridge, and unknown networks", async () => {
-  await withNetworks(async ({ room }) => {
+  await withNetworks(async ({ module }) => {
     const check = (network: string, change: object) =>
-      room.containers.check({ mode: "private", publish: [], endpoints: [testRequest(network, change)] });
+      module.containers.check({ mode: "private", publish: [], endpoints: [testRequest(network, change)] });
     await assert.rejects(check("bridge", { aliases: ["db"] }), {
       message:
         "invalid endpoint settings:\nnetwork-scoped alias is supported only for containers in user defined networks",
@@ -96,16 +96,16 @@ test("check() refuses aliases and addresses on the default bridge, and unknown n
 });
 
 test("openSandbox() gives addresses, names, files; closeSandbox() leaves nothing", async () => {
-  await withNetworks(async ({ room, kernel, request }) => {
+  await withNetworks(async ({ module, kernel, request }) => {
     const events: string[] = [];
-    using _ = room.networks.events((event: NetworkEvent) => events.push(event.action));
-    await room.networks.create(testSpec("front"), signal);
+    using _ = module.networks.events((event: NetworkEvent) => events.push(event.action));
+    await module.networks.create(testSpec("front"), signal);
     const empty = kernel.elements("host", { family: "ip", name: "weft" }, "everywhere");
     const publish = [
       { protocol: "tcp" as const, containerPort: 80, hostAddress: undefined, hostPortFirst: 8080, hostPortLast: 8080 },
     ];
     const wanted = request("web", "front", { publish });
-    const sandbox = await room.containers.openSandbox(wanted, signal);
+    const sandbox = await module.containers.openSandbox(wanted, signal);
     assert.deepEqual(
       sandbox.endpoints.map((e) => e.ipv4 && formatCidr(e.ipv4)),
       ["172.18.0.2/16"],
@@ -115,13 +115,16 @@ test("openSandbox() gives addresses, names, files; closeSandbox() leaves nothing
     ]);
     assert.match(await readFile(join(wanted.filesDirectory, "hosts"), "utf8"), /172\.18\.0\.2\tweb\n$/);
     assert.match(await readFile(join(wanted.filesDirectory, "resolv.conf"), "utf8"), /nameserver 127\.0\.0\.11/);
-    assert.deepEqual(await room.containers.openSandbox(wanted, signal), sandbox, "again is the same");
-    await assert.rejects(room.networks.remove("front", signal), /network front has active endpoints \(name:"web" id:/);
-    await room.containers.closeSandbox(sandbox.id, signal);
-    await room.containers.closeSandbox(sandbox.id, signal);
+    assert.deepEqual(await module.containers.openSandbox(wanted, signal), sandbox, "again is the same");
+    await assert.rejects(
+      module.networks.remove("front", signal),
+      /network front has active endpoints \(name:"web" id:/,
+    );
+    await module.containers.closeSandbox(sandbox.id, signal);
+    await module.containers.closeSandbox(sandbox.id, signal);
     assert.deepEqual(kernel.elements("host", { family: "ip", name: "weft" }, "everywhere"), empty);
     assert.deepEqual(kernel.namespaces(), []);
-    await room.networks.remove("front", signal);
+    await module.networks.remove("front", signal);
     assert.deepEqual(events, ["create", "connect", "disconnect", "destroy"]);
   });
 });
@@ -129,14 +132,17 @@ test("openSandbox() gives addresses, names, files; closeSandbox() leaves nothing
 test("the daemon's publish address is the default bridge's, host_binding_ipv4 each network's own", async () => {
   const port = { protocol: "tcp" as const, containerPort: 80, hostAddress: undefined };
   await withNetworks(
-    async ({ room, request }) => {
+    async ({ module, request }) => {
       const options = { "com.docker.network.bridge.host_binding_ipv4": "127.0.0.3" };
-      await room.networks.create(testSpec("open"), signal);
-      await room.networks.create(testSpec("bound", { options }), signal);
+      await module.networks.create(testSpec("open"), signal);
+      await module.networks.create(testSpec("bound", { options }), signal);
       const addresses: string[] = [];
       for (const [i, network] of ["bridge", "open", "bound"].entries()) {
         const publish = [{ ...port, hostPortFirst: 8080 + i, hostPortLast: 8080 + i }];
-        const { endpoints } = await room.containers.openSandbox(request(`on-${network}`, network, { publish }), signal);
+        const { endpoints } = await module.containers.openSandbox(
+          request(`on-${network}`, network, { publish }),
+          signal,
+        );
         addresses.push(...endpoints.flatMap((e) => e.ports.map(({ hostAddress }) => `${network} ${hostAddress}`)));
       }
       assert.deepEqual(addresses, ["bridge 127.0.0.2", "open 0.0.0.0", "bound 127.0.0.3"]);
@@ -146,30 +152,30 @@ test("the daemon's publish address is the default bridge's, host_binding_ipv4 ea
 });
 
 test("a setting of an interface goes with its network and keeps nothing else from working", async () => {
-  await withNetworks(async ({ room, kernel, request }) => {
-    for (const name of ["a", "b"]) await room.networks.create(testSpec(name), signal);
+  await withNetworks(async ({ module, kernel, request }) => {
+    for (const name of ["a", "b"]) await module.networks.create(testSpec(name), signal);
     const key = "net.ipv4.conf.eth0.forwarding";
-    const { id, netnsPath: path } = await room.containers.openSandbox(
+    const { id, netnsPath: path } = await module.containers.openSandbox(
       request("web", "a", { sysctls: { [key]: "0" } }),
       signal,
     );
     assert.equal(kernel.sysctl({ path }, key), "0");
-    await room.containers.connect(id, testRequest("b"), signal);
-    await room.containers.disconnect(id, "a", signal);
+    await module.containers.connect(id, testRequest("b"), signal);
+    await module.containers.disconnect(id, "a", signal);
     const routes = kernel.routes({ path }).map(({ destination, link }) => `${formatCidr(destination)} ${link}`);
     assert.ok(routes.includes("0.0.0.0/0 eth1"), routes.join());
     const wrong = request("typo", "a", { sysctls: { "net.ipv4.conf.eth7.forwarding": "0" } });
-    await assert.rejects(room.containers.openSandbox(wrong, signal), /eth7/);
+    await assert.rejects(module.containers.openSandbox(wrong, signal), /eth7/);
   });
 });
 
 test("a failed openSandbox() leaves nothing behind", async () => {
-  await withNetworks(async ({ room, kernel, request }) => {
-    await room.networks.create(testSpec("front"), signal);
+  await withNetworks(async ({ module, kernel, request }) => {
+    await module.networks.create(testSpec("front"), signal);
     const twice = request("web", "front", { endpoints: [testRequest("front"), testRequest("nope")] });
-    await assert.rejects(room.containers.openSandbox(twice, signal), { message: "network nope not found" });
+    await assert.rejects(module.containers.openSandbox(twice, signal), { message: "network nope not found" });
     assert.deepEqual(kernel.namespaces(), []);
-    await room.networks.remove("front", signal);
+    await module.networks.remove("front", signal);
   });
 });
 
@@ -207,9 +213,9 @@ const shownAddresses = ({ endpoints }: Sandbox) =>
 for (const [name, change, subnets, expected] of onParents) {
   test(`on a host's interface the first address is the router's, where there is one: ${name}`, async () => {
     const kernel = openFakeKernel();
-    kernel.addStrangersLink("host", "eth0");
+    kernel.addForeignLink("host", "eth0");
     await withNetworks(
-      async ({ room, request }) => {
+      async ({ module, request }) => {
         const pools = subnets.map((text) => {
           const [subnet = "", range] = text.split(" ");
           const kept = change.labels?.["kept"];
@@ -218,8 +224,8 @@ for (const [name, change, subnets, expected] of onParents) {
         });
         const ipam = { driver: "default", options: {}, pools };
         const spec = testSpec("wire", { driver: "macvlan", options: { parent: "eth0" }, ipam, ...change });
-        await room.networks.create(spec, signal);
-        assert.equal(shownAddresses(await room.containers.openSandbox(request("c1", "wire"), signal)), expected);
+        await module.networks.create(spec, signal);
+        assert.equal(shownAddresses(await module.containers.openSandbox(request("c1", "wire"), signal)), expected);
       },
       { kernel, hasIpv6: true },
     );
@@ -228,33 +234,33 @@ for (const [name, change, subnets, expected] of onParents) {
 
 test("a network on a host's interface from before version 2 gets its router, and loses no address", async () => {
   const kernel = openFakeKernel();
-  kernel.addStrangersLink("host", "eth0");
+  kernel.addForeignLink("host", "eth0");
   const store = new MemoryStore();
   const pools = [{ subnet: parseCidr("10.44.0.0/30"), auxiliary: {} }];
   const ipam = { driver: "default", options: {}, pools };
   const wire = testNetwork("wire", { driver: "macvlan", options: { parent: "eth0" }, ipam });
   const record = { v: 1, d: { network: { ...wire, pools } } };
   await store.commit([{ kind: "put", key: `network/${wire.id}`, value: Buffer.from(JSON.stringify(record)) }]);
-  const open = async (room: NetworkRoom, request: Requests, name: string, ipv4?: IpAddress) => {
+  const open = async (module: NetworkModule, request: Requests, name: string, ipv4?: IpAddress) => {
     const endpoints = [testRequest("wire", { ipv4 })];
-    return shownAddresses(await room.containers.openSandbox(request(name, "wire", { endpoints }), signal));
+    return shownAddresses(await module.containers.openSandbox(request(name, "wire", { endpoints }), signal));
   };
   const router = parseIp("10.44.0.1");
   await withNetworks(
-    async ({ room, request }) => {
-      assert.equal(await open(room, request, "asked", router), "10.44.0.1/30", "as it was made with this address");
-      await assert.rejects(open(room, request, "twice", router), { message: "Address already in use" });
-      assert.equal(await open(room, request, "next"), "10.44.0.2/30 by 10.44.0.1");
+    async ({ module, request }) => {
+      assert.equal(await open(module, request, "asked", router), "10.44.0.1/30", "as it was made with this address");
+      await assert.rejects(open(module, request, "twice", router), { message: "Address already in use" });
+      assert.equal(await open(module, request, "next"), "10.44.0.2/30 by 10.44.0.1");
     },
     { kernel, store },
   );
   await withNetworks(
-    async ({ room, request }) => {
-      assert.equal(await open(room, request, "asked", router), "10.44.0.1/30", "it runs on");
-      await room.containers.recovered(new Set([request("asked", "wire").sandboxId]), signal);
-      assert.equal(await open(room, request, "next"), "10.44.0.2/30 by 10.44.0.1");
-      await room.containers.closeSandbox(request("asked", "wire").sandboxId, signal);
-      assert.equal(await open(room, request, "last"), "10.44.0.1/30", "nothing else is free");
+    async ({ module, request }) => {
+      assert.equal(await open(module, request, "asked", router), "10.44.0.1/30", "it runs on");
+      await module.containers.recovered(new Set([request("asked", "wire").sandboxId]), signal);
+      assert.equal(await open(module, request, "next"), "10.44.0.2/30 by 10.44.0.1");
+      await module.containers.closeSandbox(request("asked", "wire").sandboxId, signal);
+      assert.equal(await open(module, request, "last"), "10.44.0.1/30", "nothing else is free");
     },
     { kernel: kernel.restart(), store },
   );
@@ -286,15 +292,15 @@ test("recovered() releases the dead and keeps the living with their addresses", 
 });
 
 test("every new address on a bridge is announced, whoever chose it, and not again without a new one", async () => {
-  await withNetworks(async ({ room, kernel, request }) => {
-    const a = await room.containers.openSandbox(request("a", "bridge"), signal);
+  await withNetworks(async ({ module, kernel, request }) => {
+    const a = await module.containers.openSandbox(request("a", "bridge"), signal);
     const [endpoint] = a.endpoints;
     assert.deepEqual(kernel.announced, [`eth0 ${endpoint?.ipv4?.address} ${endpoint?.mac}`]);
-    await room.containers.openSandbox(request("a", "bridge"), signal);
+    await module.containers.openSandbox(request("a", "bridge"), signal);
     assert.equal(kernel.announced.length, 1);
     const [count, ms] = ["com.docker.network.advertise_addr_nmsgs", "com.docker.network.advertise_addr_ms"] as const;
     const refused = (options: Readonly<Record<string, string>>, message: string) =>
-      assert.rejects(room.networks.create(testSpec("x", { options }), signal), { code: "invalid", message });
+      assert.rejects(module.networks.create(testSpec("x", { options }), signal), { code: "invalid", message });
     await refused({ [count]: "4" }, `${count} must be in the range 0 to 3`);
     await refused({ [count]: "x" }, `value for option ${count} "x" must be an integer`);
     await refused({ [ms]: "99" }, `${ms} must be in the range 100 to 2000`);

@@ -17,14 +17,14 @@ import type { Network, NetworkEvent, NetworkSpec, Sandbox } from "./model.ts";
 import type { FirewallReport } from "./reach/explain.ts";
 import { checkAdvertising } from "./sandbox/advertiser.ts";
 import {
-  asSeen,
   connectsHosts,
   isMadeBySwarm,
   isOfSwarm,
   notManager,
   refuseDriverInSwarm,
   refuseOutsideManager,
-  removalOf,
+  removalEventOf,
+  withVisibleScope,
 } from "./scope.ts";
 import type { ServiceTable } from "./services/service-table.ts";
 import type { PeerTable, RemoteName, SwarmNetworks } from "./swarm.ts";
@@ -108,15 +108,15 @@ export class HostNetworks implements Networks {
   }
 
   async list(): Promise<readonly Network[]> {
-    return this.#deps.known.all().map(asSeen);
+    return this.#deps.known.all().map(withVisibleScope);
   }
 
   async find(term: string): Promise<Network> {
-    return asSeen(this.#deps.known.find(term));
+    return withVisibleScope(this.#deps.known.find(term));
   }
 
   async findInSwarm(term: string): Promise<Network> {
-    return asSeen(this.#deps.known.findInSwarm(term));
+    return withVisibleScope(this.#deps.known.findInSwarm(term));
   }
 
   async create(
@@ -130,14 +130,15 @@ export class HostNetworks implements Networks {
       throw new EngineError("invalid", "IPv4 cannot be disabled in a Swarm scoped network");
     }
     checkSpec(spec);
-    const asked = withDefaultOptions({ ...spec, driver }, config.networkOptions);
-    if (!asked.enableIpv4 && !asked.enableIpv6) throw new EngineError("invalid", "IPv4 or IPv6 must be enabled");
-    checkAdvertising(asked);
-    checkSourceGuardOption(asked);
-    return mutex.run(this.#turn(asked), async () => {
-      const network = isMadeBySwarm(asked, swarm())
-        ? await this.#createInSwarm(asked, signal)
-        : await local.create(asked, signal, (act) => this.#exclusively(asked, act));
+    const requested = withDefaultOptions({ ...spec, driver }, config.networkOptions);
+    if (!requested.enableIpv4 && !requested.enableIpv6)
+      throw new EngineError("invalid", "IPv4 or IPv6 must be enabled");
+    checkAdvertising(requested);
+    checkSourceGuardOption(requested);
+    return mutex.run(this.#turn(requested), async () => {
+      const network = isMadeBySwarm(requested, swarm())
+        ? await this.#createInSwarm(requested, signal)
+        : await local.create(requested, signal, (act) => this.#exclusively(requested, act));
       events.emit({ action: "create", network });
       return { network, warning: "" };
     });
@@ -246,7 +247,7 @@ export class HostNetworks implements Networks {
       if (swarm().role !== "manager") throw notManager();
       await swarm().remove(network.id, signal);
     } else await local.remove(network, signal);
-    events.emit({ action: removalOf(network), network });
+    events.emit({ action: removalEventOf(network), network });
   }
 }
 

@@ -8,14 +8,14 @@ import { formatCidr, parseCidr, parseIp } from "../base/ip.ts";
 import { type Change, MemoryStore } from "../store/mod.ts";
 import { noSwarm, openFakeNetworks } from "./fake.ts";
 import type { Network, SwarmNetwork } from "./model.ts";
-import type { NetworkRoom } from "./open.ts";
+import type { NetworkModule } from "./open.ts";
 import type { OverlayPeer, PeerTable, RemoteName, SwarmNetworks } from "./swarm.ts";
-import { requests, withNetworks } from "./test-room.ts";
+import { requests, withNetworks } from "./test-module.ts";
 import { testNetwork, testRequest, testSpec } from "./testing.ts";
 
 const signal = new AbortController().signal;
 
-function fakeSwarm(room: () => NetworkRoom) {
+function fakeSwarm(module: () => NetworkModule) {
   const overlay: Network = {
     ...testNetwork("ov", { driver: "overlay", scope: "swarm", attachable: true }, "10.0.1.0/24"),
     id: "ovovovovovovovovovovovovo",
@@ -37,7 +37,7 @@ function fakeSwarm(room: () => NetworkRoom) {
           "Could not attach to network plain: rpc error: code = PermissionDenied desc = network plain not manually attachable";
         throw new EngineError("internal", text);
       }
-      await room().node.installSwarmNetwork(installed, signal);
+      await module().node.installSwarmNetwork(installed, signal);
       return { attachmentId: "att1", networkId: overlay.id, addresses: [parseCidr(`10.0.1.${next++}/24`)] };
     },
     detach: async (id) => void detached.push(id),
@@ -58,49 +58,52 @@ function fakeSwarm(room: () => NetworkRoom) {
 }
 
 test("a container on an attachable overlay: attachment, second interface on docker_gwbridge, names told", async () => {
-  const holder: { room?: NetworkRoom } = {};
-  const fake = fakeSwarm(() => holder.room as NetworkRoom);
+  const holder: { module?: NetworkModule } = {};
+  const fake = fakeSwarm(() => holder.module as NetworkModule);
   const options = { swarm: () => fake.swarm, peerTable: fake.peers };
-  await withNetworks(async ({ room, request }) => {
-    holder.room = room;
-    await assert.rejects(room.containers.openSandbox(request("no", "plain"), signal), /plain not manually attachable/);
-    const sandbox = await room.containers.openSandbox(request("web", "ov"), signal);
+  await withNetworks(async ({ module, request }) => {
+    holder.module = module;
+    await assert.rejects(
+      module.containers.openSandbox(request("no", "plain"), signal),
+      /plain not manually attachable/,
+    );
+    const sandbox = await module.containers.openSandbox(request("web", "ov"), signal);
     const shown = sandbox.endpoints.map(
       (e) => `${e.interfaceName} ${e.networkName} ${e.ipv4?.address} ${e.mac?.slice(0, 5)}`,
     );
     assert.equal(shown[0], "eth0 ov 10.0.1.4 02:42");
     assert.match(shown[1] ?? "", /^eth1 docker_gwbridge 172\.18\.0\.2/);
-    const members = room.networks
+    const members = module.networks
       .endpoints(fake.overlay.id)
       .map(({ key, ipv4 }) => `${key.slice(0, 5)} ${ipv4?.address}`);
     assert.deepEqual(members.sort(), ["77656 10.0.1.4", "lb-ov 10.0.1.3"]);
-    const way = await room.networks.find("docker_gwbridge");
-    assert.equal(room.networks.endpoints(way.id)[0]?.name, `gateway_${sandbox.id.slice(0, 12)}`);
+    const way = await module.networks.find("docker_gwbridge");
+    assert.equal(module.networks.endpoints(way.id)[0]?.name, `gateway_${sandbox.id.slice(0, 12)}`);
     assert.equal(way.spec.options["com.docker.network.bridge.enable_icc"], "false");
     assert.ok(fake.published.includes("name web 10.0.1.4"));
-    await room.containers.closeSandbox(sandbox.id, signal);
+    await module.containers.closeSandbox(sandbox.id, signal);
     assert.deepEqual(fake.detached, ["att1"]);
-    await room.node.removeSwarmNetwork(fake.overlay.id, signal);
-    assert.deepEqual(room.networks.endpoints(fake.overlay.id), []);
+    await module.node.removeSwarmNetwork(fake.overlay.id, signal);
+    assert.deepEqual(module.networks.endpoints(fake.overlay.id), []);
   }, options);
 });
 
 test("a network that the manager has taken back goes after its last container, unless it is asked for again", async () => {
-  const holder: { room?: NetworkRoom } = {};
-  const fake = fakeSwarm(() => holder.room as NetworkRoom);
+  const holder: { module?: NetworkModule } = {};
+  const fake = fakeSwarm(() => holder.module as NetworkModule);
   await withNetworks(
-    async ({ room, request }) => {
-      holder.room = room;
-      const isHere = () => room.networks.endpoints(fake.overlay.id).length > 0;
-      const first = await room.containers.openSandbox(request("one", "ov"), signal);
-      await room.node.removeSwarmNetwork(fake.overlay.id, signal);
+    async ({ module, request }) => {
+      holder.module = module;
+      const isHere = () => module.networks.endpoints(fake.overlay.id).length > 0;
+      const first = await module.containers.openSandbox(request("one", "ov"), signal);
+      await module.node.removeSwarmNetwork(fake.overlay.id, signal);
       assert.ok(isHere(), "a container uses it");
-      await room.containers.closeSandbox(first.id, signal);
+      await module.containers.closeSandbox(first.id, signal);
       // A container asks for the network again while it is being removed.
-      const second = await room.containers.openSandbox(request("two", "ov"), signal);
+      const second = await module.containers.openSandbox(request("two", "ov"), signal);
       assert.ok(second.endpoints.some(({ networkName }) => networkName === "ov"));
-      await room.node.removeSwarmNetwork(fake.overlay.id, signal);
-      await room.containers.closeSandbox(second.id, signal);
+      await module.node.removeSwarmNetwork(fake.overlay.id, signal);
+      await module.containers.closeSandbox(second.id, signal);
       for (let turn = 0; turn < 100 && isHere(); turn++) await new Promise(setImmediate);
       assert.equal(isHere(), false);
     },
@@ -113,13 +116,13 @@ test("a network that is taken back while the disk is full goes when there is roo
   const fake = fakeSwarm(() => assert.fail("nobody attaches"));
   const key = `network/${fake.overlay.id}`;
   await withNetworks(
-    async ({ room }) => {
-      await room.node.installSwarmNetwork({ network: fake.overlay, nodeAddress: parseCidr("10.0.1.3/24") }, signal);
+    async ({ module }) => {
+      await module.node.installSwarmNetwork({ network: fake.overlay, nodeAddress: parseCidr("10.0.1.3/24") }, signal);
       const commit = store.commit.bind(store);
       const disk = t.mock.method(store, "commit", async (_: readonly Change[]): Promise<number> => {
         throw new Error("the disk is full");
       });
-      await assert.rejects(room.node.removeSwarmNetwork(fake.overlay.id, signal), /the disk is full/);
+      await assert.rejects(module.node.removeSwarmNetwork(fake.overlay.id, signal), /the disk is full/);
       assert.ok(await store.get(key));
       const deleted = Promise.withResolvers<void>();
       disk.mock.mockImplementation(async (changes) => {
@@ -137,11 +140,11 @@ test("a network that is taken back while the disk is full goes when there is roo
 test("after a start others hear that a draining task gets nothing new once no table of before is kept", async () => {
   const store = new MemoryStore();
   const directory = await mkdtemp(join(tmpdir(), "wn-networks-"));
-  const holder: { room?: NetworkRoom } = {};
-  const fake = fakeSwarm(() => holder.room as NetworkRoom);
+  const holder: { module?: NetworkModule } = {};
+  const fake = fakeSwarm(() => holder.module as NetworkModule);
   const request = requests(directory)("web", "ov");
   const first = await openFakeNetworks({ store, swarm: () => fake.swarm, peerTable: fake.peers }, signal);
-  holder.room = first;
+  holder.module = first;
   await first.containers.openSandbox(request, signal);
   await first[Symbol.asyncDispose]();
 
@@ -174,14 +177,14 @@ test("after a start others hear that a draining task gets nothing new once no ta
       synced.add(listener);
       return { [Symbol.dispose]: () => void synced.delete(listener) };
     },
-    publishHeard(_, endpoints) {
+    publishDrainAcks(_, endpoints) {
       heard.push(endpoints);
       said.resolve();
     },
-    watchHeard: () => ({ [Symbol.dispose]: () => {} }),
+    watchDrainAcks: () => ({ [Symbol.dispose]: () => {} }),
   };
   const second = await openFakeNetworks({ store, swarm: () => fake.swarm, peerTable: peers }, signal);
-  holder.room = second;
+  holder.module = second;
   const { id } = await second.containers.openSandbox(request, signal);
   const turns = async () => {
     for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
@@ -208,7 +211,7 @@ test("a service's task: addresses as given, on ingress as well, told of when it 
   };
   const store = new MemoryStore();
   const options = { store, swarm: () => fake.swarm, peerTable: peers };
-  await withNetworks(async ({ room, request }) => {
+  await withNetworks(async ({ module, request }) => {
     const ingress: Network = {
       ...fake.overlay,
       id: "ingressingressingressingr",
@@ -225,40 +228,40 @@ test("a service's task: addresses as given, on ingress as well, told of when it 
       sourceAffinity: false,
       masquerade: false,
     };
-    const asked = request("shop.1.abc", "ov", {
+    const requested = request("shop.1.abc", "ov", {
       endpoints: [
         { ...testRequest(ingress.id), task: { ...task, addresses: [parseCidr("10.0.2.7/24")] } },
         { ...testRequest(fake.overlay.id), task: { ...task, addresses: [parseCidr("10.0.1.9/24")] } },
       ],
     });
-    await assert.rejects(room.containers.openSandbox(asked, signal), /not found/);
-    await room.node.installSwarmNetwork({ network: fake.overlay, nodeAddress: parseCidr("10.0.1.3/24") }, signal);
-    await room.node.setIngress({ network: ingress, nodeAddress: parseCidr("10.0.2.2/24") }, signal);
-    const sandbox = await room.containers.openSandbox(asked, signal);
+    await assert.rejects(module.containers.openSandbox(requested, signal), /not found/);
+    await module.node.installSwarmNetwork({ network: fake.overlay, nodeAddress: parseCidr("10.0.1.3/24") }, signal);
+    await module.node.setIngress({ network: ingress, nodeAddress: parseCidr("10.0.2.2/24") }, signal);
+    const sandbox = await module.containers.openSandbox(requested, signal);
     assert.deepEqual(sandbox.endpoints.map(({ networkName, ipv4 }) => `${networkName} ${ipv4?.address}`).slice(0, 2), [
       "ingress 10.0.2.7",
       "ov 10.0.1.9",
     ]);
     assert.equal(told.size, 0);
-    await room.node.introduce(sandbox.id);
+    await module.node.introduce(sandbox.id);
     assert.deepEqual([told.get(fake.overlay.id)?.isStarting, told.has(ingress.id)], [true, false]);
-    await room.node.drain(sandbox.id, 60_000, signal);
+    await module.node.drain(sandbox.id, 60_000, signal);
     assert.equal(told.size, 0, "it never served: nobody has to hear that it goes");
-    await room.node.activate(sandbox.id);
-    await room.node.activate(sandbox.id);
+    await module.node.activate(sandbox.id);
+    await module.node.activate(sandbox.id);
     const onOverlay = told.get(fake.overlay.id);
     assert.deepEqual([onOverlay?.name, onOverlay?.virtualIp, onOverlay?.disabled], ["shop.1.abc", "10.0.1.2", false]);
     assert.deepEqual([onOverlay?.serviceAliases, told.get(ingress.id)?.address], [["www"], "10.0.2.7"]);
-    await room.containers.openSandbox(asked, signal);
+    await module.containers.openSandbox(requested, signal);
     assert.equal(told.get(ingress.id)?.disabled, false, "taken over, it still serves");
     // A task also drains and stops while the disk is full.
     t.mock.method(store, "commit", () => Promise.reject(new EngineError("exhausted", "no space left on device")));
-    await room.node.drain(sandbox.id, 60_000, signal);
+    await module.node.drain(sandbox.id, 60_000, signal);
     assert.deepEqual([told.get(ingress.id)?.disabled, told.get(fake.overlay.id)?.disabled], [true, true]);
-    await room.containers.closeSandbox(sandbox.id, signal);
+    await module.containers.closeSandbox(sandbox.id, signal);
     assert.equal(told.size, 0);
-    await room.node.drain(sandbox.id, 60_000, signal);
-    await room.node.activate(sandbox.id);
+    await module.node.drain(sandbox.id, 60_000, signal);
+    await module.node.activate(sandbox.id);
     assert.deepEqual(fake.detached, []);
   }, options);
 });
@@ -270,11 +273,11 @@ test("a swarm network that this node cannot join leaves nothing, and does not ke
   const nodeAddress = parseCidr("10.0.1.3/24");
   const encrypted = { ...fake.overlay, spec: { ...fake.overlay.spec, options: { encrypted: "" } } };
   const records = async () => (await store.list("")).filter(({ key }) => key.includes(fake.overlay.id));
-  await withNetworks(async ({ room, kernel }) => {
-    kernel.setSecurityFault("the kernel has no ESP");
-    await assert.rejects(room.node.installSwarmNetwork({ network: encrypted, nodeAddress }, signal), /no ESP/);
+  await withNetworks(async ({ module, kernel }) => {
+    kernel.setSecurityProblem("the kernel has no ESP");
+    await assert.rejects(module.node.installSwarmNetwork({ network: encrypted, nodeAddress }, signal), /no ESP/);
     assert.deepEqual(await records(), []);
-    await room.node.installSwarmNetwork({ network: fake.overlay, nodeAddress }, signal);
+    await module.node.installSwarmNetwork({ network: fake.overlay, nodeAddress }, signal);
   }, options);
   const record = (await records()).find(({ value }) => Buffer.from(value).includes('"options":{}'));
   assert.ok(record);
@@ -283,35 +286,35 @@ test("a swarm network that this node cannot join leaves nothing, and does not ke
     Buffer.from(record.value).toString().replaceAll('"options":{}', '"options":{"encrypted":""}'),
   );
   await store.commit([{ kind: "put", key: record.key, value }]);
-  await withNetworks(async ({ room }) => {
-    assert.ok((await room.networks.list()).some(({ spec }) => spec.name === "bridge"));
+  await withNetworks(async ({ module }) => {
+    assert.ok((await module.networks.list()).some(({ spec }) => spec.name === "bridge"));
   }, options);
 });
 
 test("setIngress() brings ingress-sbox and its way out; leaveSwarm() takes every swarm network", async () => {
   const fake = fakeSwarm(() => assert.fail("nobody attaches"));
   await withNetworks(
-    async ({ room }) => {
+    async ({ module }) => {
       const spec = { ...fake.overlay.spec, name: "ingress", ingress: true, attachable: false };
       const ingress: Network = { ...fake.overlay, id: "ingressingressingressingr", spec, vnis: [4096] };
       const installed = { network: ingress, nodeAddress: parseCidr("10.0.1.2/24") };
-      await room.node.setIngress(installed, signal);
-      await room.node.setIngress(installed, signal);
+      await module.node.setIngress(installed, signal);
+      await module.node.setIngress(installed, signal);
       assert.deepEqual(
-        room.networks.endpoints(ingress.id).map(({ key, name }) => `${key} ${name}`),
+        module.networks.endpoints(ingress.id).map(({ key, name }) => `${key} ${name}`),
         ["ingress-sbox ingress-endpoint"],
       );
-      const way = await room.networks.find("docker_gwbridge");
+      const way = await module.networks.find("docker_gwbridge");
       assert.deepEqual(
-        room.networks.endpoints(way.id).map(({ key, name }) => `${key} ${name}`),
+        module.networks.endpoints(way.id).map(({ key, name }) => `${key} ${name}`),
         ["ingress-sbox gateway_ingress-sbox"],
       );
-      await room.node.leaveSwarm(signal);
+      await module.node.leaveSwarm(signal);
       assert.equal(
-        (await room.networks.list()).some(({ id }) => id === ingress.id),
+        (await module.networks.list()).some(({ id }) => id === ingress.id),
         false,
       );
-      assert.deepEqual(room.networks.endpoints(way.id), []);
+      assert.deepEqual(module.networks.endpoints(way.id), []);
     },
     { swarm: () => fake.swarm, peerTable: fake.peers },
   );
@@ -320,18 +323,18 @@ test("setIngress() brings ingress-sbox and its way out; leaveSwarm() takes every
 test("after a restart the manager's word may come before the containers are taken over: what it set up is left alone then", async () => {
   const fake = fakeSwarm(() => assert.fail("nobody attaches"));
   await withNetworks(
-    async ({ room, kernel }) => {
+    async ({ module, kernel }) => {
       const spec = { ...fake.overlay.spec, name: "ingress", ingress: true, attachable: false };
       const ingress: Network = { ...fake.overlay, id: "ingressingressingressingr", spec, vnis: [4096] };
-      await room.node.setIngress({ network: ingress, nodeAddress: parseCidr("10.0.1.2/24") }, signal);
-      const before = room.networks.endpoints(ingress.id);
+      await module.node.setIngress({ network: ingress, nodeAddress: parseCidr("10.0.1.2/24") }, signal);
+      const before = module.networks.endpoints(ingress.id);
       assert.equal(before.length, 1);
       const reconcile = kernel.reconcile.bind(kernel);
       // This is a passing fault, as on a host that is too busy.
       kernel.reconcile = (unit, desired, until) =>
         unit.includes("ingress-sbox") ? Promise.reject(new Error("refused")) : reconcile(unit, desired, until);
-      await room.containers.recovered(new Set(), signal);
-      assert.deepEqual(room.networks.endpoints(ingress.id), before);
+      await module.containers.recovered(new Set(), signal);
+      assert.deepEqual(module.networks.endpoints(ingress.id), before);
     },
     { swarm: () => fake.swarm, peerTable: fake.peers },
   );
@@ -339,7 +342,7 @@ test("after a restart the manager's word may come before the containers are take
 
 test("a swarm's network of a one-host driver: each node's own configuration gives subnet, parent and addresses", async () => {
   const store = new MemoryStore();
-  const holder: { room?: NetworkRoom } = {};
+  const holder: { module?: NetworkModule } = {};
   const made: Network[] = [];
   const swarm: SwarmNetworks = {
     ...noSwarm,
@@ -361,7 +364,7 @@ test("a swarm's network of a one-host driver: each node's own configuration give
       made.pop();
     },
     async attach() {
-      await holder.room?.node.installSwarmNetwork({ network: made[0] as Network, nodeAddress: undefined }, signal);
+      await holder.module?.node.installSwarmNetwork({ network: made[0] as Network, nodeAddress: undefined }, signal);
       return { attachmentId: "att1", networkId: made[0]?.id ?? "", addresses: [] };
     },
   };
@@ -374,41 +377,41 @@ test("a swarm's network of a one-host driver: each node's own configuration give
     aliases: [],
     ingressPorts: [],
   };
-  await withNetworks(async ({ room, request }) => {
-    holder.room = room;
-    const asked = testSpec("mv", { driver: "macvlan", scope: "swarm", configFrom: "conf", attachable: true });
-    await assert.rejects(room.networks.create(asked, signal), {
+  await withNetworks(async ({ module, request }) => {
+    holder.module = module;
+    const requested = testSpec("mv", { driver: "macvlan", scope: "swarm", configFrom: "conf", attachable: true });
+    await assert.rejects(module.networks.create(requested, signal), {
       message: 'configuration network "conf" does not exist',
     });
     const pools = [{ subnet: parseCidr("192.168.77.0/24"), ipRange: parseCidr("192.168.77.128/25"), auxiliary: {} }];
     const ipam = { driver: "default", options: {}, pools };
-    await room.networks.create(testSpec("conf", { configOnly: true, ipam }), signal);
-    const { network } = await room.networks.create(asked, signal);
+    await module.networks.create(testSpec("conf", { configOnly: true, ipam }), signal);
+    const { network } = await module.networks.create(requested, signal);
     assert.equal(network.scope, "swarm");
     const endpoint = { ...testRequest(network.id), task: { ...task, sourceAffinity: false, masquerade: false } };
-    await room.node.installSwarmNetwork({ network, nodeAddress: undefined }, signal);
-    const ofTask = await room.containers.openSandbox(request("web", "mv", { endpoints: [endpoint] }), signal);
-    const plain = await room.containers.openSandbox(request("plain", "mv"), signal);
+    await module.node.installSwarmNetwork({ network, nodeAddress: undefined }, signal);
+    const ofTask = await module.containers.openSandbox(request("web", "mv", { endpoints: [endpoint] }), signal);
+    const plain = await module.containers.openSandbox(request("plain", "mv"), signal);
     assert.deepEqual(
       [ofTask, plain].map(({ endpoints }) => endpoints.map((e) => e.ipv4 && formatCidr(e.ipv4))),
       [["192.168.77.128/24"], ["192.168.77.129/24"]],
     );
-    const shown = (await room.networks.list()).filter(({ spec }) => spec.name === "mv");
+    const shown = (await module.networks.list()).filter(({ spec }) => spec.name === "mv");
     assert.deepEqual(
       shown.map(({ id, scope, spec }) => [id, scope, spec.configFrom]),
       [[network.id, "swarm", "conf"]],
     );
-    assert.equal((await room.networks.findInSwarm("mv")).id, network.id);
-    await assert.rejects(room.networks.remove("conf", signal), { message: 'configuration network "conf" is in use' });
-    await assert.rejects(room.node.removeSwarmNetwork(network.id, signal), /active endpoints/);
-    await room.containers.closeSandbox(ofTask.id, signal);
-    await room.containers.closeSandbox(plain.id, signal);
-    await room.node.removeSwarmNetwork(network.id, signal);
-    await room.networks.remove("mv", signal);
-    await room.networks.remove("conf", signal);
-    assert.ok(!(await room.networks.list()).some(({ spec }) => ["mv", "conf"].includes(spec.name)));
+    assert.equal((await module.networks.findInSwarm("mv")).id, network.id);
+    await assert.rejects(module.networks.remove("conf", signal), { message: 'configuration network "conf" is in use' });
+    await assert.rejects(module.node.removeSwarmNetwork(network.id, signal), /active endpoints/);
+    await module.containers.closeSandbox(ofTask.id, signal);
+    await module.containers.closeSandbox(plain.id, signal);
+    await module.node.removeSwarmNetwork(network.id, signal);
+    await module.networks.remove("mv", signal);
+    await module.networks.remove("conf", signal);
+    assert.ok(!(await module.networks.list()).some(({ spec }) => ["mv", "conf"].includes(spec.name)));
     await assert.rejects(
-      room.networks.create({ ...asked, driver: "null", configFrom: undefined }, signal),
+      module.networks.create({ ...requested, driver: "null", configFrom: undefined }, signal),
       /expected overlay/,
     );
   }, options);

@@ -13,10 +13,10 @@ import type { Network, Sandbox, SwarmNetwork } from "./model.ts";
 import type { Networks } from "./networks.ts";
 import { isBalancer } from "./sandbox/balancer-request.ts";
 import type { Sandboxes } from "./sandbox/sandboxes.ts";
-import { asSeen, isNodePart, isOfSwarm } from "./scope.ts";
+import { isNodeLocal, isOfSwarm, withVisibleScope } from "./scope.ts";
 import type { SettingsUpdate } from "./service-settings.ts";
 import type { Balancers } from "./services/balancers.ts";
-import type { DrainWord } from "./services/drain-word.ts";
+import type { DrainAcks } from "./services/drain-acks.ts";
 import type { FollowedServices, ServiceFollower, ServiceFollowers } from "./services/followers.ts";
 import type { ServiceTable } from "./services/service-table.ts";
 import type { SettingsTable } from "./services/settings-table.ts";
@@ -58,7 +58,7 @@ export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
   follow(networkId: string, follower: ServiceFollower): FollowedServices;
 }
 
-interface NodeSideDeps {
+interface HostNodeNetworksDeps {
   readonly catalogue: Catalogue;
   readonly known: KnownNetworks;
   readonly overlay: OverlayDriver;
@@ -67,7 +67,7 @@ interface NodeSideDeps {
   readonly services: ServiceTable;
   readonly settings: SettingsTable;
   readonly balancers: Balancers;
-  readonly drainWord: DrainWord;
+  readonly drainAcks: DrainAcks;
   readonly followers: ServiceFollowers;
   readonly sandboxes: Sandboxes;
   readonly mesh: NodeMesh;
@@ -78,15 +78,15 @@ interface NodeSideDeps {
 }
 
 /** The interface for the swarm's agent: networks, and the state of services' tasks on them. */
-export class NodeSide implements NodeNetworks {
-  readonly #deps: NodeSideDeps;
+export class HostNodeNetworks implements NodeNetworks {
+  readonly #deps: HostNodeNetworksDeps;
 
-  constructor(deps: NodeSideDeps) {
+  constructor(deps: HostNodeNetworksDeps) {
     this.#deps = deps;
   }
 
   async list(): Promise<readonly Network[]> {
-    return this.#deps.known.all().map(asSeen);
+    return this.#deps.known.all().map(withVisibleScope);
   }
 
   sandbox(sandboxId: string): Sandbox | undefined {
@@ -96,12 +96,12 @@ export class NodeSide implements NodeNetworks {
   installSwarmNetwork(wanted: SwarmNetwork, signal: AbortSignal): Promise<void> {
     const { network } = wanted;
     if (network.spec.driver === "overlay") return this.#deps.shared.install(wanted, signal);
-    return this.#deps.mutex.run("networks", () => this.#deps.local.installPart(network, signal));
+    return this.#deps.mutex.run("networks", () => this.#deps.local.installNodeLocal(network, signal));
   }
 
   removeSwarmNetwork(networkId: string, signal: AbortSignal): Promise<void> {
     const network = this.#deps.catalogue.network(networkId);
-    if (network === undefined || !isNodePart(network)) return this.#deps.shared.remove(networkId, signal);
+    if (network === undefined || !isNodeLocal(network)) return this.#deps.shared.remove(networkId, signal);
     return this.#deps.mutex.run("networks", () => this.#deps.local.remove(network, signal));
   }
 
@@ -139,28 +139,28 @@ export class NodeSide implements NodeNetworks {
   async drain(sandboxId: string, graceMs: number, signal: AbortSignal): Promise<void> {
     const endpoints = await this.#deps.sandboxes.serve(sandboxId, "draining");
     await this.#settled();
-    const longestMs = Math.max(graceMs, ...endpoints.map(({ request }) => request.task?.drainMs ?? 0));
-    const confirmed = this.#deps.drainWord.heard(endpoints, { graceMs, longestMs }, signal);
-    await Promise.all([confirmed, this.#diverted(endpoints, longestMs, signal)]);
+    const maxMs = Math.max(graceMs, ...endpoints.map(({ request }) => request.task?.drainMs ?? 0));
+    const confirmed = this.#deps.drainAcks.acks(endpoints, { graceMs, maxMs }, signal);
+    await Promise.all([confirmed, this.#diverted(endpoints, maxMs, signal)]);
     // A client may have got the task's own address a moment ago, and not have connected yet.
-    const isAskedForByAddress = endpoints.some(({ request: { task } }) => task !== undefined && !task.virtualIp);
-    if (isAskedForByAddress) await this.#deps.clock.sleep(lingerMs, signal);
+    const isDnsRoundRobin = endpoints.some(({ request: { task } }) => task !== undefined && !task.virtualIp);
+    if (isDnsRoundRobin) await this.#deps.clock.sleep(lingerMs, signal);
   }
 
   follow(networkId: string, follower: ServiceFollower): FollowedServices {
     // Stopping tasks elsewhere wait until this node confirms, however long that takes.
-    this.#deps.drainWord.announce(networkId);
+    this.#deps.drainAcks.announce(networkId);
     return this.#deps.followers.follow(networkId, follower);
   }
 
   /** Waits for this node's followers, at most `longestMs`. */
   async #diverted(
     endpoints: readonly { readonly id: string; readonly networkId: string }[],
-    longestMs: number,
+    maxMs: number,
     signal: AbortSignal,
   ): Promise<void> {
     const { followers, clock } = this.#deps;
-    const over = clock.timeout(longestMs);
+    const over = clock.timeout(maxMs);
     const all = Promise.all(endpoints.map(({ id, networkId }) => followers.diverted(networkId, id)));
     await withSignal(all, anySignal(signal, over)).catch((error: unknown) => {
       if (signal.aborted) throw error;

@@ -18,8 +18,7 @@ import { emptyDriver } from "./drivers/empty.ts";
 import { ipvlanDriver } from "./drivers/ipvlan/ipvlan.ts";
 import { macvlanDriver } from "./drivers/macvlan/macvlan.ts";
 import { openOverlayDriver } from "./drivers/overlay/mod.ts";
-import { type NetworkExaminer, openExaminer } from "./examine.ts";
-import { ForwardRuleKeeper } from "./firewall/forward-rule-keeper.ts";
+import { ForwardRuleReconciler } from "./firewall/forward-rule-reconciler.ts";
 import { HostForwarding } from "./firewall/forwarding.ts";
 import { hostTable } from "./firewall/host-table.ts";
 import { obeyInputObjects } from "./firewall/obey-input.ts";
@@ -28,53 +27,54 @@ import { TunnelGuard } from "./firewall/tunnel-guard.ts";
 import { ephemeralPorts, filtersBridgedFrames, hostHasIpv6 } from "./host-facts.ts";
 import { NodeMesh } from "./ingress/mod.ts";
 import { InheritedState } from "./inherited-state.ts";
+import { type NetworkInspector, openInspector } from "./inspector.ts";
 import { LocalNetworks } from "./local/local-networks.ts";
 import { PredefinedNetworks } from "./local/predefined-networks.ts";
 import { RemoteNetworks } from "./local/remote-networks.ts";
 import type { NetworkEvent } from "./model.ts";
 import { HostNetworks, type Networks } from "./networks.ts";
-import { type NodeNetworks, NodeSide } from "./node.ts";
+import { HostNodeNetworks, type NodeNetworks } from "./node.ts";
 import type { NetworksOptions } from "./options.ts";
 import { pluginDirectories } from "./plugins/mod.ts";
 import { HostPorts } from "./portmapping/host-ports.ts";
 import { reportFirewall } from "./reach/report.ts";
+import { NetworkRecovery } from "./recovery.ts";
 import { Sandboxes } from "./sandbox/sandboxes.ts";
 import { connectsHosts } from "./scope.ts";
 import { Balancers } from "./services/balancers.ts";
 import { Discovery } from "./services/discovery.ts";
-import { DrainWord } from "./services/drain-word.ts";
+import { DrainAcks } from "./services/drain-acks.ts";
 import { ServiceFollowers } from "./services/followers.ts";
 import { ServiceTable } from "./services/service-table.ts";
 import { SettingsTable } from "./services/settings-table.ts";
 import { SharedNetworks } from "./shared/shared-networks.ts";
-import { TakeOver } from "./take-over.ts";
 
 /** This host's networking, with an interface for each of its users. */
-export interface NetworkRoom extends AsyncDisposable {
+export interface NetworkModule extends AsyncDisposable {
   readonly networks: Networks;
   readonly containers: ContainerNetworks;
   readonly node: NodeNetworks;
-  readonly examiner: NetworkExaminer;
+  readonly examiner: NetworkInspector;
 }
 
 /**
  * Loads the networks that the store knows and creates the predefined ones. Then call `openSandbox` for each living
  * container, and `recovered`. Disposing leaves the kernel as it is, so containers continue.
  */
-export async function openNetworks(options: NetworksOptions, signal: AbortSignal): Promise<NetworkRoom> {
+export async function openNetworks(options: NetworksOptions, signal: AbortSignal): Promise<NetworkModule> {
   await mkdir(join(options.execRoot, "netns"), { recursive: true, mode: 0o755 });
-  const parts = wire(options, await Catalogue.load(options.store, options.seal));
-  await start(parts, signal);
-  const { networks, containers, node, examiner } = parts;
-  const following = followResolvConf(parts);
+  const components = wire(options, await Catalogue.load(options.store, options.seal));
+  await start(components, signal);
+  const { networks, containers, node, examiner } = components;
+  const following = followResolvConf(components);
   const dispose = () => {
     following[Symbol.dispose]();
-    return close(parts);
+    return close(components);
   };
   return { networks, containers, node, examiner, [Symbol.asyncDispose]: dispose };
 }
 
-function followResolvConf({ options, sandboxes }: Parts): Disposable {
+function followResolvConf({ options, sandboxes }: Components): Disposable {
   const onChange = () => {
     // While the host has no name server, containers keep theirs. Some would get public ones instead.
     if (hostNameServers().length > 0) void sandboxes.followResolvConf(); // never rejects
@@ -83,7 +83,7 @@ function followResolvConf({ options, sandboxes }: Parts): Disposable {
   return watch({ paths: hostResolvConfPaths, onChange, clock, log });
 }
 
-type Parts = ReturnType<typeof wire>;
+type Components = ReturnType<typeof wire>;
 
 function wire(options: NetworksOptions, catalogue: Catalogue) {
   const { kernel, log, config, swarm, peerTable, clock, random, execRoot, meter = noMeter } = options;
@@ -106,7 +106,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     log,
     isOurs: config.ipForward,
     isOpen: config.ipForwardNoDrop,
-    ...(options.forwardingState !== undefined && { look: options.forwardingState }),
+    ...(options.forwardingState !== undefined && { readState: options.forwardingState }),
   });
   const sourceGuard = new SourceGuard({ kernel, log, controlsNetwork: (id): boolean => sandboxes.controlsNetwork(id) });
   const inherited = new InheritedState({ peerTable, clock });
@@ -143,7 +143,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     const own = catalogue.networks().filter(({ spec }) => spec.driver === "bridge" && !spec.configOnly);
     return [...own.map((network) => bridgeName(network, bridgeDefaults)), ...mesh.links];
   };
-  const forwardRule = new ForwardRuleKeeper({ chains: kernel.foreignChains, bridges, clock, log });
+  const forwardRule = new ForwardRuleReconciler({ chains: kernel.foreignChains, bridges, clock, log });
   const bridgesChanged = (signal: AbortSignal) => forwardRule.bridgesChanged(signal);
   const local = new LocalNetworks({
     ...{ kernel, catalogue, clock, random, config, bridgeDefaults, driver, remote, bridgesChanged },
@@ -151,7 +151,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     all: () => known.all(),
     isNamed: (name) => known.named(name).length > 0,
     releaseDead: async () => {
-      if (takeOver.isFinished) await sandboxes.releaseDead((id) => sandboxes.has(id));
+      if (recovery.isFinished) await sandboxes.releaseDead((id) => sandboxes.has(id));
     },
   });
   const predefined = new PredefinedNetworks({ kernel, catalogue, config, driver, local, bridgesChanged, log });
@@ -182,7 +182,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     ensureGatewayBridge: (signal) => predefined.ensureGatewayBridge(signal),
     emit: (event) => events.emit(event),
   });
-  const drainWord = new DrainWord({
+  const drainAcks = new DrainAcks({
     ...{ services, peerTable, clock },
     isOwn: (id) => catalogue.endpoint(id) !== undefined,
     inForce: async (networkId) => {
@@ -193,15 +193,15 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   });
   const tunnelGuard = new TunnelGuard(kernel, swarm);
   const shared = new SharedNetworks({
-    ...{ catalogue, overlay, discovery, drainWord, peerTable, sandboxes, mesh, tunnelGuard, clock, log },
+    ...{ catalogue, overlay, discovery, drainAcks, peerTable, sandboxes, mesh, tunnelGuard, clock, log },
     ensureGatewayBridge: (signal) => predefined.ensureGatewayBridge(signal),
   });
-  const node = new NodeSide({
-    ...{ catalogue, known, overlay, local, shared, services, balancers, drainWord, followers, sandboxes, mesh },
+  const node = new HostNodeNetworks({
+    ...{ catalogue, known, overlay, local, shared, services, balancers, drainAcks, followers, sandboxes, mesh },
     ...{ tunnelGuard, mutex, clock },
     settings,
   });
-  const takeOver = new TakeOver({
+  const recovery = new NetworkRecovery({
     ...{ kernel, catalogue, names, inherited, sandboxes, node, shared, predefined, remote, overlay },
     ...{ swarm, execRoot, clock, log },
     socketKeeper: options.socketKeeper,
@@ -215,25 +215,25 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     sourceGuard,
   });
   const containers = new HostContainers({
-    ...{ kernel, catalogue, known, sandboxes, shared, takeOver, swarm, events, config, meter },
+    ...{ kernel, catalogue, known, sandboxes, shared, recovery, swarm, events, config, meter },
   });
-  const examiner = openExaminer({
+  const examiner = openInspector({
     ...{ kernel, catalogue, netnsDirectory, clock, random },
     remotePeers: (networkId) => overlay.remotePeers(networkId),
     sandbox: (id) => sandboxes.sandbox(id),
   });
   return {
     ...{ networks, containers, node, examiner, options, catalogue, driver, forwarding, forwardRule, hasIpv6 },
-    ...{ predefined, remote, shared, takeOver, mesh, drainWord, balancers, sandboxes, hostPorts },
+    ...{ predefined, remote, shared, recovery, mesh, drainAcks, balancers, sandboxes, hostPorts },
     settings,
   };
 }
 
 /** Brings everything up: tables and forwarding first, then the predefined networks, then those that the store knows. */
-async function start(parts: Parts, signal: AbortSignal): Promise<void> {
-  const { options, catalogue, driver, forwarding, forwardRule, predefined, remote, shared } = parts;
-  await parts.settings.load();
-  await options.kernel.reconcile("host", hostObjects(parts), signal);
+async function start(components: Components, signal: AbortSignal): Promise<void> {
+  const { options, catalogue, driver, forwarding, forwardRule, predefined, remote, shared } = components;
+  await components.settings.load();
+  await options.kernel.reconcile("host", hostObjects(components), signal);
   crashPoint("host.reconcile");
   await forwarding.ensure(4, signal);
   await forwarding.resume(signal);
@@ -253,7 +253,7 @@ async function start(parts: Parts, signal: AbortSignal): Promise<void> {
   await shared.start(signal);
 }
 
-function hostObjects({ options, hasIpv6 }: Parts): readonly KernelObject[] {
+function hostObjects({ options, hasIpv6 }: Components): readonly KernelObject[] {
   const { publishedPortsObeyInput: obeysInput } = options.config;
   const families: readonly IpFamily[] = hasIpv6 ? [4, 6] : [4];
   const objects: KernelObject[] = families.map((family) => hostTable(family, { obeysInput }));
@@ -261,16 +261,16 @@ function hostObjects({ options, hasIpv6 }: Parts): readonly KernelObject[] {
   return objects;
 }
 
-async function close(parts: Parts): Promise<void> {
-  parts.takeOver[Symbol.dispose]();
-  await parts.shared.stopReaping();
-  await parts.forwardRule[Symbol.asyncDispose]();
-  await parts.mesh[Symbol.asyncDispose]();
-  parts.drainWord[Symbol.dispose]();
-  await parts.balancers[Symbol.asyncDispose]();
-  await parts.sandboxes[Symbol.asyncDispose]();
-  await parts.shared[Symbol.asyncDispose]();
-  await parts.settings[Symbol.asyncDispose]();
-  parts.remote[Symbol.dispose]();
-  parts.hostPorts[Symbol.dispose]();
+async function close(components: Components): Promise<void> {
+  components.recovery[Symbol.dispose]();
+  await components.shared.stopReaping();
+  await components.forwardRule[Symbol.asyncDispose]();
+  await components.mesh[Symbol.asyncDispose]();
+  components.drainAcks[Symbol.dispose]();
+  await components.balancers[Symbol.asyncDispose]();
+  await components.sandboxes[Symbol.asyncDispose]();
+  await components.shared[Symbol.asyncDispose]();
+  await components.settings[Symbol.asyncDispose]();
+  components.remote[Symbol.dispose]();
+  components.hostPorts[Symbol.dispose]();
 }

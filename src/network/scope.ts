@@ -27,21 +27,21 @@ export function connectsHosts({ scope }: Pick<Network, "scope">): boolean {
  * A swarm's network whose driver does not connect hosts (bridge, macvlan, ipvlan), as one node has it. The manager only
  * knows its name. Each node chooses subnet, parent and addresses, as for local networks.
  */
-export function isNodePart({ scope, spec }: Network): boolean {
+export function isNodeLocal({ scope, spec }: Network): boolean {
   return scope === "local" && spec.scope === "swarm";
 }
 
 export function isOfSwarm(network: Network): boolean {
-  return connectsHosts(network) || isNodePart(network);
+  return connectsHosts(network) || isNodeLocal(network);
 }
 
 /** The network with the scope that users see. */
-export function asSeen(network: Network): Network {
-  return isNodePart(network) ? { ...network, scope: "swarm" } : network;
+export function withVisibleScope(network: Network): Network {
+  return isNodeLocal(network) ? { ...network, scope: "swarm" } : network;
 }
 
 /** compat: the words for a network's end differ by scope. */
-export function removalOf(network: Network): "remove" | "destroy" {
+export function removalEventOf(network: Network): "remove" | "destroy" {
   return isOfSwarm(network) && network.scope !== "global" ? "remove" : "destroy";
 }
 

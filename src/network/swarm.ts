@@ -116,9 +116,9 @@ export interface PeerTable {
   /** Names of the network's other nodes. */
   others?(networkId: string): readonly string[];
   /** Announces which stopping endpoints of other nodes get no new connections from here. Replaces the previous list. */
-  publishHeard?(networkId: string, endpoints: readonly string[]): void;
+  publishDrainAcks?(networkId: string, endpoints: readonly string[]): void;
   /** Reports the same lists of other nodes, by node name. */
-  watchHeard?(
+  watchDrainAcks?(
     networkId: string,
     listener: (node: string, endpoints: readonly string[] | undefined) => void,
   ): Disposable;

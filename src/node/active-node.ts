@@ -25,7 +25,7 @@ import { type EncryptionKey, IssuanceStatus_State } from "../wire/gen/swarm_type
 import type { UnderlayDirectory } from "../wire/gen/underlay_pb.ts";
 import { Agent } from "./agent/agent.ts";
 import { describeNode, type EngineFacts } from "./agent/description.ts";
-import { EncryptionAbility } from "./agent/encryption-ability.ts";
+import { EncryptionSupport } from "./agent/encryption-support.ts";
 import { refusedPromotion } from "./agent/foreign-managers.ts";
 import { confirmNewManagers } from "./agent/new-managers.ts";
 import { SharedAssignments } from "./agent/shared-assignments.ts";
@@ -33,9 +33,9 @@ import { Worker } from "./agent/worker.ts";
 import { NodeGossip } from "./node-gossip.ts";
 import { DownNodes } from "./peers/down-nodes.ts";
 import { gossipKeysFile } from "./peers/restart-files.ts";
-import type { Answerer } from "./questions/answer-questions.ts";
+import type { QueryHandler } from "./queries/serve-queries.ts";
+import { rejectionReason } from "./rejection.ts";
 import { Renewal } from "./renewal.ts";
-import { shutOutReason } from "./shut-out.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 import {
   openServiceTasks,
@@ -45,7 +45,7 @@ import {
   TaskLogs,
   taskNodeOf,
 } from "./tasks/mod.ts";
-import { answeringTunnels } from "./underlay/control.ts";
+import { withTunnelQueries } from "./underlay/control.ts";
 
 const keysPerSubsystem = 3;
 /** How many former peers a node contacts to get back into the gossip. One living node is enough. */
@@ -56,16 +56,16 @@ const unreachableAgeMs = 15_000;
 export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity"> {
   readonly facts: EngineFacts;
   /** Checks now why this host's kernel cannot encrypt. */
-  readonly encryptionFault: (family: IpFamily) => string | undefined;
+  readonly encryptionProblem: (family: IpFamily) => string | undefined;
   /** Why this host cannot be one of several managers; empty if it can. */
-  readonly managerFault: () => string;
+  readonly managerProblem: () => string;
   readonly certificates: CertificateStore;
   readonly networks: () => NodeNetworks;
   readonly engine: () => Promise<TaskEngine>;
   readonly routeListener?: RouteListener;
   readonly store: Store;
   readonly seal: Seal;
-  readonly answer?: Answerer;
+  readonly handleQuery?: QueryHandler;
   readonly openGossip: (options: GossipOptions) => Promise<Gossip>;
   readonly clock: Clock;
   readonly random: Random;
@@ -95,10 +95,10 @@ export interface ActiveNodeStart {
    */
   readonly onRole: (role: Role, credentials: NodeCredentials) => void;
   readonly underlay: {
-    tell(directory: UnderlayDirectory): void;
+    setDirectory(directory: UnderlayDirectory): void;
     report(): HostTunnels | undefined;
     /** The `host:port` of a manager inside the tunnels, if this node should use it. */
-    wayTo(nodeId: string): { readonly address: string; readonly isAlive: boolean } | undefined;
+    pathTo(nodeId: string): { readonly address: string; readonly isAlive: boolean } | undefined;
   };
 }
 
@@ -131,7 +131,7 @@ export class ActiveNode implements AsyncDisposable {
   #unreachableOld: Disposable = { [Symbol.dispose]: () => {} };
   /** Why this node stays a worker although it was promoted. */
   #promotion = "";
-  #toldManagers: string;
+  #reportedManagers: string;
   #isConfirming = false;
   /** The manager of the session, if that runs outside the tunnels. */
   #outsideTo: ManagerPeer | undefined;
@@ -145,13 +145,13 @@ export class ActiveNode implements AsyncDisposable {
     this.advertiseAddress = start.advertiseAddress;
     this.dataPathAddress = start.dataPathAddress;
     this.#remotes = new Remotes(start.managers);
-    this.#toldManagers = JSON.stringify(this.managers);
+    this.#reportedManagers = JSON.stringify(this.managers);
     this.#scope = new Scope({ ...options, parent: signal });
     this.down = new DownNodes(options.clock);
     this.#gossip = this.#openGossip();
-    const ability = new EncryptionAbility({
+    const ability = new EncryptionSupport({
       clock: options.clock,
-      fault: () => options.encryptionFault(familyOf(start.dataPathAddress)),
+      problem: () => options.encryptionProblem(familyOf(start.dataPathAddress)),
       onChange: () => this.agent.describeAgain(),
     });
     this.shared = new SharedAssignments(options.networks);
@@ -169,7 +169,7 @@ export class ActiveNode implements AsyncDisposable {
       ensureNetworks: (task, until) => this.worker.ensureNetworks(task, until),
       checkAble: (task) => ability.check(task),
       report: (taskId, status) => this.agent.report(taskId, status),
-      onEnd: () => this.worker.lookAgain(),
+      onEnd: () => this.worker.refresh(),
       scope: this.#scope,
     });
     this.#renewal = new Renewal({
@@ -186,16 +186,18 @@ export class ActiveNode implements AsyncDisposable {
     });
     this.agent = new Agent({
       ...options,
-      ...(options.answer && { answer: answeringTunnels(() => start.underlay.report(), options.answer) }),
+      ...(options.handleQuery && {
+        handleQuery: withTunnelQueries(() => start.underlay.report(), options.handleQuery),
+      }),
       remotes: this.#remotes,
       connect: (peer) => {
-        this.#outsideTo = start.underlay.wayTo(peer.nodeId) === undefined ? peer : undefined;
+        this.#outsideTo = start.underlay.pathTo(peer.nodeId) === undefined ? peer : undefined;
         return this.#connect(peer);
       },
       describe: () =>
         describeNode(options.facts, this.#renewal.credentials, {
-          encryption: ability.fault,
-          manager: options.managerFault(),
+          encryption: ability.problem,
+          manager: options.managerProblem(),
         }),
       logs: new TaskLogs({ ...options, nodeId: this.nodeId }),
       managerHosts: { probe: probeHost, onChange: (gone) => this.#setGoneManagers(gone) },
@@ -254,12 +256,12 @@ export class ActiveNode implements AsyncDisposable {
   /** Why this node does not work, for `docker info`. */
   get error(): string {
     if (this.#start.manager === undefined && this.#renewal.isExpired) return refusal("expired").message;
-    return this.#gossip.error || shutOutReason(this.agent.lastError) || this.#promotion;
+    return this.#gossip.error || rejectionReason(this.agent.lastError) || this.#promotion;
   }
 
   /** Moves the session into a tunnel that has begun to work. */
   followTunnels(): void {
-    if (this.#outsideTo === undefined || this.#start.underlay.wayTo(this.#outsideTo.nodeId)?.isAlive !== true) return;
+    if (this.#outsideTo === undefined || this.#start.underlay.pathTo(this.#outsideTo.nodeId)?.isAlive !== true) return;
     this.#outsideTo = undefined;
     this.agent.reconnect();
   }
@@ -283,15 +285,15 @@ export class ActiveNode implements AsyncDisposable {
     const { manager } = this.#start;
     if (manager !== undefined && peer.nodeId === this.nodeId) return { transport: manager.transport, close: () => {} };
     const own = this.#renewal.credentials;
-    const address = this.#start.underlay.wayTo(peer.nodeId)?.address ?? peer.address;
+    const address = this.#start.underlay.pathTo(peer.nodeId)?.address ?? peer.address;
     return dialManager(address, { kind: "root", rootPem: own.rootPem, serverName: managerServerName, own });
   }
 
   #onSession(message: SessionMessage): void {
-    if (this.#isSessionNew) this.#renewal.lookAgain();
+    if (this.#isSessionNew) this.#renewal.refresh();
     this.#isSessionNew = false;
     this.#remotes.replace(message.managers);
-    this.#tellManagers();
+    this.#reportManagers();
     if (this.#remotes.former !== undefined && !this.#isConfirming)
       this.#scope.run("swarm-new-managers", (until) => this.#confirm(until));
     // The session is new. After a suspension or a lost network others may call this node dead, so gossip synchronises
@@ -302,7 +304,7 @@ export class ActiveNode implements AsyncDisposable {
     this.down.update(message);
     void this.#renewal.setRoot(message.RootCA); // logs its own failure
     this.#setKeys(message.networkBootstrapKeys);
-    if (message.weftUnderlay !== undefined) this.#start.underlay.tell(message.weftUnderlay);
+    if (message.weftUnderlay !== undefined) this.#start.underlay.setDirectory(message.weftUnderlay);
     const { node } = message;
     if (node === undefined) return;
     const portBefore = this.#node === undefined ? this.#start.dataPathPort : this.dataPathPort;
@@ -346,16 +348,16 @@ export class ActiveNode implements AsyncDisposable {
         { remotes: this.#remotes, connect: (peer) => this.#connect(peer), clock: this.#options.clock },
         signal,
       );
-      this.#tellManagers();
+      this.#reportManagers();
     } finally {
       this.#isConfirming = false;
     }
   }
 
-  #tellManagers(): void {
+  #reportManagers(): void {
     const now = JSON.stringify(this.managers);
-    if (now === this.#toldManagers) return;
-    this.#toldManagers = now;
+    if (now === this.#reportedManagers) return;
+    this.#reportedManagers = now;
     this.#start.onManagers(this.managers);
     this.agent.managersChanged();
     this.#gossip.rejoin();
@@ -366,20 +368,20 @@ export class ActiveNode implements AsyncDisposable {
     const next = addresses.flatMap((address) => tryParseIp(address) ?? []);
     if (next.join() === this.#unreachable.join()) return;
     this.#unreachable = next;
-    this.#tellUnreachable();
+    this.#reportUnreachable();
   }
 
   #setGoneManagers(hosts: readonly string[]): void {
     this.#goneManagers = hosts;
-    this.#tellUnreachable();
+    this.#reportUnreachable();
   }
 
   #setCutOff(addresses: readonly IpAddress[]): void {
     this.#cutOff = addresses;
-    this.#tellUnreachable();
+    this.#reportUnreachable();
   }
 
-  #tellUnreachable(): void {
+  #reportUnreachable(): void {
     const gone = this.#goneManagers.flatMap((address) => tryParseIp(address) ?? []);
     this.#options.networks().setUnreachable(new Set([...this.#unreachable, ...gone, ...this.#cutOff]));
   }
@@ -426,7 +428,7 @@ export class ActiveNode implements AsyncDisposable {
       ],
       recovered: continuity?.recovered,
       keysFile: continuity && gossipKeysFile({ directory: continuity.directory, seal, log }),
-      isShutOut: () => shutOutReason(this.agent.lastError) !== "",
+      isShutOut: () => rejectionReason(this.agent.lastError) !== "",
       onChange: onGossip,
       clock,
       log,

@@ -24,8 +24,8 @@ export function parseAddressPools(texts: readonly string[], subnetSize: number):
   }
   const size = subnetSize || defaultSubnetSize;
   const isDefault = texts.length === 0 && size === defaultSubnetSize;
-  const asked = texts.length === 0 && !isDefault ? [defaultPool] : texts;
-  return { pools: asked.map((text) => parsePool(text, size)), subnetSize: size };
+  const requested = texts.length === 0 && !isDefault ? [defaultPool] : texts;
+  return { pools: requested.map((text) => parsePool(text, size)), subnetSize: size };
 }
 
 function parsePool(text: string, size: number): string {
@@ -34,8 +34,8 @@ function parsePool(text: string, size: number): string {
     throw new EngineError("invalid", `invalid base pool ${text}: invalid CIDR address: ${text}`); // compat:
   }
   if (pool.prefix > size) {
-    const why = `Subnet size is too small for pool: ${size}`;
-    throw new EngineError("invalid", `invalid CIDR: ${JSON.stringify(text)}. ${why}`); // compat:
+    const reason = `Subnet size is too small for pool: ${size}`;
+    throw new EngineError("invalid", `invalid CIDR: ${JSON.stringify(text)}. ${reason}`); // compat:
   }
   if (familyOf(pool.address) !== 4)
     throw new EngineError("invalid", `default address pool ${text} is not an IPv4 subnet`);

@@ -44,9 +44,9 @@ interface Wanted {
  */
 export function resolveInitAddresses(wanted: Wanted, links: readonly LinkInfo[]): ManagerAddresses {
   const listen = resolveListen(wanted.listenAddress, links);
-  const asked = resolveAdvertise(wanted.advertiseAddress, listen.portHostOrder, links);
+  const requested = resolveAdvertise(wanted.advertiseAddress, listen.portHostOrder, links);
   const data = resolveDataPath(wanted.dataPathAddress, links);
-  const advertise = asked ?? {
+  const advertise = requested ?? {
     address: isUnspecified(listen.address) ? systemAddress(links) : listen.address,
     portHostOrder: listen.portHostOrder,
     isFound: true as const,
@@ -100,11 +100,11 @@ export function resolveNewAddresses(
   const kept = (address: IpAddress | undefined) => (address !== undefined && hasAddress(links, address) ? address : "");
   const { listen, advertise, dataPath, dataPathLink } = followLinks(before, links);
   // The CLI sends this address if the user gives none.
-  const isListenSaid = wanted.listenAddress !== "" && wanted.listenAddress !== defaultListenAddress;
+  const hasListenAddress = wanted.listenAddress !== "" && wanted.listenAddress !== defaultListenAddress;
   const listenHost = kept(listen.address) || (familyOf(listen.address) === 4 ? "0.0.0.0" : "::");
   const resolved = resolveInitAddresses(
     {
-      listenAddress: isListenSaid ? wanted.listenAddress : formatHostPort(listenHost, listen.portHostOrder),
+      listenAddress: hasListenAddress ? wanted.listenAddress : formatHostPort(listenHost, listen.portHostOrder),
       advertiseAddress: wanted.advertiseAddress || kept(advertise?.address),
       dataPathAddress: wanted.dataPathAddress || kept(dataPath),
     },
@@ -116,7 +116,7 @@ export function resolveNewAddresses(
     ...(isDataKept && { dataPathLink }),
     advertise: wanted.advertiseAddress === "" ? { ...advertise, ...resolved.advertise } : resolved.advertise,
   };
-  const isMoved = !isListenSaid && !isUnspecified(listen.address) && isUnspecified(next.listen.address);
+  const isMoved = !hasListenAddress && !isUnspecified(listen.address) && isUnspecified(next.listen.address);
   if (!isMoved || !hasAddress(links, next.advertise.address)) return next;
   return { ...next, listen: { ...next.listen, address: next.advertise.address } };
 }

@@ -5,7 +5,7 @@ import type { SwarmAddresses } from "../swarm/membership.ts";
 import type { ManagerAddresses } from "./addresses.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
-const answerMs = 3000;
+const responseTimeoutMs = 3000;
 
 /**
  * Checks an advertised address that this host does not have. It may lead here (NAT) or be mistyped, and then no node
@@ -25,7 +25,7 @@ export async function checkReached(
   if (own.includes(advertise.address) || !isListening) return;
   const where = formatHostPort(advertise.address, advertise.portHostOrder);
   const socket = connect({ host: advertise.address, port: advertise.portHostOrder });
-  const limit = AbortSignal.any([signal, clock.timeout(answerMs)]);
+  const limit = AbortSignal.any([signal, clock.timeout(responseTimeoutMs)]);
   try {
     await new Promise<void>((resolve, reject) => {
       socket.once("connect", resolve);

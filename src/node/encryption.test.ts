@@ -33,7 +33,7 @@ describe("a swarm with nodes that cannot encrypt", () => {
   before(async () => {
     manager = await openTestNode(managerIp);
     worker = await openTestNode(workerIp);
-    worker.encryptionFault = "the kernel has no ESP";
+    worker.encryptionProblem = "the kernel has no ESP";
     await manager.swarm.init(initRequest(managerIp), signal);
     const { tokens } = await manager.swarm.inspect();
     await worker.swarm.join(joinRequest(workerIp, managerAddress, tokens.worker), signal);
@@ -70,7 +70,7 @@ describe("a swarm with nodes that cannot encrypt", () => {
   });
 
   it("what is found out with an attachment is told in a session of its own, at once", async () => {
-    worker.encryptionFault = undefined;
+    worker.encryptionProblem = undefined;
     const { attachmentId } = await worker.swarm.networks.attach(
       { target: "sealed", addresses: [], containerId: "c2" },
       signal,
@@ -78,7 +78,7 @@ describe("a swarm with nodes that cannot encrypt", () => {
     await eventually("no label", async () => (await labelsOf(`host-${workerIp}`))["weft.encryption"] === undefined);
     await worker.swarm.networks.detach(attachmentId);
     await eventually("forgotten", async () => (await attachmentsOf()).length === 0 && worker.installed.size === 0);
-    worker.encryptionFault = "unloaded";
+    worker.encryptionProblem = "unloaded";
     const again = { target: "sealed", addresses: [], containerId: "c3" };
     await assert.rejects(worker.swarm.networks.attach(again, signal), /: unloaded; load/);
     const told = async () => (await labelsOf(`host-${workerIp}`))["weft.encryption.fault"] === "unloaded";

@@ -13,7 +13,7 @@ import { parseBundle } from "../swarm/ca/chain.ts";
 import { createCertificateRequest } from "../swarm/ca/request.ts";
 import { SwarmKeys } from "../swarm/state/swarm-keys.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
-import { expiredRoot } from "./own-credentials.ts";
+import { expiredRoot } from "./credentials.ts";
 import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
 
 const signal = new AbortController().signal;

@@ -3,7 +3,7 @@
  * given, and what it tells other nodes. On a manager it also opens the manager.
  */
 
-export { type KeptMember, storeKeptMember } from "./kept-member.ts";
+export { type ImportedMember, storeImportedMember } from "./imported-member.ts";
 export { openPeerTable } from "./peers/peer-table.ts";
 export type { SwarmOptions } from "./swarm-options.ts";
 export { measureTraffic, mountJson, type TaskEngine } from "./tasks/mod.ts";

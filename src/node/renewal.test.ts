@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Code, ConnectError, createRouterTransport, type Transport } from "@connectrpc/connect";
 import { silentLog } from "../base/log.ts";
 import { systemRandom } from "../base/random.ts";
-import { HandClock } from "../manager/orchestrator/testing.ts";
+import { ManualTestClock } from "../manager/orchestrator/testing.ts";
 import { aesSeal } from "../store/mod.ts";
 import { createAuthority, signNodeCertificate } from "../swarm/ca/authority.ts";
 import { CertificateStore } from "../swarm/ca/certificate-store.ts";
@@ -26,7 +26,7 @@ const identity: Identity = { nodeId: "n".repeat(25), role: "worker", clusterId: 
  * A clock that knows who sleeps: while somebody does, nothing is under way. Sleepers wake when they are no longer
  * waited for.
  */
-class WakingClock extends HandClock {
+class WakingClock extends ManualTestClock {
   sleepers = 0;
 
   override sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
@@ -78,7 +78,7 @@ class RenewingNode {
   }
 
   static async open(directory: string, validityMs: number): Promise<RenewingNode> {
-    const sources = { clock: new HandClock(), random: systemRandom };
+    const sources = { clock: new ManualTestClock(), random: systemRandom };
     const authority = await createAuthority(sources);
     const { csrPem, keyPem } = await createCertificateRequest();
     const chainPem = await signNodeCertificate(authority, { csrPem, identity, validityMs }, sources);
@@ -114,20 +114,20 @@ class RenewingNode {
 }
 
 function managerOf(authority: Authority, node: RenewingNode): Transport {
-  let asked: Uint8Array = new Uint8Array();
+  let requested: Uint8Array = new Uint8Array();
   return createRouterTransport((router) => {
     router.service(NodeCA, {
       issueNodeCertificate: ({ csr }) => {
-        asked = csr;
+        requested = csr;
         return { nodeId: identity.nodeId };
       },
       nodeCertificateStatus: async () => {
         if (!node.isManagerThere) throw new ConnectError("away", Code.Unavailable);
         const sources = { clock: node.clock, random: systemRandom };
         const { validityMs } = node;
-        const chain = await signNodeCertificate(authority, { csrPem: asked, identity, validityMs }, sources);
+        const chain = await signNodeCertificate(authority, { csrPem: requested, identity, validityMs }, sources);
         const status = { state: IssuanceStatus_State.ISSUED };
-        return { status, certificate: { csr: asked, certificate: chain, status } };
+        return { status, certificate: { csr: requested, certificate: chain, status } };
       },
     });
   });
@@ -186,7 +186,7 @@ describe("Renewal", () => {
     }
     assert.deepEqual(pauses, [5000, 10_000, 20_000, 40_000, 80_000, 160_000]);
     node.isManagerThere = true;
-    node.renewal.lookAgain();
+    node.renewal.refresh();
     await node.settle();
     assert.notEqual(node.renewal.credentials, credentials, "without waiting for the next turn");
   });
@@ -203,7 +203,7 @@ describe("Renewal", () => {
   it("does not come before its turn when a manager is back", async () => {
     await using node = await RenewingNode.open(directory, 10 * hourMs);
     await node.settle();
-    node.renewal.lookAgain();
+    node.renewal.refresh();
     await node.settle();
     assert.equal(node.asked, 0);
   });

@@ -16,7 +16,7 @@ const forcedRenewalPauseMs = 500;
 const renewalRetryMs = 5000;
 const maxRenewalRetryMs = 3_600_000;
 /** The longest time between two checks, because timers stop while a host sleeps and ignore changes of the clock. */
-const lookAgainMs = 3_600_000;
+const recheckMs = 3_600_000;
 
 export interface RenewalOptions {
   readonly credentials: NodeCredentials;
@@ -62,7 +62,7 @@ export class Renewal {
   }
 
   /** Called when a manager is back, so that earlier failures may succeed now. */
-  lookAgain(): void {
+  refresh(): void {
     this.#wakeup.notify();
   }
 
@@ -82,9 +82,9 @@ export class Renewal {
         verifyRoots(rootPem, clock.wall());
         verifyChain(this.#credentials.chainPem, rootPem, clock.wall());
       } catch (error) {
-        const why = messageOf(error);
-        if (this.#refused !== why) log.warn("a new root certificate was refused", { error });
-        this.#refused = why;
+        const reason = messageOf(error);
+        if (this.#refused !== reason) log.warn("a new root certificate was refused", { error });
+        this.#refused = reason;
         return;
       }
       try {
@@ -107,7 +107,7 @@ export class Renewal {
     for (;;) {
       const waitMs = this.#turnMs() - clock.wall().getTime();
       if (!this.#isForced && waitMs > 0) {
-        await this.#rungWithin(Math.min(waitMs, lookAgainMs), signal);
+        await this.#rungWithin(Math.min(waitMs, recheckMs), signal);
         continue;
       }
       if (this.#isForced) await clock.sleep(forcedRenewalPauseMs, signal);

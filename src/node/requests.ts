@@ -63,9 +63,9 @@ export function parseNewAddresses(
     "--data-path-port": request.dataPathPort !== 0 && request.dataPathPort !== dataPathPort,
     "--default-addr-pool": request.defaultAddressPools.length > 0,
   };
-  const [asked] = Object.entries(others).flatMap(([option, isAsked]) => (isAsked ? [option] : []));
-  if (asked !== undefined) {
-    const text = `cannot use ${asked} with --force-new-cluster, which keeps the swarm and changes only its manager's addresses`;
+  const [requested] = Object.entries(others).flatMap(([option, isSet]) => (isSet ? [option] : []));
+  if (requested !== undefined) {
+    const text = `cannot use ${requested} with --force-new-cluster, which keeps the swarm and changes only its manager's addresses`;
     throw new EngineError("invalid", text);
   }
   return resolveNewAddresses(request, addresses, kernel.links("host"));

@@ -1,6 +1,6 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { messageOf } from "../base/errors.ts";
-import { askToEnlist, type OwnManager } from "../manager/mod.ts";
+import { type LocalManager, requestAdmission } from "../manager/mod.ts";
 import { checkEtcd } from "../store/etcd/mod.ts";
 import type { Change, Seal, Store } from "../store/mod.ts";
 import type { NodeCredentials, Role } from "../swarm/ca/model.ts";
@@ -8,11 +8,11 @@ import { certificatesOf, etcdOf } from "../swarm/host-options.ts";
 import type { Member } from "../swarm/membership.ts";
 import { addressOf } from "../swarm/other-managers.ts";
 import { fromRpc } from "../swarm/rpc-errors.ts";
-import { findManagerFault, type ManagerAbility } from "../swarm/state/manager-ability.ts";
+import { findManagerProblem, type ManagerSupport } from "../swarm/state/manager-support.ts";
 import { defaultManagerPort } from "./addresses.ts";
-import { eraseManager } from "./leaving.ts";
+import { eraseManager } from "./leave.ts";
 import { localAddressTowards } from "./local-address.ts";
-import type { OwnMembership } from "./own-membership.ts";
+import type { LocalMembership } from "./local-membership.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
 /** Prefixes of the records that a node stores about its own tasks, encrypted. */
@@ -24,7 +24,7 @@ const roleRetryMs = 5000;
  * @param known the managers to ask, if not those that this node has a session with.
  */
 export async function changeRole(
-  membership: OwnMembership,
+  membership: LocalMembership,
   role: Role,
   credentials: NodeCredentials,
   known?: Member["managers"],
@@ -35,7 +35,7 @@ export async function changeRole(
       const before = membership.joined;
       if (before === undefined || before.role === role || membership.closed.aborted) return;
       log.info("this node has another role now", { role });
-      const managers = known ?? membership.presence.node?.managers ?? before.managers;
+      const managers = known ?? membership.runtime.node?.managers ?? before.managers;
       const member: Member = { ...before, managers: managers.filter(({ nodeId }) => nodeId !== before.nodeId) };
       if (role === "manager") await promote(membership, await asManager(member), credentials);
       else await demote(membership, { ...member, role }, credentials);
@@ -47,19 +47,19 @@ export async function changeRole(
   }
 }
 
-async function promote(membership: OwnMembership, member: Member, credentials: NodeCredentials): Promise<void> {
-  const { options, own, presence, closed } = membership;
+async function promote(membership: LocalMembership, member: Member, credentials: NodeCredentials): Promise<void> {
+  const { options, own, runtime, closed } = membership;
   // The node works as a worker until it has everything that a manager needs.
   await becomeManager(options, { own, member, credentials }, closed);
-  await presence.end();
+  await runtime.end();
   await membership.save(member, "swarm.promoted", await resealTasks(options.store, options.seal, own.seal));
-  await presence.certificates.save(credentials);
+  await runtime.certificates.save(credentials);
   await membership.begin(member, credentials, closed);
 }
 
-async function demote(membership: OwnMembership, member: Member, credentials: NodeCredentials): Promise<void> {
-  const { options, own, presence, closed } = membership;
-  await presence.end();
+async function demote(membership: LocalMembership, member: Member, credentials: NodeCredentials): Promise<void> {
+  const { options, own, runtime, closed } = membership;
+  await runtime.end();
   await certificatesOf(options).save(credentials);
   await membership.save(member, "swarm.demoted", await resealTasks(options.store, own.seal, options.seal));
   own.store = undefined;
@@ -67,13 +67,13 @@ async function demote(membership: OwnMembership, member: Member, credentials: No
   await membership.begin(member, credentials, closed);
 }
 
-export async function abilityToManage(program: string): Promise<ManagerAbility> {
-  const fault = findManagerFault(program);
-  if (fault !== "") return { fault, etcd: "" };
+export async function managerSupport(program: string): Promise<ManagerSupport> {
+  const problem = findManagerProblem(program);
+  if (problem !== "") return { problem, etcd: "" };
   try {
-    return { fault: "", etcd: await checkEtcd(program) };
+    return { problem: "", etcd: await checkEtcd(program) };
   } catch (error) {
-    return { fault: messageOf(error), etcd: "" };
+    return { problem: messageOf(error), etcd: "" };
   }
 }
 
@@ -99,14 +99,14 @@ export async function becomeManager(
     own,
     member,
     credentials,
-  }: { readonly own: OwnManager; readonly member: Member; readonly credentials: NodeCredentials },
+  }: { readonly own: LocalManager; readonly member: Member; readonly credentials: NodeCredentials },
   signal: AbortSignal,
 ): Promise<void> {
   const { program } = etcdOf(options);
-  const { etcd } = await abilityToManage(program);
-  const asking = { ...options, address: addressOf(member), etcd, managers: member.managers, credentials };
-  const { ring, token, leader } = await askToEnlist(asking, signal);
-  // If the swarm is dockerd's, askToEnlist fails. That error matters more than a missing etcd, so etcd is checked after
+  const { etcd } = await managerSupport(program);
+  const enrollment = { ...options, address: addressOf(member), etcd, managers: member.managers, credentials };
+  const { ring, token, leader } = await requestAdmission(enrollment, signal);
+  // If the swarm is dockerd's, requestAdmission fails. That error matters more than a missing etcd, so etcd is checked after
   // it.
   if (etcd === "") await checkEtcd(program);
   // The managers that this node knows may stand by, and then serve no records.

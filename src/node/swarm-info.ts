@@ -1,36 +1,36 @@
-import { noLeader, type OwnManager } from "../manager/mod.ts";
+import { type LocalManager, noLeader } from "../manager/mod.ts";
 import type { Membership } from "../swarm/membership.ts";
 import { rpcText } from "../swarm/rpc-errors.ts";
 import type { SwarmInfo } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
-import type { Presence } from "./presence.ts";
+import type { NodeRuntime } from "./node-runtime.ts";
 
 /** The swarm's part of `docker info`. */
 export function swarmInfoOf(
   membership: Membership | undefined,
   parts: {
-    readonly own: Pick<OwnManager, "isLocked" | "managing">;
-    readonly presence: Pick<Presence, "node" | "isRegistered">;
+    readonly own: Pick<LocalManager, "isLocked" | "managing">;
+    readonly runtime: Pick<NodeRuntime, "node" | "isRegistered">;
     readonly error: string;
     /** A problem that does not keep the node from working. */
     readonly warning: string;
   },
 ): SwarmInfo {
-  const { own, presence, error, warning } = parts;
-  const { node } = presence;
+  const { own, runtime, error, warning } = parts;
+  const { node } = runtime;
   const control = own.managing?.control;
   const nodes = control?.nodes() ?? [];
   const member = membership?.kind === "member" ? membership : undefined;
   // compat: in these words, and the node stays active.
-  const isLeaderless = control !== undefined && own.managing?.quorum.reign === undefined;
-  const doubt = own.managing?.succession.doubt(isLeaderless) ?? "";
-  const withoutLeader = isLeaderless ? `${rpcText(noLeader())} ${own.managing?.quorum.fault || doubt}`.trim() : "";
+  const isLeaderless = control !== undefined && own.managing?.quorum.leader === undefined;
+  const doubt = own.managing?.epochs.doubt(isLeaderless) ?? "";
+  const withoutLeader = isLeaderless ? `${rpcText(noLeader())} ${own.managing?.quorum.problem || doubt}`.trim() : "";
   const state = () => {
     if (membership === undefined) return "inactive";
     if (own.isLocked) return "locked";
     if (error !== "") return "error";
-    return presence.isRegistered ? "active" : "pending";
+    return runtime.isRegistered ? "active" : "pending";
   };
   return {
     state: state(),

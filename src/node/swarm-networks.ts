@@ -4,7 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import type { Cidr } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
-import { type Managing, noLeader } from "../manager/mod.ts";
+import { noLeader, type RunningManager } from "../manager/mod.ts";
 import type { Network, NetworkSpec, SwarmNetworks } from "../network/mod.ts";
 import { defaultDataPathPort } from "../swarm/defaults.ts";
 import type { Member } from "../swarm/membership.ts";
@@ -21,7 +21,7 @@ const awayCodes: ReadonlySet<Code> = new Set([Code.Unavailable, Code.Aborted, Co
 export interface SwarmNetworksOptions {
   readonly role: () => SwarmNetworks["role"];
   readonly node: () => ActiveNode | undefined;
-  readonly managing: () => Pick<Managing, "control" | "asking"> | undefined;
+  readonly managing: () => Pick<RunningManager, "control" | "leaderClient"> | undefined;
   /** The membership of a locked manager; undefined if the node is none. */
   readonly locked?: () => Member | undefined;
   readonly clock: Clock;
@@ -64,16 +64,16 @@ export class ClusterNetworks implements SwarmNetworks {
 
   async create(spec: NetworkSpec, signal: AbortSignal): Promise<Network> {
     signal.throwIfAborted();
-    const { control, asking } = this.#managing("create");
+    const { control, leaderClient: leader } = this.#managing("create");
     const here = async () => decodeNetwork(await control.createNetwork(encodeNetworkSpec(spec)));
-    return await asking.change("networks.create", [spec], here);
+    return await leader.change("networks.create", [spec], here);
   }
 
   async remove(networkId: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    const { control, asking } = this.#managing("remove");
+    const { control, leaderClient: leader } = this.#managing("remove");
     const here = () => control.removeNetwork(networkId);
-    await asking.change("networks.remove", [networkId], here);
+    await leader.change("networks.remove", [networkId], here);
   }
 
   async attach(
@@ -88,10 +88,10 @@ export class ClusterNetworks implements SwarmNetworks {
     const until = anySignal(signal, timeout, node.signal);
     let attachmentId: string | undefined;
     const { claims } = node.worker;
-    using _ = claims.ask(request);
+    using _ = claims.begin(request);
     try {
       attachmentId = await claims.claim(request, until);
-      attachmentId ??= await this.#askUntilHeard(node, request, until);
+      attachmentId ??= await this.#attachWithRetry(node, request, until);
       const running = await node.worker.running(attachmentId, until);
       claims.use(attachmentId);
       return running;
@@ -142,7 +142,7 @@ export class ClusterNetworks implements SwarmNetworks {
   }
 
   /** Asks for an attachment, and repeats the request if the manager is just restarting. Its refusal is final. */
-  async #askUntilHeard(
+  async #attachWithRetry(
     node: ActiveNode,
     request: Parameters<SwarmNetworks["attach"]>[0],
     signal: AbortSignal,
@@ -158,13 +158,13 @@ export class ClusterNetworks implements SwarmNetworks {
   }
 
   #withoutLeader(target: string, cause: unknown): EngineError {
-    const why = this.role === "manager" ? noLeader().rawMessage : "No manager of the swarm answers this host.";
+    const reason = this.role === "manager" ? noLeader().rawMessage : "No manager of the swarm answers this host.";
     const name = this.list().find(({ id }) => id === target)?.spec.name ?? target;
-    const text = `Could not attach to network ${name}: the swarm's leader gives containers their addresses. ${why}`;
+    const text = `Could not attach to network ${name}: the swarm's leader gives containers their addresses. ${reason}`;
     return new EngineError("unavailable", text, { cause });
   }
 
-  #managing(act: "create" | "remove"): Pick<Managing, "control" | "asking"> {
+  #managing(act: "create" | "remove"): Pick<RunningManager, "control" | "leaderClient"> {
     const managing = this.#options.managing();
     if (managing !== undefined) return managing;
     if (this.role === "none") throw refusal("noSwarm");

@@ -6,12 +6,12 @@ import type { Gossip } from "../gossip/mod.ts";
 import {
   Administration,
   createSwarm,
-  doorsOf,
+  LocalManager,
+  leaderHandlers,
   type ManagerStore,
-  type Managing,
-  OwnManager,
   openManagerStore,
   openRecords,
+  type RunningManager,
 } from "../manager/mod.ts";
 import { type Joiner, type Membership, MembershipStore } from "../swarm/membership.ts";
 import { fromRpc, translatingRpc } from "../swarm/rpc-errors.ts";
@@ -26,11 +26,11 @@ import type {
 } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
 import type { ClusterSpec, NodeSpec } from "../wire/gen/swarm_specs_pb.ts";
-import { Joining, runJoin, type Tries } from "./joining.ts";
-import { erase, eraseManager, refusalToLeave, stepDown } from "./leaving.ts";
-import { followHost, moveManager } from "./moving.ts";
-import { watchHost } from "./own-address.ts";
-import { joinTimeoutMs, type MembershipListener, OwnMembership } from "./own-membership.ts";
+import { followHost, moveManager } from "./address-change.ts";
+import { watchHost } from "./advertised-addresses.ts";
+import { type JoinAttempts, Joining, runJoin } from "./join.ts";
+import { erase, eraseManager, refusalToLeave, stepDown } from "./leave.ts";
+import { joinTimeoutMs, LocalMembership, type MembershipListener } from "./local-membership.ts";
 import { type NodePeerTable, openPeerTable } from "./peers/peer-table.ts";
 import { recordsFile } from "./peers/restart-files.ts";
 import { parseInit, parseJoin } from "./requests.ts";
@@ -48,8 +48,8 @@ export class SwarmNode implements Swarm {
   readonly underlay: UnderlayControl;
   readonly #options: SwarmOptions;
   readonly #closed = new AbortController();
-  readonly #own: OwnManager;
-  readonly #member: OwnMembership;
+  readonly #own: LocalManager;
+  readonly #member: LocalMembership;
   readonly #administration: Administration;
   readonly #joining: Joining;
   #watching: Disposable | undefined;
@@ -60,8 +60,8 @@ export class SwarmNode implements Swarm {
     own: ManagerStore | "locked" | undefined,
   ) {
     this.#options = options;
-    this.#own = new OwnManager(options, own, () =>
-      doorsOf(this.#managing().services, this.#administration, this.networks),
+    this.#own = new LocalManager(options, own, () =>
+      leaderHandlers(this.#managing().services, this.#administration, this.networks),
     );
     this.#joining = new Joining(options.log, this.#closed.signal);
     const listener: MembershipListener = {
@@ -71,8 +71,8 @@ export class SwarmNode implements Swarm {
       onRole: (role, credentials) => void changeRole(this.#member, role, credentials), // logs its failure
       onSuccessor: (successor, credentials) => void changeRole(this.#member, "worker", credentials, [successor]), // logs its failure
     };
-    this.#member = new OwnMembership(options, { membership, own: this.#own, listener }, this.#closed.signal);
-    const { underlay, presence, changing } = this.#member;
+    this.#member = new LocalMembership(options, { membership, own: this.#own, listener }, this.#closed.signal);
+    const { underlay, runtime, changing } = this.#member;
     this.#administration = new Administration({ ...options, managing: () => this.#managing(), changing });
     const { hostname, continuity, seal, clock, log } = options;
     this.underlay = underlayControl({
@@ -83,7 +83,7 @@ export class SwarmNode implements Swarm {
     });
     this.peerTable = openPeerTable({
       gossip: () => this.gossip(),
-      isDown: (host, absentMs) => presence.node?.down.has(host, absentMs) === true,
+      isDown: (host, absentMs) => runtime.node?.down.has(host, absentMs) === true,
       ...(continuity !== undefined && {
         probe: continuity.probe,
         snapshot: recordsFile({ directory: continuity.directory, seal, log }),
@@ -94,7 +94,7 @@ export class SwarmNode implements Swarm {
     this.networks = new ClusterNetworks({
       ...options,
       role: () => this.#role(),
-      node: () => presence.node,
+      node: () => runtime.node,
       managing: () => this.#own.managing,
       locked: () => (this.#own.isLocked ? this.#member.joined : undefined),
     });
@@ -130,16 +130,16 @@ export class SwarmNode implements Swarm {
   }
 
   gossip(): Gossip | undefined {
-    return this.#member.presence.gossip;
+    return this.#member.runtime.gossip;
   }
 
   certificatesEnd(): ReturnType<Swarm["certificatesEnd"]> {
-    return this.#member.presence.node?.certificatesEnd;
+    return this.#member.runtime.node?.certificatesEnd;
   }
 
   info(): SwarmInfo {
-    const { record, presence, error, warning, underlay } = this.#member;
-    return swarmInfoOf(record, { own: this.#own, presence, error, warning: warning || underlay.fault });
+    const { record, runtime, error, warning, underlay } = this.#member;
+    return swarmInfoOf(record, { own: this.#own, runtime, error, warning: warning || underlay.problem });
   }
 
   async init(request: InitRequest, signal: AbortSignal): Promise<string> {
@@ -161,7 +161,7 @@ export class SwarmNode implements Swarm {
         dataPathPort: wanted.dataPathPort,
       } as const;
       try {
-        await this.#member.presence.certificates.save(credentials);
+        await this.#member.runtime.certificates.save(credentials);
         await this.#member.begin(member, credentials, signal);
         await this.#member.save(member, "swarm.member");
       } catch (error) {
@@ -198,17 +198,17 @@ export class SwarmNode implements Swarm {
       if (role === "manager" && !force) throw this.#own.isLocked ? refusal("leavingLocked") : refusalToLeave(this.#own);
       if (role === "manager") await stepDown(this.#own, this.#administration, this.#options, signal);
       try {
-        await this.#member.presence.clear(role, signal);
+        await this.#member.runtime.clear(role, signal);
       } catch (error) {
         // This also happens if the caller did not wait for the end.
         if (!force || signal.aborted) {
-          this.#member.presence.stay();
+          this.#member.runtime.stay();
           throw error;
         }
         this.#options.log.warn("swarm networks are left behind", { error });
       }
       await this.#member.save({ kind: "leaving" }, "swarm.leaving");
-      await this.#member.presence.node?.leave();
+      await this.#member.runtime.node?.leave();
       await this.#member.forget();
     });
   }
@@ -247,8 +247,8 @@ export class SwarmNode implements Swarm {
     return this.#administration.rotateNetworkKeys();
   }
 
-  askNode(nodeId: string, question: string): Promise<string> {
-    return this.#administration.askNode(nodeId, question);
+  queryNode(nodeId: string, query: string): Promise<string> {
+    return this.#administration.queryNode(nodeId, query);
   }
 
   checkRecords(signal: AbortSignal) {
@@ -280,11 +280,11 @@ export class SwarmNode implements Swarm {
   }
 
   async stopTasks(signal: AbortSignal): Promise<void> {
-    await this.#member.presence.node?.tasks.stopWithHost(signal);
+    await this.#member.runtime.node?.tasks.stopWithHost(signal);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#member.presence.node?.agent.sayReturning(this.#closed.signal);
+    await this.#member.runtime.node?.agent.announceRestart(this.#closed.signal);
     this.#closed.abort(new Error("closed"));
     this.#watching?.[Symbol.dispose]();
     await this.#joining.stop("closed");
@@ -294,12 +294,12 @@ export class SwarmNode implements Swarm {
   }
 
   /** Settles when the first session is registered or the join is refused for good. */
-  #joinInBackground(joiner: Joiner, tries: Tries): Promise<void> {
+  #joinInBackground(joiner: Joiner, tries: JoinAttempts): Promise<void> {
     return this.#joining.start((signal) => runJoin(this.#member, joiner, tries, signal));
   }
 
   /** @throws {EngineError} if this node cannot be asked, with the reason. */
-  #managing(): Managing {
+  #managing(): RunningManager {
     const { managing, isLocked } = this.#own;
     if (managing !== undefined) return managing;
     if (this.#member.record === undefined) throw refusal("noSwarm");

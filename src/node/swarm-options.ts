@@ -2,14 +2,14 @@ import type { Gossip, GossipOptions } from "../gossip/mod.ts";
 import type { HostOptions } from "../swarm/host-options.ts";
 import type { Tunnels, TunnelsStart } from "../underlay/mod.ts";
 import type { NodeResource } from "./agent/description.ts";
-import type { Answerer } from "./questions/answer-questions.ts";
+import type { QueryHandler } from "./queries/serve-queries.ts";
 import type { RouteListener, TaskEngine } from "./tasks/mod.ts";
 
 export interface SwarmOptions extends HostOptions {
   /** The engine that runs services' tasks. Resolves when containers from before a restart are back. */
   readonly engine: () => Promise<TaskEngine>;
   /** Answers managers' questions about this node. */
-  readonly answer?: Answerer;
+  readonly handleQuery?: QueryHandler;
   /** Is told what a manager sends for the HTTP proxies on this node. */
   readonly routeListener?: RouteListener;
   readonly openGossip: (options: GossipOptions) => Promise<Gossip>;

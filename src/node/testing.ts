@@ -30,7 +30,7 @@ export interface TestNode extends AsyncDisposable {
   ingress: SwarmNetwork | undefined;
   unreachable: readonly string[];
   /** The reason why the node cannot encrypt, which it reports from now on. */
-  encryptionFault: string | undefined;
+  encryptionProblem: string | undefined;
   /** Lamport times of the keys for encrypted networks that the node got last. */
   encryptionKeys: readonly bigint[];
   /** How many service tasks the node got. Without an engine they wait. */
@@ -104,7 +104,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
         kernel: {
           links: () => [link("eth0", `${node.address}/24`)],
           routes: () => [],
-          securityFault: () => node.encryptionFault,
+          securityProblem: () => node.encryptionProblem,
           watchAddresses: (_, listener) => moves.listen(listener),
         },
         // These are only the methods that the swarm calls. The network room has its own tests.
@@ -147,7 +147,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
     installed,
     ingress: undefined,
     unreachable: [],
-    encryptionFault: undefined,
+    encryptionProblem: undefined,
     encryptionKeys: [],
     async givenTasks() {
       return (await opened.store.list("swarm-task/")).length;
@@ -216,12 +216,12 @@ export const overlay = (name: string, extra: Partial<NetworkSpec> = {}): Network
 /** Waits for a condition, which it checks every few milliseconds. @throws after a minute, or the given time. */
 export async function eventually<T>(
   what: string,
-  look: () => T | Promise<T>,
+  check: () => T | Promise<T>,
   limitMs = 60_000,
 ): Promise<NonNullable<T>> {
   const end = systemClock.now() + limitMs;
   while (systemClock.now() < end) {
-    const found = await look();
+    const found = await check();
     if (found !== undefined && found !== null && found !== false) return found as NonNullable<T>;
     await systemClock.sleep(10, forever);
   }
@@ -258,7 +258,7 @@ function recordedGossip(joins: string[]): Gossip {
     entries: () => [],
     watch: () => ({ [Symbol.dispose]: nothing }),
     members: () => [],
-    troubles: () => ({ withoutUdp: [], lost: [], withoutTcp: [], unreadable: [], late: { times: 0, worstMs: 0 } }),
+    problems: () => ({ withoutUdp: [], lost: [], withoutTcp: [], unreadable: [], late: { times: 0, worstMs: 0 } }),
     networkPeers: () => [{ name: "self", address: parseIp("127.0.0.1") }],
     leave: async () => {},
     [Symbol.asyncDispose]: async () => {},

@@ -6,9 +6,9 @@
 export { Collection, type RecordCodec, type Stored } from "./collection.ts";
 export { copySqliteStore } from "./copy.ts";
 export { MemoryStore } from "./fake.ts";
+export { engineId, sealKey } from "./identity-files.ts";
 export { KeyRing } from "./key-ring.ts";
 export { meteredStore } from "./metered.ts";
-export { engineId, sealKey } from "./own-files.ts";
 export { aesSeal, type Seal } from "./seal.ts";
 export { openSqliteStore } from "./sqlite.ts";
 export { type Change, type Entry, keyOf, type Store, type StoreEvent } from "./store.ts";

@@ -8,7 +8,7 @@ import type { Entry } from "./store.ts";
 const port = parentPort;
 if (port === null) throw new Error("sqlite-worker.ts runs as a worker thread only");
 const { path } = workerData as { path: string };
-const say = (reply: WorkerReply) => port.postMessage(reply);
+const send = (reply: WorkerReply) => port.postMessage(reply);
 
 /** SQLite's errors SQLITE_FULL, SQLITE_READONLY and SQLITE_IOERR. The last one has details in its higher bits. */
 const fullDisk = 13;
@@ -66,18 +66,18 @@ try {
     if ("scrub" in message) {
       try {
         const failure = scrub() ? {} : { message: "somebody else reads the database" };
-        say({ kind: "scrubbed", scrub: message.scrub, ...failure });
+        send({ kind: "scrubbed", scrub: message.scrub, ...failure });
       } catch (error) {
-        say({ kind: "scrubbed", scrub: message.scrub, message: reasonOf(error) });
+        send({ kind: "scrubbed", scrub: message.scrub, message: reasonOf(error) });
       }
       return;
     }
     try {
       const startMs = performance.now();
       write(message);
-      say({ kind: "written", batch: message.batch, tookMs: performance.now() - startMs });
+      send({ kind: "written", batch: message.batch, tookMs: performance.now() - startMs });
     } catch (error) {
-      say({ kind: "failed", batch: message.batch, message: reasonOf(error) });
+      send({ kind: "failed", batch: message.batch, message: reasonOf(error) });
     }
   });
 
@@ -86,7 +86,7 @@ try {
   scrub();
   const rows = db.prepare("SELECT key, value, revision FROM entries").all() as unknown as Entry[];
   const meta = db.prepare("SELECT number FROM meta WHERE name = 'revision'").get() as { number: number } | undefined;
-  say({ kind: "ready", entries: rows, revision: meta?.number ?? 0 });
+  send({ kind: "ready", entries: rows, revision: meta?.number ?? 0 });
 } catch (error) {
-  say({ kind: "failed-to-open", message: reasonOf(error) });
+  send({ kind: "failed-to-open", message: reasonOf(error) });
 }

@@ -181,7 +181,7 @@ class SqliteStore implements Store, AsyncDisposable {
     for (const pending of done) {
       const events = pending.changes.map((change) => this.#show(change, pending.revision));
       pending.resolve(pending.revision);
-      this.#tell(events);
+      this.#notify(events);
     }
   }
 
@@ -202,7 +202,7 @@ class SqliteStore implements Store, AsyncDisposable {
     return { kind: "put", entry };
   }
 
-  #tell(events: readonly StoreEvent[]): void {
+  #notify(events: readonly StoreEvent[]): void {
     for (const { prefix, listener } of [...this.#watchers]) {
       const mine = events.filter((event) => keyOf(event).startsWith(prefix));
       if (mine.length > 0) listener(mine);

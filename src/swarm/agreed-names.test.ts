@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as headers from "./headers.ts";
-import { encryptionFaultLabel, encryptionLabel } from "./state/encryption.ts";
+import { encryptionLabel, encryptionProblemLabel } from "./state/encryption.ts";
 import { fullDiskLabel } from "./state/full-disk.ts";
-import { etcdHeader, managerFaultHeader } from "./state/manager-ability.ts";
-import { obstacleGone } from "./state/tasks.ts";
+import { etcdHeader, managerProblemHeader } from "./state/manager-support.ts";
+import { unblockedMessage } from "./state/tasks.ts";
 import { trustLabel } from "./state/trust.ts";
 
 test("what hosts of other releases look for keeps its name", () => {
   const names = ["weft-advertised", "weft-agent", "weft-leaving", "weft-returning", "weft-routes", "weft-shared"];
   assert.deepEqual(Object.values(headers).toSorted(), names);
-  assert.deepEqual([etcdHeader, managerFaultHeader], ["weft-etcd", "weft-manager-fault"]);
-  assert.deepEqual([encryptionLabel, encryptionFaultLabel], ["weft.encryption", "weft.encryption.fault"]);
+  assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
+  assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);
   assert.deepEqual(fullDiskLabel, { name: "weft.disk", value: "full" });
   assert.deepEqual(trustLabel, { name: "weft.trusted", value: "true" });
-  assert.equal(obstacleGone, "what prevented the start is gone");
+  assert.equal(unblockedMessage, "what prevented the start is gone");
 });

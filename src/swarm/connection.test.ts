@@ -9,7 +9,7 @@ import { CA } from "../wire/gen/swarm_ca_pb.ts";
 import { createAuthority, crossSign, signNodeCertificate } from "./ca/authority.ts";
 import { type Authority, caServerName, managerServerName, type Role } from "./ca/model.ts";
 import { createCertificateRequest } from "./ca/request.ts";
-import { isForeignCertificate } from "./ca/tls-faults.ts";
+import { isForeignCertificate } from "./ca/tls-errors.ts";
 import { certificatePem, importSigningKey, x509 } from "./ca/x509.ts";
 import { dialManager, type Trust } from "./connection.ts";
 

@@ -56,10 +56,10 @@ export function dialManager(address: string, trust: Trust): ManagerConnection {
 function tlsOptions(trust: Trust): SecureClientSessionOptions {
   return {
     createConnection: ({ hostname, port }) => {
-      const place = { host: hostname, port: port || "443", protocol: "h2" };
-      if (trust.kind === "root") return connectToManager(place, trust);
+      const target = { host: hostname, port: port || "443", protocol: "h2" };
+      if (trust.kind === "root") return connectToManager(target, trust);
       // A load balancer in front of the managers may choose by the name.
-      return connectTls(place, !hostname.startsWith("[") && isIP(hostname) === 0 ? { servername: hostname } : {});
+      return connectTls(target, !hostname.startsWith("[") && isIP(hostname) === 0 ? { servername: hostname } : {});
     },
   };
 }
@@ -77,10 +77,10 @@ function connectTls({ host, port, protocol }: Destination, options: ConnectionOp
 }
 
 /** Opens a socket to a manager. It only emits `secureConnect` when the other side has proved that it is one. */
-export function connectToManager(place: Destination, trust: Extract<Trust, { kind: "root" }>): TLSSocket {
+export function connectToManager(target: Destination, trust: Extract<Trust, { kind: "root" }>): TLSSocket {
   const { own, serverName } = trust;
   const credentials = own === undefined ? {} : { key: own.keyPem.reveal(), cert: Buffer.from(own.chainPem) };
-  const socket = connectTls(place, { servername: serverName, ...credentials });
+  const socket = connectTls(target, { servername: serverName, ...credentials });
   endWhenSilent(socket, silenceLimits);
   onlyWhenVerified(socket, () => verifyManager(socket, trust));
   return socket;

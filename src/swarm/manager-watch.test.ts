@@ -50,7 +50,7 @@ describe("the watch over managers' hosts", () => {
   it("asks nobody while heartbeats come", async () => {
     const { watch, advance, state, log } = watched();
     for (let beat = 0; beat < 20; beat++) {
-      watch.heard(host, 500);
+      watch.markAlive(host, 500);
       await advance(500);
     }
     assert.equal(state.probes, 0);
@@ -59,7 +59,7 @@ describe("the watch over managers' hosts", () => {
 
   it("notices within two seconds that a host has no power, and that it has it again", async () => {
     const { watch, advance, state, log } = watched();
-    watch.heard(host, 500);
+    watch.markAlive(host, 500);
     state.answers = false;
     await advance(5000);
     assert.deepEqual(log, ["gone 1900"]);
@@ -73,7 +73,7 @@ describe("the watch over managers' hosts", () => {
 
   it("takes a process that ended for no host that is gone", async () => {
     const { watch, advance, state, log } = watched();
-    watch.heard(host, 500);
+    watch.markAlive(host, 500);
     await advance(10_000);
     assert.deepEqual(log, []);
     assert.ok(state.probes >= 9 && state.probes <= 11, String(state.probes));
@@ -81,7 +81,7 @@ describe("the watch over managers' hosts", () => {
 
   it("forgives one probe that is lost", async () => {
     const { watch, advance, state, log } = watched();
-    watch.heard(host, 500);
+    watch.markAlive(host, 500);
     state.answers = false;
     await advance(900);
     state.answers = true;
@@ -91,7 +91,7 @@ describe("the watch over managers' hosts", () => {
 
   it("tells of one that is a manager no more as of one that is back", async () => {
     const { watch, advance, state, log, timers } = watched();
-    watch.heard(host, 500);
+    watch.markAlive(host, 500);
     state.answers = false;
     await advance(3000);
     watch.retain(new Set(["192.0.2.2"]));
@@ -102,13 +102,13 @@ describe("the watch over managers' hosts", () => {
 
   it("stops when it is closed, also in the middle of a probe", async () => {
     const { watch, state, timers, log } = watched();
-    watch.heard(host, 500);
+    watch.markAlive(host, 500);
     state.answers = false;
     for (const timer of timers) timer.run();
     watch[Symbol.dispose]();
     await nextTurn();
     assert.deepEqual(log, []);
-    watch.heard(host, 500);
+    watch.markAlive(host, 500);
     assert.equal(watch.gone.length, 0);
   });
 });

@@ -4,7 +4,7 @@ import type { Clock } from "../base/clock.ts";
 const silentPeriods = 1.8;
 /** How many probes in a row must fail. One may be lost or time out while we are busy. */
 const fewestMisses = 2;
-const askAgainMs = 1000;
+const probeIntervalMs = 1000;
 
 export interface ManagerWatchOptions {
   readonly clock: Clock;
@@ -42,12 +42,12 @@ export class ManagerWatch implements Disposable {
   }
 
   /** Notes that a manager's host was heard. @param periodMs the time until its next heartbeat. */
-  heard(host: string, periodMs: number): void {
+  markAlive(host: string, periodMs: number): void {
     if (this.#closed.signal.aborted) return;
     const watched = this.#hosts.get(host) ?? { misses: 0, isGone: false, timer: undefined };
     this.#hosts.set(host, watched);
     this.#answered(host, watched);
-    this.#askLater(host, watched, silentPeriods * periodMs);
+    this.#scheduleProbe(host, watched, silentPeriods * periodMs);
   }
 
   /** Watches only these hosts from now on. The others have no managers any more. */
@@ -66,7 +66,7 @@ export class ManagerWatch implements Disposable {
     this.#hosts.clear();
   }
 
-  #askLater(host: string, watched: Watched, delayMs: number): void {
+  #scheduleProbe(host: string, watched: Watched, delayMs: number): void {
     watched.timer?.[Symbol.dispose]();
     const timer = this.#options.clock.after(delayMs, () => {
       // Errors need no handling here, because probes never reject.
@@ -75,7 +75,7 @@ export class ManagerWatch implements Disposable {
         if (watched.timer !== timer || this.#hosts.get(host) !== watched) return;
         if (answers) this.#answered(host, watched);
         else this.#missed(host, watched);
-        this.#askLater(host, watched, answers || watched.isGone ? askAgainMs : 0);
+        this.#scheduleProbe(host, watched, answers || watched.isGone ? probeIntervalMs : 0);
       });
     });
     watched.timer = timer;

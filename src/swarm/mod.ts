@@ -4,7 +4,7 @@
  */
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
 export { probeHost } from "./host-probe.ts";
-export { labelsInVain } from "./service-labels.ts";
+export { labelWarnings } from "./service-labels.ts";
 export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { connectNodeAdapter, createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
 import { Managers } from "../wire/gen/managers_pb.ts";
-import { fromLeader, fromRpc, isReset, isUnheard, unheard } from "./rpc-errors.ts";
+import { fromLeader, fromRpc, isNotProcessed, isReset, notProcessed } from "./rpc-errors.ts";
 
 /** Calls a server whose answer is an error. @returns the error, as the caller gets it. */
 async function callTo(answer: Parameters<typeof createServer>[1]): Promise<unknown> {
@@ -29,23 +29,23 @@ const refusing = (error: unknown) => {
 };
 
 test("managers tell each other that nobody has heard a request, also over a third one", async () => {
-  const error = await callTo(refusing(unheard("not me")));
-  assert.ok(isUnheard(error));
-  assert.ok(isUnheard(fromRpc(error)), "users' errors keep it");
-  assert.ok(isUnheard(await callTo(refusing(error))));
+  const error = await callTo(refusing(notProcessed("not me")));
+  assert.ok(isNotProcessed(error));
+  assert.ok(isNotProcessed(fromRpc(error)), "users' errors keep it");
+  assert.ok(isNotProcessed(await callTo(refusing(error))));
 });
 
 test("the texts of earlier releases' managers are understood", () => {
   const texts = ["this manager does not lead the swarm", "connect ECONNREFUSED 10.0.0.2:2377"];
-  for (const text of texts) assert.ok(isUnheard(new ConnectError(text, Code.Unavailable)));
-  assert.ok(!isUnheard(new ConnectError("the swarm has no leader at the moment", Code.Unavailable)));
-  assert.ok(!isUnheard(new ConnectError(texts[0] ?? "", Code.NotFound)));
+  for (const text of texts) assert.ok(isNotProcessed(new ConnectError(text, Code.Unavailable)));
+  assert.ok(!isNotProcessed(new ConnectError("the swarm has no leader at the moment", Code.Unavailable)));
+  assert.ok(!isNotProcessed(new ConnectError(texts[0] ?? "", Code.NotFound)));
 });
 
 test("a call whose connection ends may have been heard", async () => {
   const error = await callTo((_request, { stream }) => stream.close(2));
   assert.ok(isReset(error));
-  assert.ok(!isUnheard(error));
+  assert.ok(!isNotProcessed(error));
 });
 
 test("a leader that cannot be reached has not heard a call, but etcd's silence says nothing", () => {
@@ -53,8 +53,8 @@ test("a leader that cannot be reached has not heard a call, but etcd's silence s
     const cause = Object.assign(new Error(text), { syscall: "connect" });
     return new ConnectError(text, Code.Unavailable, undefined, undefined, cause);
   };
-  assert.ok(isUnheard(fromLeader(refused("connect EHOSTUNREACH 10.0.0.2:2377"))));
+  assert.ok(isNotProcessed(fromLeader(refused("connect EHOSTUNREACH 10.0.0.2:2377"))));
   const ofStore = refused("connect ECONNREFUSED /run/etcd.sock");
-  assert.ok(!isUnheard(ofStore));
-  assert.ok(!isUnheard(new ConnectError("no leader", Code.Unknown, undefined, undefined, ofStore)));
+  assert.ok(!isNotProcessed(ofStore));
+  assert.ok(!isNotProcessed(new ConnectError("no leader", Code.Unknown, undefined, undefined, ofStore)));
 });

@@ -36,14 +36,14 @@ export function isReset(error: unknown): error is ConnectError {
 }
 
 /** An error that tells its receiver that nothing has been done, and that the next leader can be asked. */
-export function unheard(text: string, cause?: unknown): ConnectError {
+export function notProcessed(text: string, cause?: unknown): ConnectError {
   return new ConnectError(text, Code.Unavailable, undefined, [{ desc: UnheardSchema, value: {} }], cause);
 }
 
 /** Whether a request has reached nobody who could do it, so that nothing has been done. */
-export function isUnheard(error: unknown): boolean {
-  const told = error instanceof EngineError ? error.cause : error;
-  return told instanceof ConnectError && (told.findDetails(UnheardSchema).length > 0 || isUnheardByText(told));
+export function isNotProcessed(error: unknown): boolean {
+  const cause = error instanceof EngineError ? error.cause : error;
+  return cause instanceof ConnectError && (cause.findDetails(UnheardSchema).length > 0 || isUnheardByText(cause));
 }
 
 /** Managers of earlier releases say it by their text only. No other place reads the text of a manager's error. */
@@ -55,7 +55,7 @@ function isUnheardByText({ code, rawMessage }: ConnectError): boolean {
 export function fromLeader(error: unknown): unknown {
   if (!(error instanceof ConnectError)) return error;
   const isUnconnected = (error.cause as NodeJS.ErrnoException | undefined)?.syscall === "connect";
-  return isUnconnected ? unheard(error.rawMessage, error) : error;
+  return isUnconnected ? notProcessed(error.rawMessage, error) : error;
 }
 
 export async function translatingRpc<T>(act: () => Promise<T> | T): Promise<T> {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { labelsInVain, serviceLabels } from "./service-labels.ts";
+import { labelWarnings, serviceLabels } from "./service-labels.ts";
 
 test("misspelt labels and values are named with the right ones, others are left alone", () => {
   assert.deepEqual(
-    labelsInVain({ "weft.drain-timout": "30s", "weft.start_afterr": "db", [serviceLabels.affinity]: "nodes" }),
+    labelWarnings({ "weft.drain-timout": "30s", "weft.start_afterr": "db", [serviceLabels.affinity]: "nodes" }),
     [
       "label weft.drain-timout has no effect: did you mean weft.drain-timeout?",
       "label weft.start_afterr has no effect: did you mean weft.start-after?",
@@ -17,5 +17,5 @@ test("misspelt labels and values are named with the right ones, others are left 
     "weft.http.sticky": "cookie",
     team: "x",
   };
-  assert.deepEqual(labelsInVain({ ...right, "weft.color-of-the-team": "red", "com.example.weft": "" }), []);
+  assert.deepEqual(labelWarnings({ ...right, "weft.color-of-the-team": "red", "com.example.weft": "" }), []);
 });

@@ -35,7 +35,7 @@ const names: readonly string[] = Object.values(serviceLabels);
 type Labels = Readonly<Record<string, string>>;
 
 /** One warning for each misspelt name or value. Such labels are accepted, because Docker accepts any. */
-export function labelsInVain(labels: Labels): string[] {
+export function labelWarnings(labels: Labels): string[] {
   return Object.entries(labels).flatMap(([label, text]) => {
     const known = values[label];
     if (known !== undefined && !known.includes(text)) {

@@ -44,7 +44,7 @@ export interface Swarm extends AsyncDisposable {
    * @throws {EngineError} `unsupported` for nodes that are not Weft's or have no session, `unavailable` without an
    * answer in time, or the node's own error.
    */
-  askNode(nodeId: string, question: string): Promise<string>;
+  queryNode(nodeId: string, query: string): Promise<string>;
   /**
    * Must pass before users see the swarm's records. A manager that has known no leader since its start may have old
    * ones.
@@ -268,11 +268,11 @@ export interface TrafficRow {
   readonly network: string;
   readonly received: number;
   readonly sent: number;
-  readonly talks?: readonly Talk[];
+  readonly talks?: readonly TrafficFlow[];
 }
 
 /** The TCP traffic between an owner's containers and one address. */
-export interface Talk {
+export interface TrafficFlow {
   /** The address as the containers see it. For a service it is often its virtual IP. */
   readonly peer: string;
   /** The port of the side that serves. */

@@ -108,7 +108,7 @@ function tableBody(state: HostState): string {
   const isProbe = `@th,64,32 0x${probeMagic.toString(16)}`;
   const probes = [...probePorts].map(([family, local]) => ({ local, inFamily: `meta nfproto ipv${family}` }));
   const toFallback = (protocol: string) => `fib daddr type local ${protocol} dport ${fallbackPort}`;
-  const leastMss = Math.min(largestMtu, ...peers.map(({ mtuBytes }) => mtuBytes)) - vxlanBytes - 40;
+  const minMss = Math.min(largestMtu, ...peers.map(({ mtuBytes }) => mtuBytes)) - vxlanBytes - 40;
   const chains = {
     // Probes share WireGuard's port on the wire, so that they open routers for it. They get their own port after the
     // host's firewall has seen them.
@@ -141,7 +141,7 @@ function tableBody(state: HostState): string {
     ),
     "passing { type filter hook forward priority filter - 15": [
       // Clients of the routing mesh may be behind firewalls that drop ICMP, so they are told the size at the start.
-      `iifname "${gatewayBridgeName}" ct status dnat tcp flags & (syn | ack) == syn | ack tcp option maxseg size set ${leastMss}`,
+      `iifname "${gatewayBridgeName}" ct status dnat tcp flags & (syn | ack) == syn | ack tcp option maxseg size set ${minMss}`,
       `iifname != ${device} accept`,
       ...when(
         own.relay !== 0,

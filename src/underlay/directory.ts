@@ -33,17 +33,17 @@ export interface Member {
 }
 
 /** Undefined if the swarm has no tunnels. */
-export function decodeDirectory(told: UnderlayDirectory): Directory | undefined {
-  const { settings, members, hasPlainNodes, dataPathPort } = told;
+export function decodeDirectory(message: UnderlayDirectory): Directory | undefined {
+  const { settings, members, hasPlainNodes, dataPathPort } = message;
   if (settings === undefined) return undefined;
   const subnet = parseCidr(settings.subnet);
   const usable = (texts: readonly string[]) =>
     [...new Set(texts)].flatMap((text) => tryParseIp(text) ?? []).filter((address) => isHostAddress(address, subnet));
   return {
     ...{ subnet, port: settings.port, fallbackPort: settings.fallbackPort, dataPathPort, hasPlainNodes },
-    members: members.flatMap(({ nodeId, name, isDown, managerAddress, place }) => {
-      if (place === undefined) return [];
-      const { publicKey, number, relay, addresses, endpoints, seenAt } = place;
+    members: members.flatMap(({ nodeId, name, isDown, managerAddress, place: assignment }) => {
+      if (assignment === undefined) return [];
+      const { publicKey, number, relay, addresses, endpoints, seenAt } = assignment;
       return {
         ...{ nodeId, name, number, relay, isDown, managerAddress },
         key: Buffer.from(publicKey).toString("hex"),

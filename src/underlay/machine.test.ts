@@ -51,7 +51,7 @@ class World {
     });
     const directory: Directory = { subnet, port, fallbackPort: 0, dataPathPort: 4789, hasPlainNodes: false, members };
     this.hosts = members.map((own, at) => {
-      const around = { directory, own, endpoints: own.endpoints.slice(0, 1), doors: [] };
+      const around = { directory, own, endpoints: own.endpoints.slice(0, 1), joinAddresses: [] };
       const machine = new UnderlayMachine({ privateKey: keys[at] ?? assert.fail(), run: random.bytes(8) }, around, 0);
       return { member: own, machine, device: [], removals: 0 };
     });
@@ -90,8 +90,8 @@ class World {
   #send(from: Host, datagram: Datagram): void {
     this.sent.push(datagram);
     const way = datagram.hops === undefined ? this.#wayOf(from, datagram.to, datagram.bytes.length) : undefined;
-    const answer = way?.to.machine.receive(datagram.bytes, way.source, this.now).answer;
-    if (way !== undefined && answer !== undefined) this.#send(way.to, answer);
+    const response = way?.to.machine.receive(datagram.bytes, way.source, this.now).response;
+    if (way !== undefined && response !== undefined) this.#send(way.to, response);
   }
 
   #wayOf({ member: from }: Host, { address }: HostPort, bytes: number): { to: Host; source: HostPort } | undefined {
@@ -169,7 +169,7 @@ test("probes that are changed, or sent back to their sender, get no answer", () 
   const { bytes } = world.sent.find(({ to }) => to.address === "203.0.113.2") ?? assert.fail();
   const from = { address: parseIp("192.0.2.9"), port };
   const answers = (number: number, datagram: Uint8Array) =>
-    world.host(number).machine.receive(datagram, from, world.now).answer;
+    world.host(number).machine.receive(datagram, from, world.now).response;
   assert.notEqual(answers(2, bytes), undefined);
   for (const number of [1, 3]) assert.equal(answers(number, bytes), undefined);
   for (const at of bytes.keys()) assert.equal(answers(2, bytes.with(at, (bytes[at] ?? 0) ^ 1)), undefined);

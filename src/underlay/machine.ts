@@ -9,7 +9,7 @@ import type { Directory, Member } from "./directory.ts";
 import { probeKey } from "./keys.ts";
 import { type Path, textOf } from "./path.ts";
 import { relayedMtu, usualMtu, wireGuardBytes } from "./path-mtu.ts";
-import { type Ask, PeerPaths } from "./peer-paths.ts";
+import { PeerPaths, type ProbeRequest } from "./peer-paths.ts";
 import { decodeProbe, encodeProbe } from "./probe-codec.ts";
 import { Session } from "./session.ts";
 
@@ -20,13 +20,13 @@ export interface Datagram {
 }
 
 /** This host's own place in the swarm and in the network. */
-export interface Surroundings {
+export interface LocalHost {
   readonly directory: Directory;
   readonly own: Member;
   /** The addresses of this host's interfaces. */
   readonly endpoints: readonly IpAddress[];
   /** Further addresses at which a manager may be, such as the one that was given to `docker swarm join`. */
-  readonly doors: readonly IpAddress[];
+  readonly joinAddresses: readonly IpAddress[];
 }
 
 export interface Peer {
@@ -48,8 +48,8 @@ const keepaliveS = 25;
 const busyMs = 10_000;
 const handshakeBytes = 200;
 /** This gets a datagram through our own router, and no further. */
-const knockHops = 2;
-const maxAnswerMs = 10_000;
+const natProbeTtl = 2;
+const maxResponseMs = 10_000;
 const maxEndpoints = 16;
 
 /** Keeps a path to each other member, and says what the device and the routes must be. Pure. */
@@ -57,7 +57,7 @@ export class UnderlayMachine {
   readonly #privateKey: Secret<Uint8Array>;
   /** Tells this process's probes from recorded ones of an earlier process, whose clock was another. */
   readonly #run: Buffer;
-  #around: Surroundings;
+  #around: LocalHost;
   /** The peers, by their numbers. */
   #peers = new Map<number, Peer>();
   /** The relays that can be used, by their blocks. */
@@ -65,7 +65,7 @@ export class UnderlayMachine {
 
   constructor(
     own: { readonly privateKey: Secret<Uint8Array>; readonly run: Uint8Array },
-    around: Surroundings,
+    around: LocalHost,
     now: Instant,
   ) {
     this.#privateKey = own.privateKey;
@@ -82,7 +82,7 @@ export class UnderlayMachine {
     return [...this.#relays.values()].map(({ member }) => member);
   }
 
-  update(around: Surroundings, now: Instant): void {
+  update(around: LocalHost, now: Instant): void {
     const hasMoved = around.endpoints.join() !== this.#around.endpoints.join();
     this.#around = around;
     const { directory, own } = around;
@@ -108,16 +108,16 @@ export class UnderlayMachine {
       if ((state?.sentBytes ?? 0) - (peer.found?.sentBytes ?? 0) > handshakeBytes) peer.busyAt = now;
       peer.found = state;
       const relays = [...this.#relays.keys()].filter((relay) => relay !== member.relay);
-      const ways = relays.map((relay) => ({
+      const relayPaths = relays.map((relay) => ({
         relay,
         to: { address: tunnelAddress(subnet, member.number, relay), port },
       }));
-      paths.setRelays(ways, now);
-      const elsewhere = paths.follow(state?.endpoint, this.#isWay(peer, state?.endpoint), now);
+      paths.setRelays(relayPaths, now);
+      const elsewhere = paths.follow(state?.endpoint, this.#isUsableEndpoint(peer, state?.endpoint), now);
       const before = paths.current;
       // A peer that has answered starts a handshake, which the device must be able to take.
-      const asks = state === undefined ? [] : paths.tick(now, now - peer.busyAt < busyMs);
-      datagrams.push(...asks.map((ask) => this.#encodeAsk(peer, ask, now)));
+      const probes = state === undefined ? [] : paths.tick(now, now - peer.busyAt < busyMs);
+      datagrams.push(...probes.map((request) => this.#encodeRequest(peer, request, now)));
       session.tick(state, paths.isAlive, time);
       const endpoint = paths.current !== before || state?.endpoint === undefined ? paths.current?.to : elsewhere;
       // A relay forwards nothing to a peer that it reaches through another relay, which might send it back.
@@ -131,23 +131,31 @@ export class UnderlayMachine {
   }
 
   /** Takes a datagram from anybody. `isNews` asks for a tick at once. */
-  receive(bytes: Uint8Array, from: HostPort, now: Instant): { readonly answer?: Datagram; readonly isNews: boolean } {
+  receive(
+    bytes: Uint8Array,
+    from: HostPort,
+    now: Instant,
+  ): { readonly response?: Datagram; readonly hasChanged: boolean } {
     const decoded = decodeProbe(bytes, (sender) => this.#peers.get(sender)?.probeKey);
     const peer = this.#peers.get(decoded?.sender ?? 0);
-    if (decoded === undefined || peer?.found === undefined || !this.#isWay(peer, from)) return { isNews: false };
+    if (decoded === undefined || peer?.found === undefined || !this.#isUsableEndpoint(peer, from))
+      return { hasChanged: false };
     const { probe } = decoded;
-    const isNews = probe.seen === "" ? peer.paths.heardFrom(from, now) : this.#answered(peer, probe, from, now);
+    const hasChanged = probe.seen === "" ? peer.paths.receivedFrom(from, now) : this.#answered(peer, probe, from, now);
     const path = peer.paths.find(from);
-    if (path?.kind === "relayed") this.#heardByRelay(peer, path, probe, now);
-    if (probe.seen !== "") return { isNews };
+    if (path?.kind === "relayed") this.#receivedByRelay(peer, path, probe, now);
+    if (probe.seen !== "") return { hasChanged };
     const { run, sentMs, to, mtu } = probe;
-    const answer = { run, sentMs, to, mtu, seen: textOf(from), ...this.#forRelay(path) };
-    return { isNews: isNews || probe.isCall, answer: { to: from, bytes: encodeProbe(answer, this.#signing(peer)) } };
+    const response = { run, sentMs, to, mtu, seen: textOf(from), ...this.#forRelay(path) };
+    return {
+      hasChanged: hasChanged || probe.isCall,
+      response: { to: from, bytes: encodeProbe(response, this.#signing(peer)) },
+    };
   }
 
   /** Called when a TCP connection to a node carries what is sent to this place on the loopback interface. */
-  streamOpened(nodeId: string, place: HostPort, now: Instant): void {
-    this.peers.find(({ member }) => member.nodeId === nodeId)?.paths.heardFrom(place, now);
+  streamOpened(nodeId: string, endpoint: HostPort, now: Instant): void {
+    this.peers.find(({ member }) => member.nodeId === nodeId)?.paths.receivedFrom(endpoint, now);
   }
 
   /** Whether ticks must come soon. Otherwise two a second are enough. */
@@ -168,7 +176,7 @@ export class UnderlayMachine {
   }
 
   #peerFor(member: Member, now: Instant): Peer {
-    const { directory, own, doors } = this.#around;
+    const { directory, own, joinAddresses } = this.#around;
     const known = this.#peers.get(member.number);
     const peer: Peer =
       known?.member.key === member.key
@@ -183,7 +191,7 @@ export class UnderlayMachine {
     peer.member = member;
     peer.allowed = allowedOf(member, own, directory.subnet);
     const named = member.endpoints.filter((address) => this.#isWorthTrying(address));
-    const addresses = [...new Set([...named, ...(member.managerAddress === "" ? [] : doors)])];
+    const addresses = [...new Set([...named, ...(member.managerAddress === "" ? [] : joinAddresses)])];
     const at = (port: number) => addresses.map((address) => ({ address, port }));
     peer.paths.list(
       at(directory.port),
@@ -200,11 +208,12 @@ export class UnderlayMachine {
   }
 
   /** Whether packets may take this way. Inside the tunnels only a usable relay is one. */
-  #isWay({ paths }: Peer, place: HostPort | undefined): boolean {
-    if (place === undefined) return false;
+  #isUsableEndpoint({ paths }: Peer, endpoint: HostPort | undefined): boolean {
+    if (endpoint === undefined) return false;
     const { subnet } = this.#around.directory;
-    if (!contains(subnet, place.address)) return isLoopback(place.address) || isHostAddress(place.address, subnet);
-    return this.#relays.has(paths.find(place)?.relay ?? 0);
+    if (!contains(subnet, endpoint.address))
+      return isLoopback(endpoint.address) || isHostAddress(endpoint.address, subnet);
+    return this.#relays.has(paths.find(endpoint)?.relay ?? 0);
   }
 
   /** Relays are not reached through relays, so that no path leads through itself. */
@@ -217,10 +226,10 @@ export class UnderlayMachine {
 
   #answered(peer: Peer, probe: UnderlayProbe, from: HostPort, now: Instant): boolean {
     const { paths } = peer;
-    if (!this.#run.equals(probe.run) || !(probe.sentMs <= now && now - probe.sentMs < maxAnswerMs)) return false;
+    if (!this.#run.equals(probe.run) || !(probe.sentMs <= now && now - probe.sentMs < maxResponseMs)) return false;
     const path = paths.find(from);
     // A host with several addresses answers from the one that it prefers.
-    if (path?.text !== probe.to) return paths.heardFrom(from, now);
+    if (path?.text !== probe.to) return paths.receivedFrom(from, now);
     const before = { isSound: path.isSound, isAlive: path.isAlive, mtuBytes: path.mtu.bytes };
     path.answered(probe.sentMs, now);
     if (probe.mtu !== 0) path.mtu.answered(probe.mtu, now);
@@ -230,18 +239,18 @@ export class UnderlayMachine {
     return !before.isSound || path !== paths.current || path.mtu.bytes !== before.mtuBytes;
   }
 
-  #heardByRelay({ paths }: Peer, path: Path, probe: UnderlayProbe, now: Instant): void {
+  #receivedByRelay({ paths }: Peer, path: Path, probe: UnderlayProbe, now: Instant): void {
     const endpoints = probe.endpoints.slice(0, maxEndpoints).flatMap((text) => tryParseHostPort(text) ?? []);
-    paths.tell(endpoints.filter(({ address }) => this.#isWorthTrying(address)));
+    paths.setEndpoints(endpoints.filter(({ address }) => this.#isWorthTrying(address)));
     path.legMtu = probe.legMtu;
     if (probe.isCall) paths.called(now);
   }
 
-  #encodeAsk(peer: Peer, { path, as }: Ask, now: Instant): Datagram {
+  #encodeRequest(peer: Peer, { path, as }: ProbeRequest, now: Instant): Datagram {
     const mtu = typeof as === "number" ? as : 0;
     const probe = { run: this.#run, sentMs: now, to: path.text, mtu, isCall: as === "call", ...this.#forRelay(path) };
     const bytes = encodeProbe(probe, { ...this.#signing(peer), bytes: mtu + wireGuardBytes });
-    return { bytes, to: path.to, ...(as === "knock" && { hops: knockHops }) };
+    return { bytes, to: path.to, ...(as === "knock" && { hops: natProbeTtl }) };
   }
 
   #signing({ probeKey: key }: Peer) {

@@ -47,7 +47,7 @@ export class PathMtu {
   /** The sizes to ask for. Only call it while the path answers small probes. */
   tick(
     now: Instant,
-    { patienceMs, isBusy }: { readonly patienceMs: number; readonly isBusy: boolean },
+    { timeoutMs, isBusy }: { readonly timeoutMs: number; readonly isBusy: boolean },
   ): readonly number[] {
     const round = this.#round;
     if (round === undefined) {
@@ -55,7 +55,7 @@ export class PathMtu {
       const isDue = now - this.#checkedAt >= checkEveryMs[isBusy ? "busy" : "idle"];
       return isDue ? this.#begin([this.bytes], now) : [];
     }
-    if (now - round.sentAt < patienceMs) return [];
+    if (now - round.sentAt < timeoutMs) return [];
     if (round.tries < tries) {
       round.tries += 1;
       round.sentAt = now;
@@ -85,9 +85,9 @@ export class PathMtu {
     this.#searchedAt = Number.NEGATIVE_INFINITY;
   }
 
-  #begin(asked: readonly number[], now: Instant): readonly number[] {
-    this.#round = { sizes: asked, best: 0, tries: 1, sentAt: now };
-    return asked;
+  #begin(sizes: readonly number[], now: Instant): readonly number[] {
+    this.#round = { sizes, best: 0, tries: 1, sentAt: now };
+    return sizes;
   }
 
   #end(now: Instant): void {

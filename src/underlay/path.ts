@@ -6,7 +6,7 @@ import { PathMtu } from "./path-mtu.ts";
 const kinds = ["direct", "fallback", "tcp", "relayed"] as const;
 export type PathKind = (typeof kinds)[number];
 
-const leastPatienceMs = 500;
+const minTimeoutMs = 500;
 /** A path is dead after so many probes in a row without an answer. */
 const missesOfDead = 3;
 const freshMs = 2000;
@@ -21,7 +21,7 @@ export class Path {
   /** The block of the relay on the way; 0 if there is none. */
   readonly relay: number;
   readonly mtu = new PathMtu();
-  askedAt: Instant = Number.NEGATIVE_INFINITY;
+  probedAt: Instant = Number.NEGATIVE_INFINITY;
   answeredAt: Instant | undefined;
   roundTripMs = 0;
   misses = 0;
@@ -41,8 +41,8 @@ export class Path {
     return kinds.indexOf(this.kind);
   }
 
-  get patienceMs(): number {
-    return Math.max(leastPatienceMs, 2 * this.roundTripMs);
+  get timeoutMs(): number {
+    return Math.max(minTimeoutMs, 2 * this.roundTripMs);
   }
 
   get isAlive(): boolean {
@@ -63,8 +63,8 @@ export class Path {
     return this.isSound && now - (this.answeredAt ?? 0) < freshMs;
   }
 
-  asked(now: Instant): void {
-    this.askedAt = now;
+  markProbed(now: Instant): void {
+    this.probedAt = now;
     this.#waitingSince ??= now;
   }
 
@@ -80,7 +80,7 @@ export class Path {
   }
 
   tick(now: Instant): void {
-    if (this.#waitingSince === undefined || now - this.#waitingSince < this.patienceMs) return;
+    if (this.#waitingSince === undefined || now - this.#waitingSince < this.timeoutMs) return;
     this.#waitingSince = undefined;
     this.misses += 1;
     this.mtu.interrupt();

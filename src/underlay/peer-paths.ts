@@ -11,13 +11,13 @@ import { Path, textOf } from "./path.ts";
 // While the path is not direct, both nodes try each other's endpoints at the same moment, in bursts. That opens
 // routers on both sides. Traffic only moves to a path that has answered, so nothing gets lost by moving.
 
-export interface Ask {
+export interface ProbeRequest {
   readonly path: Path;
   /** `knock` goes no further than our own router. `call` asks the peer for a burst. A number is an MTU to test. */
   readonly as: "probe" | "knock" | "call" | number;
 }
 
-export interface RelayWay {
+export interface RelayPath {
   readonly to: HostPort;
   readonly relay: number;
 }
@@ -43,7 +43,7 @@ const maxLearnt = 6;
 export class PeerPaths {
   #current: Path | undefined;
   #listed: readonly Path[] = [];
-  #told: readonly Path[] = [];
+  #advertised: readonly Path[] = [];
   #learnt: readonly Path[] = [];
   #relayed: readonly Path[] = [];
   /** Paths to probe at the next tick. */
@@ -63,7 +63,7 @@ export class PeerPaths {
 
   /** The endpoints that are tried for a direct path. */
   get tried(): readonly Path[] {
-    return [...new Set([...this.#listed, ...this.#told])];
+    return [...new Set([...this.#listed, ...this.#advertised])];
   }
 
   troubledForMs(now: Instant): number {
@@ -72,8 +72,8 @@ export class PeerPaths {
 
   /** Whether something is going on for which ticks must come soon. */
   isEager(now: Instant): boolean {
-    const isNewTrouble = this.#troubledSince !== undefined && this.troubledForMs(now) < troubledEvery[0].untilMs;
-    return isNewTrouble || this.#burst.step < burstStepsMs.length || this.#current?.mtu.isMeasuring === true;
+    const isNewFailure = this.#troubledSince !== undefined && this.troubledForMs(now) < troubledEvery[0].untilMs;
+    return isNewFailure || this.#burst.step < burstStepsMs.length || this.#current?.mtu.isMeasuring === true;
   }
 
   /** Sets the endpoints that the managers have named. */
@@ -83,13 +83,13 @@ export class PeerPaths {
   }
 
   /** Sets the endpoints that the peer itself has named, as relays see them. */
-  tell(endpoints: readonly HostPort[]): void {
-    this.#told = endpoints.map((to) => this.find(to) ?? new Path(to, "direct"));
+  setEndpoints(endpoints: readonly HostPort[]): void {
+    this.#advertised = endpoints.map((to) => this.find(to) ?? new Path(to, "direct"));
   }
 
-  setRelays(ways: readonly RelayWay[], now: Instant): void {
-    if (ways.some(({ to }) => this.find(to) === undefined)) this.hurry(now);
-    this.#relayed = ways.map(({ to, relay }) => this.find(to) ?? new Path(to, "relayed", relay));
+  setRelays(relayPaths: readonly RelayPath[], now: Instant): void {
+    if (relayPaths.some(({ to }) => this.find(to) === undefined)) this.hurry(now);
+    this.#relayed = relayPaths.map(({ to, relay }) => this.find(to) ?? new Path(to, "relayed", relay));
   }
 
   find(to: HostPort): Path | undefined {
@@ -102,11 +102,11 @@ export class PeerPaths {
    * good, or may be needed.
    * @returns whether a tick should follow at once.
    */
-  heardFrom(from: HostPort, now: Instant): boolean {
+  receivedFrom(from: HostPort, now: Instant): boolean {
     const path = this.find(from) ?? this.#learn(from);
     const current = this.#current;
     const isNeeded = current?.isSound !== true || (path !== current && path.rank <= current.rank);
-    if (!isNeeded || path.isFresh(now) || now - path.askedAt < troubledEvery[0].everyMs) return false;
+    if (!isNeeded || path.isFresh(now) || now - path.probedAt < troubledEvery[0].everyMs) return false;
     this.#due.add(path);
     // The peer may have left the current path.
     if (current !== undefined) this.#due.add(current);
@@ -120,7 +120,7 @@ export class PeerPaths {
   follow(endpoint: HostPort | undefined, isKnownKind: boolean, now: Instant): HostPort | undefined {
     const current = this.#current;
     if (endpoint === undefined || (current !== undefined && textOf(endpoint) === current.text)) return undefined;
-    if (isKnownKind) this.heardFrom(endpoint, now);
+    if (isKnownKind) this.receivedFrom(endpoint, now);
     const path = this.find(endpoint);
     if (current?.isAlive !== true) {
       this.#current = path ?? current;
@@ -151,29 +151,29 @@ export class PeerPaths {
   }
 
   /** Moves to a better path, if there is one. Returns the probes to send. */
-  tick(now: Instant, isBusy: boolean): readonly Ask[] {
+  tick(now: Instant, isBusy: boolean): readonly ProbeRequest[] {
     for (const path of new Set([this.#current, ...this.#all()])) path?.tick(now);
     this.#choose(now);
     const current = this.#current;
-    const asks: Ask[] = [];
+    const probes: ProbeRequest[] = [];
     if (current?.isSound === true) {
       this.#troubledSince = undefined;
-      if (now - current.askedAt >= probeEveryMs[isBusy ? "busy" : "idle"]) this.#due.add(current);
+      if (now - current.probedAt >= probeEveryMs[isBusy ? "busy" : "idle"]) this.#due.add(current);
       const isMeasured = current.kind !== "relayed";
-      const sizes = isMeasured ? current.mtu.tick(now, { patienceMs: current.patienceMs, isBusy }) : [];
-      asks.push(...sizes.map((size) => ({ path: current, as: size })));
+      const sizes = isMeasured ? current.mtu.tick(now, { timeoutMs: current.timeoutMs, isBusy }) : [];
+      probes.push(...sizes.map((size) => ({ path: current, as: size })));
       // A small probe goes with them. Without it a broken path would look like a narrow one.
       if (sizes.length > 0) this.#due.add(current);
     } else this.#seek(now);
-    asks.push(...this.#burstStep(now));
-    asks.push(...[...this.#due].map((path) => ({ path, as: "probe" as const })));
+    probes.push(...this.#burstStep(now));
+    probes.push(...[...this.#due].map((path) => ({ path, as: "probe" as const })));
     this.#due.clear();
-    for (const { path, as } of asks) if (as === "probe" || as === "call") path.asked(now);
-    return asks;
+    for (const { path, as } of probes) if (as === "probe" || as === "call") path.markProbed(now);
+    return probes;
   }
 
   #all(): readonly Path[] {
-    return [...this.#listed, ...this.#told, ...this.#learnt, ...this.#relayed];
+    return [...this.#listed, ...this.#advertised, ...this.#learnt, ...this.#relayed];
   }
 
   #learn(from: HostPort): Path {
@@ -197,7 +197,7 @@ export class PeerPaths {
     const everyMs = troubledEvery.find(({ untilMs }) => forMs < untilMs)?.everyMs ?? lostEveryMs;
     const streams = this.#learnt.filter(({ kind }) => kind === "tcp");
     for (const path of [this.#current, ...this.#listed, ...streams, ...this.#relayed]) {
-      if (path !== undefined && now - path.askedAt >= everyMs) this.#due.add(path);
+      if (path !== undefined && now - path.probedAt >= everyMs) this.#due.add(path);
     }
   }
 
@@ -206,7 +206,7 @@ export class PeerPaths {
     this.#bursts += 1;
   }
 
-  #burstStep(now: Instant): readonly Ask[] {
+  #burstStep(now: Instant): readonly ProbeRequest[] {
     const current = this.#current;
     const isDetour = current?.isSound === true && current.kind !== "direct";
     if (!isDetour && current?.isSound === true) this.#bursts = 0;
@@ -220,6 +220,6 @@ export class PeerPaths {
       return [];
     const as = burst.step++ === 0 ? "knock" : "probe";
     const call = current?.kind === "relayed" ? [{ path: current, as: "call" as const }] : [];
-    return [...this.tried.map((path): Ask => ({ path, as })), ...call];
+    return [...this.tried.map((path): ProbeRequest => ({ path, as })), ...call];
   }
 }

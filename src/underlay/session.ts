@@ -13,7 +13,7 @@ type Stage =
   | { readonly kind: "waiting"; readonly since: Instant }
   | { readonly kind: "open"; readonly since: Instant };
 
-const followerPatienceMs = 1000;
+const followerTimeoutMs = 1000;
 /** A tunnel that works has a handshake every 120 s, at the latest with the next keepalive. */
 const expiredMs = 150_000;
 /** The time in which the other node, which may go second, has opened its side too. */
@@ -46,7 +46,7 @@ export class Session {
 
   isEager(now: Instant): boolean {
     const stage = this.#stage;
-    if (stage.kind === "open") return !this.hasCarried(now) && now - stage.since < followerPatienceMs;
+    if (stage.kind === "open") return !this.hasCarried(now) && now - stage.since < followerTimeoutMs;
     return stage.kind !== "bare";
   }
 
@@ -65,7 +65,7 @@ export class Session {
     else if (stage.kind === "open" && isBack && wallMs - found.handshakeMs > expiredMs)
       this.#stage = { kind: "absent" };
     else if (stage.kind === "bare" && isAlive) this.#stage = { kind: this.#leads ? "open" : "waiting", since: now };
-    else if (stage.kind === "waiting" && (found.handshakeMs > 0 || now - stage.since >= followerPatienceMs)) {
+    else if (stage.kind === "waiting" && (found.handshakeMs > 0 || now - stage.since >= followerTimeoutMs)) {
       this.#stage = { kind: "open", since: now };
     }
     if (this.#stage.kind === "open" && (found?.handshakeMs ?? 0) > 0) this.#carriesSince ??= now;

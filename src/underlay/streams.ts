@@ -11,7 +11,7 @@ interface StreamsOptions {
   /** Connects to a manager. Resolves when it has proved to be that node. */
   readonly connect: (manager: Member, signal: AbortSignal) => Promise<Socket>;
   /** Called with the place on the loopback interface that stands for the node. */
-  readonly onOpen: (nodeId: string, place: HostPort) => void;
+  readonly onOpen: (nodeId: string, endpoint: HostPort) => void;
 }
 
 const loopback = parseIp("127.0.0.1");

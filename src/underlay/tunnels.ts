@@ -40,13 +40,13 @@ export interface TunnelsStart {
 
 export interface TunnelsSetting extends Pick<HostState, "directory" | "manager"> {
   /** Further addresses at which a manager may be. */
-  readonly doors: readonly IpAddress[];
+  readonly joinAddresses: readonly IpAddress[];
 }
 
 const units = { device: "underlay/device", routes: "underlay/routes", host: "underlay/host" } as const;
 const tickMs = { eager: 50, calm: 500, broken: 2000 } as const;
 /** After each turn, nothing is done for this many times as long. */
-const restFactor = 3;
+const cooldownFactor = 3;
 /** The longest time for which traffic may go its old way after the tunnels were switched on. */
 const changeOverMs = 10_000;
 /** When all tunnels are ready here, the other hosts lead their traffic into them within this time. */
@@ -71,7 +71,7 @@ export class Tunnels implements AsyncDisposable {
   readonly #start: TunnelsStart;
   readonly #key: string;
   readonly #wakeup = new Wakeup();
-  readonly #parts = new DisposableStack();
+  readonly #resources = new DisposableStack();
   readonly #scope: Scope;
   readonly #probes: ProbeSocket;
   readonly #streams: Streams;
@@ -80,7 +80,7 @@ export class Tunnels implements AsyncDisposable {
   /** Whether the setting or the host's addresses have changed since the last turn. */
   #isStale = true;
   #device: WireGuard | undefined;
-  #fault = "";
+  #problem = "";
   /** Undefined until the directory has this node with its key. */
   #running:
     | { readonly machine: UnderlayMachine; readonly own: Member; readonly borrowed: readonly IpAddress[] }
@@ -96,14 +96,14 @@ export class Tunnels implements AsyncDisposable {
     this.#key = Buffer.from(publicKeyOf(start.privateKey)).toString("hex");
     this.#changesOverUntil = clock.now() + (start.isChangingOver ? changeOverMs : 0);
     this.#scope = new Scope(options);
-    this.#probes = this.#parts.use(openProbeSocket((bytes, from) => this.#receive(bytes, from)));
-    const onOpen = (nodeId: string, place: HostPort) => {
-      this.#running?.machine.streamOpened(nodeId, place, clock.now());
+    this.#probes = this.#resources.use(openProbeSocket((bytes, from) => this.#receive(bytes, from)));
+    const onOpen = (nodeId: string, endpoint: HostPort) => {
+      this.#running?.machine.streamOpened(nodeId, endpoint, clock.now());
       this.#wakeup.notify();
     };
     const port = () => this.#setting.directory.port;
-    this.#streams = this.#parts.use(new Streams({ clock, port, connect: start.connect, onOpen }));
-    this.#parts.use(kernel.watchAddresses("host", () => this.set(this.#setting)));
+    this.#streams = this.#resources.use(new Streams({ clock, port, connect: start.connect, onOpen }));
+    this.#resources.use(kernel.watchAddresses("host", () => this.set(this.#setting)));
   }
 
   /** The first turn claims what an earlier process has made, so it must be over before anything is swept. */
@@ -117,14 +117,14 @@ export class Tunnels implements AsyncDisposable {
         const began = clock.now();
         pauseMs = await this.#tryTurn(signal);
         // On a host that is short of processor time, lost probes must not cause ever more work.
-        await clock.sleep(Math.min(tickMs.calm, restFactor * (clock.now() - began)), signal);
+        await clock.sleep(Math.min(tickMs.calm, cooldownFactor * (clock.now() - began)), signal);
       }
     });
   }
 
   /** Why the device does not work; empty if it does. */
   get fault(): string {
-    return this.#fault;
+    return this.#problem;
   }
 
   /** Whether a tunnel to a manager is ready for traffic. */
@@ -139,7 +139,7 @@ export class Tunnels implements AsyncDisposable {
   }
 
   /** A manager, or any one if no id is given, unless its tunnel is known not to work. */
-  wayTo(nodeId: string): { readonly manager: Member; readonly isAlive: boolean } | undefined {
+  pathTo(nodeId: string): { readonly manager: Member; readonly isAlive: boolean } | undefined {
     const now = this.#options.clock.now();
     const wanted = this.#managers().filter(({ member }) => nodeId === "" || member.nodeId === nodeId);
     const alive = wanted.find(({ paths, session }) => paths.isAlive && session.isShaken);
@@ -156,7 +156,7 @@ export class Tunnels implements AsyncDisposable {
     const { machine, own } = this.#running ?? {};
     const { directory } = this.#setting;
     return {
-      ...{ device: underlayDevice, runsIn: this.#device?.runsIn ?? null, fault: this.#fault, port: directory.port },
+      ...{ device: underlayDevice, runsIn: this.#device?.runsIn ?? null, fault: this.#problem, port: directory.port },
       address: own?.address ?? "",
       isRelay: (own?.relay ?? 0) !== 0,
       isClosed: own !== undefined && isClosed({ directory, own, isChangingOver: this.#isChangingOver }),
@@ -172,7 +172,7 @@ export class Tunnels implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#scope[Symbol.asyncDispose]();
-    this.#parts.dispose();
+    this.#resources.dispose();
     this.#device?.[Symbol.dispose]();
     this.#device = undefined;
   }
@@ -186,9 +186,9 @@ export class Tunnels implements AsyncDisposable {
   }
 
   #receive(bytes: Uint8Array, from: HostPort): void {
-    const { answer, isNews } = this.#running?.machine.receive(bytes, from, this.#options.clock.now()) ?? {};
-    if (answer !== undefined) this.#probes.send(answer.bytes, answer.to);
-    if (isNews) this.#wakeup.notify();
+    const { response, hasChanged } = this.#running?.machine.receive(bytes, from, this.#options.clock.now()) ?? {};
+    if (response !== undefined) this.#probes.send(response.bytes, response.to);
+    if (hasChanged) this.#wakeup.notify();
   }
 
   /** @returns the time until the next turn. */
@@ -196,14 +196,14 @@ export class Tunnels implements AsyncDisposable {
     const { log } = this.#options;
     try {
       const pauseMs = await this.#turn(signal);
-      if (this.#fault !== "") log.info("the tunnels to other hosts work again");
-      this.#fault = "";
+      if (this.#problem !== "") log.info("the tunnels to other hosts work again");
+      this.#problem = "";
       return pauseMs;
     } catch (error) {
       signal.throwIfAborted();
-      const hasWorked = this.#fault === "" && this.#device !== undefined;
-      if (messageOf(error) !== this.#fault) log.error("the tunnels to other hosts do not work", { error });
-      this.#fault = messageOf(error);
+      const hasWorked = this.#problem === "" && this.#device !== undefined;
+      if (messageOf(error) !== this.#problem) log.error("the tunnels to other hosts do not work", { error });
+      this.#problem = messageOf(error);
       this.#device?.[Symbol.dispose]();
       this.#device = undefined;
       this.#applied = "";
@@ -243,13 +243,13 @@ export class Tunnels implements AsyncDisposable {
   #refresh(): void {
     const { kernel, clock, random } = this.#options;
     const { nodeId, privateKey } = this.#start;
-    const { directory, doors } = this.#setting;
+    const { directory, joinAddresses } = this.#setting;
     const links = kernel.links("host").filter(({ name }) => name !== underlayDevice);
     this.#isStale = false;
     this.#applied = "";
     const own = ownIn(directory, nodeId, this.#key);
     if (own === undefined) return;
-    const around = { directory, own, doors, endpoints: hostEndpoints(links, directory.subnet) };
+    const around = { directory, own, joinAddresses, endpoints: hostEndpoints(links, directory.subnet) };
     const known = this.#running?.own.number === own.number ? this.#running.machine : undefined;
     known?.update(around, clock.now());
     const machine = known ?? new UnderlayMachine({ privateKey, run: random.bytes(8) }, around, clock.now());

@@ -52,8 +52,8 @@ export async function openSecuritySubject(): Promise<SecuritySubject> {
           : { kind: "xfrm-policy", ns, policy: policyIn(block) };
       });
     },
-    putStrangersState: (ns, state) => addState(place(ns), state),
-    putStrangersPolicy: (ns, policy) => addPolicy(place(ns), policy),
+    putForeignState: (ns, state) => addState(place(ns), state),
+    putForeignPolicy: (ns, policy) => addPolicy(place(ns), policy),
     flushSecurity: (ns) => flush(place(ns)),
     async restart() {
       const made = await openKernel({ log: recordingLog([]) }, signal);

@@ -47,12 +47,12 @@ async function openSubject(): Promise<ContractSubject> {
       }),
     sysctl: (ns, key) => readSysctl(fdOf(ns), key),
     // A child inherits the namespace that the thread is in when it is started.
-    addStrangersLink: (ns, name) =>
+    addForeignLink: (ns, name) =>
       inNamespace(fdOf(ns), () => {
         // This kind of link can be moved to another namespace. The kernel chooses the name of the other end.
         execFileSync("ip", ["link", "add", name, "type", "veth"]);
       }),
-    removeStrangersLink: (ns, name) =>
+    removeForeignLink: (ns, name) =>
       inNamespace(fdOf(ns), () => {
         execFileSync("ip", ["link", "delete", name]);
       }),

@@ -12,7 +12,7 @@ import { silentLog } from "../../src/base/log.ts";
 import { systemRandom } from "../../src/base/random.ts";
 import { Orchestrator } from "../../src/manager/orchestrator/orchestrator.ts";
 import { serviceSpec } from "../../src/manager/orchestrator/testing-specs.ts";
-import { Election, EtcdClient, EtcdMember, leaderKey, makeSpace, SharedStore } from "../../src/store/etcd/mod.ts";
+import { Election, EtcdClient, EtcdMember, leaderKey, reclaimSpace, SharedStore } from "../../src/store/etcd/mod.ts";
 import { aesSeal, type Change, MemoryStore } from "../../src/store/mod.ts";
 import { ObjectStore } from "../../src/swarm/state/objects.ts";
 import { ClusterSchema, ServiceSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
@@ -194,9 +194,9 @@ it("a database that has reached its quota is cleared, and takes writes again", a
       for (let times = 0; times < 100; times++) await write();
     };
     await assert.rejects(fill(), /database space exceeded/);
-    assert.equal(await makeSpace(client, silentLog, signal), true);
+    assert.equal(await reclaimSpace(client, silentLog, signal), true);
     await write();
-    assert.equal(await makeSpace(client, silentLog, signal), false);
+    assert.equal(await reclaimSpace(client, silentLog, signal), false);
   } finally {
     await rm(directory, { recursive: true, force: true });
   }

@@ -54,7 +54,7 @@ function leftBehind(): string {
 for (const family of [4, 6] as const) {
   test(`whether this kernel can encrypt over IPv${family} is what the kernel itself says, and asking leaves nothing`, () => {
     const told = refusal(family);
-    const fault = kernel.securityFault("host", family);
+    const fault = kernel.securityProblem("host", family);
     assert.equal(fault === undefined, told === undefined, `iproute2: ${told}; we: ${fault}`);
     if (told?.includes("AEAD algorithm not found"))
       assert.match(fault ?? "", /no rfc4106\(gcm\(aes\)\) \(modules gcm, /);
@@ -65,7 +65,7 @@ for (const family of [4, 6] as const) {
 
 test("a kernel that cannot encrypt refuses a state in its own words, and has no counters to show", async () => {
   if (refusal(4) === undefined) {
-    assert.equal(kernel.securityFault("host"), undefined);
+    assert.equal(kernel.securityProblem("host"), undefined);
     return;
   }
   assert.deepEqual(kernel.securityAssociations("host", 1), []);
@@ -76,7 +76,7 @@ test("a kernel that cannot encrypt refuses a state in its own words, and has no 
 test("with WEFT_WITHOUT=esp a host refuses as one without ESP", () => {
   process.env["WEFT_WITHOUT"] = "esp";
   try {
-    assert.match(kernel.securityFault("host") ?? "", /no ESP for IPv4 \(module esp4/);
+    assert.match(kernel.securityProblem("host") ?? "", /no ESP for IPv4 \(module esp4/);
   } finally {
     delete process.env["WEFT_WITHOUT"];
   }

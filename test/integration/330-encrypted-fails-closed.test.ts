@@ -11,7 +11,7 @@ import { eventually, type TestLab, withLab } from "../support/lab.ts";
 test("a host that cannot encrypt keeps out of encrypted networks", { timeout: 1_800_000 }, async (t) => {
   await using kernel = await openKernel({ log: silentLog }, new AbortController().signal);
   // If this kernel can encrypt, weftd is told not to.
-  if (kernel.securityFault("host") === undefined) process.env["WEFT_WITHOUT"] = "esp";
+  if (kernel.securityProblem("host") === undefined) process.env["WEFT_WITHOUT"] = "esp";
   await withLab("wnoesp", 1, async (lab) => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
     await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "--opt", "encrypted", "locked");

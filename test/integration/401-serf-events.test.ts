@@ -38,7 +38,7 @@ test("serf hears our events and gets answers, and we hear its events", {
       {
         ...{ name: "ours", address: parseIp(ours), portHostOrder: port },
         onEvent: (name, payload) => heard.push(`${name}: ${payload}`),
-        answer: (name, payload) => (name === "peerlookup" ? `you asked for ${payload}` : undefined),
+        handleQuery: (name, payload) => (name === "peerlookup" ? `you asked for ${payload}` : undefined),
         onMember: () => (came += 1),
       },
       new AbortController().signal,
@@ -51,7 +51,7 @@ test("serf hears our events and gets answers, and we hear its events", {
       /ours +127\.0\.7\.1:27946 +alive/.test((await serf(["members"])).stdout),
     );
 
-    node.tell("jl 192.0.2.1 n e", "join 10.0.0.2 255.255.255.0 02:42:0a:00:00:02");
+    node.userEvent("jl 192.0.2.1 n e", "join 10.0.0.2 255.255.255.0 02:42:0a:00:00:02");
     await eventually("serf has the event", 20_000, async () => log.includes("jl 192.0.2.1 n e"));
     assert.equal((await serf(["event", "jl theirs", "leave"])).code, 0);
     await eventually("we have theirs", 20_000, async () => heard.includes("jl theirs: leave"));

@@ -15,7 +15,7 @@ import { type HostKernel, type Kernel, type Netns, openKernel } from "../../src/
 import type { NetworksConfig, PeerTable, SwarmNetworks } from "../../src/network/mod.ts";
 import {
   defaultNetworksConfig,
-  type NetworkRoom,
+  type NetworkModule,
   noPeers,
   openNetworks,
   plainEndpoint,
@@ -84,7 +84,7 @@ export interface World extends AsyncDisposable {
   readonly store: Store;
   readonly outside: Netns;
   kernel: HostKernel & AsyncDisposable;
-  room: NetworkRoom;
+  room: NetworkModule;
   /** Ends weftd and starts it again. The kernel keeps what it has. */
   restart(meanwhile?: () => void): Promise<void>;
   request(name: string, network: string, change?: Partial<SandboxRequest>): SandboxRequest;

@@ -14,11 +14,11 @@ import { authorizing, callerKey } from "../../src/manager/control/authorization.
 import { Certificates, newNode } from "../../src/manager/control/certificates.ts";
 import { Control } from "../../src/manager/control/control.ts";
 import { firstNetworks, newCluster } from "../../src/manager/control/first-objects.ts";
-import { Lead } from "../../src/manager/control/leader-calls.ts";
+import { LeaderRouter } from "../../src/manager/control/leader-router.ts";
 import { NodeLogBroker } from "../../src/manager/control/log-broker.ts";
 import type { Manager } from "../../src/manager/control/manager.ts";
-import { NodeQuestions } from "../../src/manager/control/node-questions.ts";
-import { type ManagerParts, registerServices } from "../../src/manager/control/services.ts";
+import { NodeQueries } from "../../src/manager/control/node-queries.ts";
+import { type LeaderDependencies, registerServices } from "../../src/manager/control/services.ts";
 import { UnderlayRegistry } from "../../src/manager/control/underlay.ts";
 import { Dispatcher } from "../../src/manager/dispatcher/dispatcher.ts";
 import { Orchestrator } from "../../src/manager/orchestrator/orchestrator.ts";
@@ -48,7 +48,7 @@ function noCredentials(): never {
 
 export interface SimulatedManager {
   readonly objects: ObjectStore;
-  readonly lead: Lead<ManagerParts>;
+  readonly lead: LeaderRouter<LeaderDependencies>;
   readonly process: WeftProcess;
   readonly address: string;
   readonly control: Control;
@@ -111,7 +111,7 @@ export async function openManager(options: {
     }),
     attachments: new Attachments({ ...common, pointers, reallocate }),
     logs: new NodeLogBroker(common),
-    questions: new NodeQuestions(common),
+    queries: new NodeQueries(common),
     underlay: new UnderlayRegistry({ ...common, managers: () => [] }),
   };
   await dispatcher.start();
@@ -123,7 +123,7 @@ export async function openManager(options: {
   }
   return {
     objects,
-    lead: new Lead(clock, { kind: "here", parts }),
+    lead: new LeaderRouter(clock, { kind: "here", local: parts }),
     process,
     address,
     control: new Control({

@@ -173,7 +173,7 @@ const seeds = process.env["SEED"] === undefined ? [1] : [Number(process.env["SEE
 
 for (const seed of seeds) {
   test(`calm: updates, drains and scaling of 200 services keep what they promise (SEED=${seed})`, async () => {
-    const fleet = new Fleet(await ServiceWorld.open({ nodes: 50, seed, place }));
+    const fleet = new Fleet(await ServiceWorld.open({ nodes: 50, seed, scheduler: place }));
     const { world } = fleet;
     await fleet.create(200);
     assert.deepEqual(faults(fleet), []);
@@ -211,7 +211,7 @@ for (const seed of seeds) {
   });
 
   test(`rough: nodes die, tasks fail, the manager is killed, users change their minds (SEED=${seed})`, async () => {
-    const fleet = new Fleet(await ServiceWorld.open({ nodes: 50, seed: seed + 1000, place }));
+    const fleet = new Fleet(await ServiceWorld.open({ nodes: 50, seed: seed + 1000, scheduler: place }));
     const { world } = fleet;
     await fleet.create(200);
     const acts = [

@@ -4,9 +4,9 @@ import type { Gossip, GossipKey, GossipMember, TableEvent } from "../../src/goss
 import { keyringOf } from "../../src/gossip/keyring.ts";
 import type { NodeInput } from "../../src/gossip/machine.ts";
 import { entriesOf, isJoined, peersOf } from "../../src/gossip/networkdb/model.ts";
+import type { GossipProblems } from "../../src/gossip/problems.ts";
 import { withoutUdp } from "../../src/gossip/swim/probing.ts";
 import { membersOf } from "../../src/gossip/swim/state.ts";
-import type { GossipTroubles } from "../../src/gossip/troubles.ts";
 import type { Host, World } from "./gossip-world.ts";
 
 /** Implements the gossip room's interface over the machine in the simulated network, as open.ts does over sockets. */
@@ -79,7 +79,7 @@ export class SimulatedGossip implements Gossip {
     return membersOf(this.host.node.swim).map(({ name, address, state }) => ({ name, address, state }));
   }
 
-  troubles(): GossipTroubles {
+  problems(): GossipProblems {
     const { swim } = this.host.node;
     return { withoutUdp: withoutUdp(swim), lost: [], withoutTcp: [], unreadable: [], late: { times: 0, worstMs: 0 } };
   }

@@ -5,12 +5,12 @@ import { type Log, silentLog } from "../../src/base/log.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
 import { Scope } from "../../src/base/scope.ts";
 import { type FakeKernel, openFakeKernel } from "../../src/kernel/mod.ts";
-import { Asking } from "../../src/manager/quorum/ask-leader.ts";
+import { LeaderClient } from "../../src/manager/quorum/leader-client.ts";
 import type { NameView } from "../../src/network/dns/dns.ts";
 import {
   defaultNetworksConfig,
   type EndpointRequest,
-  type NetworkRoom,
+  type NetworkModule,
   openNetworks,
   plainEndpoint,
   type Sandbox,
@@ -56,7 +56,7 @@ export interface HostOptions {
 /** The parts that exist while weftd runs. */
 interface Life {
   readonly process: WeftProcess;
-  readonly room: NetworkRoom;
+  readonly room: NetworkModule;
   readonly swarm: ClusterNetworks;
   readonly manager: SimulatedManager | undefined;
   /** Gives the engine to the tasks of services. They wait for it until the containers are recovered. */
@@ -109,7 +109,7 @@ export class SimulatedHost {
     return this.#life === undefined && this.#starting === undefined;
   }
 
-  get room(): NetworkRoom {
+  get room(): NetworkModule {
     return this.#alive().room;
   }
 
@@ -259,7 +259,7 @@ export class SimulatedHost {
     const swarm = new ClusterNetworks({
       role: () => (isManager ? "manager" : "worker"),
       node: () => node as unknown as ActiveNode,
-      managing: () => manager && { control: manager.control, asking: new Asking({ ...manager, clock }) },
+      managing: () => manager && { control: manager.control, leaderClient: new LeaderClient({ ...manager, clock }) },
       clock,
       log,
     });
@@ -297,7 +297,7 @@ export class SimulatedHost {
           engine: () => engine.promise,
           node: () => taskNodeOf(nodeId, undefined),
           ensureNetworks: (task, until) => worker.ensureNetworks(task, until),
-          onEnd: () => worker.lookAgain(),
+          onEnd: () => worker.refresh(),
         })
       : undefined;
     const onAssignments = (message: AssignmentsMessage) => {

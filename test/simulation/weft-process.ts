@@ -72,7 +72,7 @@ export class WeftProcess {
       sweep: (directory, signal) => this.#call(() => real.sweep(directory, signal)),
       sweepPeers: (ns, signal) => this.#call(() => real.sweepPeers(ns, signal)),
       sweepSecurity: (ns, own, signal) => this.#call(() => real.sweepSecurity(ns, own, signal)),
-      securityFault: (ns) => real.securityFault(ns),
+      securityProblem: (ns) => real.securityProblem(ns),
       tableError: (table) => real.tableError(table),
       nftCounters: (ns, table) => this.#call(() => real.nftCounters(ns, table)),
       securityAssociations: (ns, reqid) => real.securityAssociations(ns, reqid),

@@ -1,7 +1,7 @@
 // A Docker API on a socket of its own, with as many nodes and tasks as a test wants. It has everything that the
 // dashboard asks for.
 import { createServer, type ServerResponse } from "node:http";
-import type { Finding, NodeTraffic, Talk } from "../../src/api/mod.ts";
+import type { Finding, NodeTraffic, TrafficFlow } from "../../src/api/mod.ts";
 import type {
   DockerContainer,
   DockerInfo,
@@ -153,7 +153,7 @@ function talksOf(
   owner: string,
   planned: readonly Planned[],
   services: readonly DockerService[],
-): ReadonlyMap<string, readonly Talk[]> {
+): ReadonlyMap<string, readonly TrafficFlow[]> {
   const at = services.findIndex(({ ID }) => ID === owner);
   const own = services[at]?.Endpoint?.VirtualIPs ?? [];
   const talk = { isServed: false, open: 3, ended: 5, silent: 0 };
@@ -179,7 +179,7 @@ function talksOf(
 function trafficOf(
   nodeId: string,
   tasks: readonly DockerTask[],
-  talksOf: (owner: string) => ReadonlyMap<string, readonly Talk[]>,
+  talksOf: (owner: string) => ReadonlyMap<string, readonly TrafficFlow[]>,
 ): NodeTraffic {
   const owners = new Set<string>();
   const rows = tasks

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
-import { labelsInVain } from "../../swarm/mod.ts";
+import { labelWarnings } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -76,7 +76,7 @@ async function update(call: Call, rooms: Rooms): Promise<Reply> {
 
 /** Adds warnings about labels and ports of the service that have no effect. */
 async function withFaults(warnings: readonly string[] | null, service: Service, rooms: Rooms) {
-  const faults = labelsInVain(service.spec?.annotations?.labels ?? {});
+  const faults = labelWarnings(service.spec?.annotations?.labels ?? {});
   if (await isPublishedInVain(service, rooms)) faults.push(discardedPorts);
   return await withRouteFaults(faults.length === 0 ? warnings : [...(warnings ?? []), ...faults], service, rooms);
 }

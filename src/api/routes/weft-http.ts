@@ -191,7 +191,7 @@ async function certificateFacts(
   services: readonly RoutedService[],
   clock: Clock,
 ): Promise<CertificateFacts> {
-  const known = await new KnownCertificates().look(control, services);
+  const known = await new KnownCertificates().refresh(control, services);
   const account = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === accountSecretName);
   return { known, failures: account && failuresOf(account), nowMs: clock.wall().getTime() };
 }

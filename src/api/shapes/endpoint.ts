@@ -3,11 +3,11 @@ import {
   type Endpoint,
   type EndpointRequest,
   gatewayBridgeName,
-  ifMeant,
   type Network,
   type PortBinding,
   plainEndpoint,
   type Sandbox,
+  unlessIdPrefixMatch,
 } from "../../network/mod.ts";
 import type { ApiVersion } from "../version.ts";
 
@@ -24,7 +24,7 @@ export function endpointSettings(record: ContainerRecord, facts: NetworkFacts): 
   if (record.spec.networkMode.startsWith("container:")) return out;
   const started = record.state.kind !== "created";
   for (const request of requestsOf(record)) {
-    const network = ifMeant(request, facts.findNetwork(request.network));
+    const network = unlessIdPrefixMatch(request, facts.findNetwork(request.network));
     // compat: Docker fills in the network's id at the first start.
     out[network?.spec.name ?? request.network] = settings(record, request, {
       networkId: started || facts.version < 44 ? (network?.id ?? "") : "",

@@ -1,4 +1,4 @@
-import { pathOf, type StoreAnswer, type StoreHttp, type StoreRequest, withoutSlash } from "./http.ts";
+import { pathOf, type StoreHttp, type StoreRequest, type StoreResponse, withoutSlash } from "./http.ts";
 import type { Kv, KvEntry, KvWrite } from "./kv.ts";
 import { callTimeoutMs } from "./kv.ts";
 
@@ -45,8 +45,8 @@ export class Consul implements Kv {
 
   async delete(key: string, version: number | undefined, signal: AbortSignal): Promise<boolean> {
     const cas = version === undefined ? "" : `?cas=${version}`;
-    const answer = await this.#done({ method: "DELETE", path: `${keyPath(key)}${cas}` }, signal);
-    return answer.body.trim() === "true";
+    const response = await this.#done({ method: "DELETE", path: `${keyPath(key)}${cas}` }, signal);
+    return response.body.trim() === "true";
   }
 
   /**
@@ -82,8 +82,8 @@ export class Consul implements Kv {
     const session = isRenewed ? known : await this.#openSession(ttlMs, signal);
     this.#sessions.set(key, session);
     const path = `${keyPath(key)}?acquire=${session}&flags=${flags}`;
-    const answer = await this.#done({ method: "PUT", path, body: value }, signal);
-    if (answer.body.trim() === "true") return;
+    const response = await this.#done({ method: "PUT", path, body: value }, signal);
+    if (response.body.trim() === "true") return;
     // The key belongs to a session that nobody renews any more.
     await this.#done({ method: "DELETE", path: keyPath(key) }, signal);
     await this.#done({ method: "PUT", path, body: value }, signal);
@@ -96,8 +96,8 @@ export class Consul implements Kv {
   async #openSession(ttlMs: number, signal: AbortSignal): Promise<string> {
     // compat: half of it, since Consul may wait twice as long.
     const body = JSON.stringify({ Behavior: "delete", TTL: `${Math.ceil(ttlMs / 2000)}s`, LockDelay: "1ms" });
-    const answer = await this.#done({ method: "PUT", path: "/v1/session/create", body }, signal);
-    return (JSON.parse(answer.body) as { readonly ID: string }).ID;
+    const response = await this.#done({ method: "PUT", path: "/v1/session/create", body }, signal);
+    return (JSON.parse(response.body) as { readonly ID: string }).ID;
   }
 
   async #renew(session: string, signal: AbortSignal): Promise<boolean> {
@@ -115,15 +115,15 @@ export class Consul implements Kv {
     limits: Pick<StoreRequest, "timeoutMs">,
     signal: AbortSignal,
   ): Promise<{ readonly pairs: readonly Pair[]; readonly index: number }> {
-    const answer = await this.#done({ method: "GET", path: `${keyPath(key)}?${query}`, ...limits }, signal, [404]);
-    const pairs = answer.status === 404 ? [] : (JSON.parse(answer.body) as readonly Pair[]);
-    return { pairs, index: Math.max(1, Number(answer.headers["x-consul-index"] ?? 1)) };
+    const response = await this.#done({ method: "GET", path: `${keyPath(key)}?${query}`, ...limits }, signal, [404]);
+    const pairs = response.status === 404 ? [] : (JSON.parse(response.body) as readonly Pair[]);
+    return { pairs, index: Math.max(1, Number(response.headers["x-consul-index"] ?? 1)) };
   }
 
-  async #done(request: StoreRequest, signal: AbortSignal, allowed: readonly number[] = []): Promise<StoreAnswer> {
-    const answer = await this.#http.ask(request, signal);
-    if (answer.status === 200 || allowed.includes(answer.status)) return answer;
-    throw this.#http.away(request, new Error(`it says ${answer.status} ${answer.body.trim()}`));
+  async #done(request: StoreRequest, signal: AbortSignal, allowed: readonly number[] = []): Promise<StoreResponse> {
+    const response = await this.#http.request(request, signal);
+    if (response.status === 200 || allowed.includes(response.status)) return response;
+    throw this.#http.away(request, new Error(`it says ${response.status} ${response.body.trim()}`));
   }
 }
 

@@ -1,4 +1,4 @@
-import { NoAnswer, pathOf, type StoreAnswer, type StoreHttp, type StoreRequest, withoutSlash } from "./http.ts";
+import { NoResponse, pathOf, type StoreHttp, type StoreRequest, type StoreResponse, withoutSlash } from "./http.ts";
 import type { Kv, KvEntry, KvWrite } from "./kv.ts";
 
 const defaultWaitMs = 60_000;
@@ -14,7 +14,7 @@ interface Node {
   readonly modifiedIndex: number;
 }
 
-interface Answer extends StoreAnswer {
+interface Etcd2Response extends StoreResponse {
   readonly node: Node | undefined;
   readonly errorCode: number | undefined;
 }
@@ -36,7 +36,11 @@ export class Etcd2 implements Kv {
   }
 
   async get(key: string, signal: AbortSignal): Promise<KvEntry | undefined> {
-    const { node } = await this.#ask({ method: "GET", path: `${keyPath(key)}?quorum=true` }, [codes.notFound], signal);
+    const { node } = await this.#request(
+      { method: "GET", path: `${keyPath(key)}?quorum=true` },
+      [codes.notFound],
+      signal,
+    );
     return node === undefined || node.dir === true ? undefined : entryOf(node);
   }
 
@@ -53,7 +57,7 @@ export class Etcd2 implements Kv {
   async delete(key: string, version: number | undefined, signal: AbortSignal): Promise<boolean> {
     const condition = version === undefined ? "" : `?prevIndex=${version}`;
     const request = { method: "DELETE", path: `${keyPath(key)}${condition}` } as const;
-    const { errorCode } = await this.#ask(request, [codes.notFound, codes.otherVersion], signal);
+    const { errorCode } = await this.#request(request, [codes.notFound, codes.otherVersion], signal);
     return errorCode === undefined || (errorCode === codes.notFound && version === undefined);
   }
 
@@ -85,12 +89,12 @@ export class Etcd2 implements Kv {
     const path = `${keyPath(prefix)}?wait=true&recursive=true&waitIndex=${index}`;
     for (;;) {
       try {
-        await this.#ask({ method: "GET", path, timeoutMs: this.#waitMs }, [codes.forgotten], signal);
+        await this.#request({ method: "GET", path, timeoutMs: this.#waitMs }, [codes.forgotten], signal);
         return;
       } catch (error) {
         // Nothing happened for a minute. If the store is away, it does not answer the next question either, which then
         // fails.
-        if (signal.aborted || !(error instanceof Error && error.cause instanceof NoAnswer)) throw error;
+        if (signal.aborted || !(error instanceof Error && error.cause instanceof NoResponse)) throw error;
         await this.get(prefix, signal);
       }
     }
@@ -101,31 +105,31 @@ export class Etcd2 implements Kv {
     signal: AbortSignal,
   ): Promise<{ readonly entries: readonly KvEntry[]; readonly index: number }> {
     const request = { method: "GET", path: `${keyPath(prefix)}?recursive=true&quorum=true` } as const;
-    const { node, headers } = await this.#ask(request, [codes.notFound], signal);
+    const { node, headers } = await this.#request(request, [codes.notFound], signal);
     return { entries: node === undefined ? [] : leavesOf(node), index: Number(headers["x-etcd-index"] ?? 0) };
   }
 
   #write(key: string, fields: Readonly<Record<string, string>>, allowed: readonly number[], signal: AbortSignal) {
     const body = new URLSearchParams(fields).toString();
     const contentType = "application/x-www-form-urlencoded";
-    return this.#ask({ method: "PUT", path: keyPath(key), body, contentType }, allowed, signal);
+    return this.#request({ method: "PUT", path: keyPath(key), body, contentType }, allowed, signal);
   }
 
-  async #ask(request: StoreRequest, allowed: readonly number[], signal: AbortSignal): Promise<Answer> {
-    const answer = await this.#http.ask(request, signal);
-    type Said = { readonly node?: Node; readonly errorCode?: number; readonly message?: string };
-    let said: Said;
+  async #request(request: StoreRequest, allowed: readonly number[], signal: AbortSignal): Promise<Etcd2Response> {
+    const response = await this.#http.request(request, signal);
+    type ResponseBody = { readonly node?: Node; readonly errorCode?: number; readonly message?: string };
+    let body: ResponseBody;
     try {
       // The answer is empty if etcd ends the watch.
-      said = answer.body === "" ? {} : (JSON.parse(answer.body) as Said);
+      body = response.body === "" ? {} : (JSON.parse(response.body) as ResponseBody);
     } catch {
-      throw this.#http.away(request, new Error(`it says ${answer.status} ${answer.body.trim().slice(0, 200)}`));
+      throw this.#http.away(request, new Error(`it says ${response.status} ${response.body.trim().slice(0, 200)}`));
     }
-    const { node, errorCode, message } = said;
+    const { node, errorCode, message } = body;
     if (errorCode !== undefined && !allowed.includes(errorCode)) {
       throw this.#http.away(request, new Error(`it says ${errorCode} ${message}`));
     }
-    return { ...answer, node: errorCode === undefined ? node : undefined, errorCode };
+    return { ...response, node: errorCode === undefined ? node : undefined, errorCode };
   }
 }
 

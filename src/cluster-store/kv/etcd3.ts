@@ -40,7 +40,7 @@ export class Etcd3 implements Kv {
   async delete(key: string, version: number | undefined, signal: AbortSignal): Promise<boolean> {
     const name = coded(withoutSlash(key));
     if (version !== undefined) return this.#swap(key, version, { request_delete_range: { key: name } }, signal);
-    await this.#ask("/v3/kv/deleterange", { key: name }, signal);
+    await this.#request("/v3/kv/deleterange", { key: name }, signal);
     return true;
   }
 
@@ -59,12 +59,16 @@ export class Etcd3 implements Kv {
     const name = coded(withoutSlash(key));
     const known = this.#leases.get(key);
     if (known !== undefined) {
-      const kept = await this.#ask<{ result?: { TTL?: string } }>("/v3/lease/keepalive", { ID: known }, signal);
+      const kept = await this.#request<{ result?: { TTL?: string } }>("/v3/lease/keepalive", { ID: known }, signal);
       const isAlive = Number(kept.result?.TTL ?? 0) > 0;
       if (isAlive && (await this.get(key, signal))?.value === value) return;
     }
-    const lease = await this.#ask<{ ID: string }>("/v3/lease/grant", { TTL: String(Math.ceil(ttlMs / 1000)) }, signal);
-    await this.#ask("/v3/kv/put", { key: name, value: coded(value), lease: lease.ID }, signal);
+    const lease = await this.#request<{ ID: string }>(
+      "/v3/lease/grant",
+      { TTL: String(Math.ceil(ttlMs / 1000)) },
+      signal,
+    );
+    await this.#request("/v3/kv/put", { key: name, value: coded(value), lease: lease.ID }, signal);
     this.#leases.set(key, lease.ID);
   }
 
@@ -74,7 +78,11 @@ export class Etcd3 implements Kv {
 
   async #swap(key: string, version: number, act: object, signal: AbortSignal): Promise<boolean> {
     const compare = [{ key: coded(withoutSlash(key)), target: "MOD", result: "EQUAL", mod_revision: String(version) }];
-    const { succeeded } = await this.#ask<{ succeeded?: boolean }>("/v3/kv/txn", { compare, success: [act] }, signal);
+    const { succeeded } = await this.#request<{ succeeded?: boolean }>(
+      "/v3/kv/txn",
+      { compare, success: [act] },
+      signal,
+    );
     return succeeded === true;
   }
 
@@ -108,18 +116,18 @@ export class Etcd3 implements Kv {
     signal: AbortSignal,
   ): Promise<{ readonly entries: readonly KvEntry[]; readonly revision: number }> {
     type Range = { readonly header: { readonly revision: string }; readonly kvs?: readonly Pair[] };
-    const { header, kvs = [] } = await this.#ask<Range>("/v3/kv/range", range, signal);
+    const { header, kvs = [] } = await this.#request<Range>("/v3/kv/range", range, signal);
     return { entries: kvs.map(entryOf), revision: Number(header.revision) };
   }
 
-  async #ask<T>(path: string, body: object, signal: AbortSignal): Promise<T> {
+  async #request<T>(path: string, body: object, signal: AbortSignal): Promise<T> {
     const isRead = path === "/v3/kv/range";
     const request = { method: "POST", path, body: JSON.stringify(body), isRead } as const;
-    const answer = await this.#http.ask(request, signal);
-    if (answer.status !== 200) {
-      throw this.#http.away(request, new Error(`it says ${answer.status} ${answer.body.trim().slice(0, 200)}`));
+    const response = await this.#http.request(request, signal);
+    if (response.status !== 200) {
+      throw this.#http.away(request, new Error(`it says ${response.status} ${response.body.trim().slice(0, 200)}`));
     }
-    return JSON.parse(answer.body) as T;
+    return JSON.parse(response.body) as T;
   }
 }
 

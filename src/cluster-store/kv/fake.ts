@@ -1,6 +1,6 @@
 import { deferred, withSignal } from "../../base/async.ts";
 import { withoutSlash } from "./http.ts";
-import { type Kv, type KvEntry, KvFault, type KvWrite } from "./kv.ts";
+import { type Kv, type KvEntry, KvError, type KvWrite } from "./kv.ts";
 
 /** A store in memory that several hosts of a test share. Values do not expire; tests delete them. */
 export class FakeKv implements Kv {
@@ -30,7 +30,7 @@ export class FakeKv implements Kv {
     this.#version += 1;
     const createdAt = before?.createdAt ?? this.#version;
     this.#entries.set(name, { key: name, value, version: this.#version, createdAt });
-    this.#tell();
+    this.#notify();
     return true;
   }
 
@@ -39,7 +39,7 @@ export class FakeKv implements Kv {
     const name = withoutSlash(key);
     if (version !== undefined && this.#entries.get(name)?.version !== version) return false;
     this.#entries.delete(name);
-    this.#tell();
+    this.#notify();
     return true;
   }
 
@@ -64,16 +64,16 @@ export class FakeKv implements Kv {
   /** Sets whether the store is away. */
   setAway(isAway: boolean): void {
     this.isAway = isAway;
-    this.#tell();
+    this.#notify();
   }
 
   /** Deletes everything, like a restart without the disk. */
   clear(): void {
     this.#entries.clear();
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     const { resolve } = this.#changed;
     this.#changed = deferred<void>();
     resolve();
@@ -83,6 +83,6 @@ export class FakeKv implements Kv {
     signal.throwIfAborted();
     // As with a real store, other callers get a turn between any two calls.
     await new Promise((resolve) => setImmediate(resolve));
-    if (this.isAway) throw new KvFault("unavailable", "the cluster store fake:// does not answer: it is away");
+    if (this.isAway) throw new KvError("unavailable", "the cluster store fake:// does not answer: it is away");
   }
 }

@@ -4,7 +4,7 @@ import { text } from "node:stream/consumers";
 import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { callTimeoutMs, KvFault } from "./kv.ts";
+import { callTimeoutMs, KvError } from "./kv.ts";
 
 export interface StoreHttpOptions {
   readonly kind: "consul" | "etcd";
@@ -27,14 +27,14 @@ export interface StoreRequest {
   readonly isRead?: boolean;
 }
 
-export interface StoreAnswer {
+export interface StoreResponse {
   readonly status: number;
   readonly headers: IncomingMessage["headers"];
   readonly body: string;
 }
 
 /** The time for the answer is over. */
-export class NoAnswer extends Error {
+export class NoResponse extends Error {
   constructor() {
     super("no answer in time");
   }
@@ -61,15 +61,15 @@ export class StoreHttp implements AsyncDisposable {
         : new TlsAgent({ ...settings, ...options.tls, allowPartialTrustChain: true });
   }
 
-  /** @throws {KvFault} `unavailable` if no address answers. */
-  async ask(wanted: StoreRequest, signal: AbortSignal): Promise<StoreAnswer> {
+  /** @throws {KvError} `unavailable` if no address answers. */
+  async request(wanted: StoreRequest, signal: AbortSignal): Promise<StoreResponse> {
     const { response, release, isLate } = await this.open(wanted, signal);
     try {
       return { status: response.statusCode ?? 0, headers: response.headers, body: await text(response) };
     } catch (error) {
       if (signal.aborted) throw signal.reason;
       // The time limit also covers the body: a store may begin its answer long before it has one.
-      throw this.away(wanted, isLate() ? new NoAnswer() : error);
+      throw this.away(wanted, isLate() ? new NoResponse() : error);
     } finally {
       release();
     }
@@ -86,7 +86,7 @@ export class StoreHttp implements AsyncDisposable {
     for (let i = 0; i < addresses.length; i++) {
       const at = (this.#first + i) % addresses.length;
       const ended = new AbortController();
-      const limit = clock.after(wanted.timeoutMs ?? callTimeoutMs, () => ended.abort(new NoAnswer()));
+      const limit = clock.after(wanted.timeoutMs ?? callTimeoutMs, () => ended.abort(new NoResponse()));
       const release = () => {
         limit[Symbol.dispose]();
         ended.abort(new Error("released"));
@@ -101,7 +101,7 @@ export class StoreHttp implements AsyncDisposable {
           continue;
         }
         this.#first = at;
-        return { response, release, isLate: () => ended.signal.reason instanceof NoAnswer };
+        return { response, release, isLate: () => ended.signal.reason instanceof NoResponse };
       } catch (error) {
         const reason = ended.signal.aborted ? ended.signal.reason : error;
         release();
@@ -114,11 +114,11 @@ export class StoreHttp implements AsyncDisposable {
   }
 
   /** The error for a store that gives no answer, or not the right one. */
-  away({ method, path }: StoreRequest, cause: unknown): KvFault {
+  away({ method, path }: StoreRequest, cause: unknown): KvError {
     const { kind, addresses } = this.#options;
     const what = `${method} ${path.replace(/\?.*/s, "")}`;
     const message = `the cluster store ${kind}://${addresses.join(",")} does not answer: ${messageOf(cause)} (${what})`;
-    return new KvFault("unavailable", message, { cause });
+    return new KvError("unavailable", message, { cause });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -22,7 +22,7 @@ export interface KvWrite {
  * The store that hosts share. Keys are written as dockerd writes them, so most end with a slash. Every call has a time
  * limit.
  *
- * @throws {KvFault} `unavailable` if no address answers. A write may then have been done all the same.
+ * @throws {KvError} `unavailable` if no address answers. A write may then have been done all the same.
  */
 export interface Kv extends AsyncDisposable {
   /** The store's name in messages, such as `consul://10.0.0.1:8500`. */
@@ -47,7 +47,7 @@ export interface Kv extends AsyncDisposable {
 }
 
 /** The store does not answer, or cannot be used as it is. Other errors are not the store's fault. */
-export class KvFault extends EngineError {}
+export class KvError extends EngineError {}
 
 /** The time limit for one call. */
 export const callTimeoutMs = 3000;

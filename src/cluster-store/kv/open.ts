@@ -6,7 +6,7 @@ import { Consul } from "./consul.ts";
 import { Etcd2 } from "./etcd2.ts";
 import { Etcd3 } from "./etcd3.ts";
 import { StoreHttp } from "./http.ts";
-import { type Kv, type KvEntry, KvFault, type KvWrite } from "./kv.ts";
+import { type Kv, type KvEntry, KvError, type KvWrite } from "./kv.ts";
 
 export interface OpenKvOptions {
   readonly settings: ClusterStoreSettings;
@@ -117,14 +117,14 @@ const isShutInside = /handshake failed|preface|connection closed|closed network 
  * stored in v3: hosts must not use different APIs because somebody changes a flag of etcd.
  */
 async function chooseApi(http: StoreHttp, prefix: string, signal: AbortSignal): Promise<"v2" | "v3"> {
-  const asked = await http.ask({ method: "GET", path: "/v2/keys/?quorum=true" }, signal);
-  const hasV2 = asked.headers["x-etcd-index"] !== undefined || asked.body.includes("errorCode");
-  if (asked.status >= 500) throw http.away({ method: "GET", path: "/v2/keys/" }, new Error(asked.body.trim()));
+  const response = await http.request({ method: "GET", path: "/v2/keys/?quorum=true" }, signal);
+  const hasV2 = response.headers["x-etcd-index"] !== undefined || response.body.includes("errorCode");
+  if (response.status >= 500) throw http.away({ method: "GET", path: "/v2/keys/" }, new Error(response.body.trim()));
   const marks = new Etcd3("etcd", http);
   const key = `${prefix === "" ? "" : `${prefix}/`}weft/etcd-api`;
   const wanted = hasV2 ? "v2" : "v3";
   // etcd 2 has no v3 API, and etcd 3.0 to 3.3 has it at other paths.
-  const version = await http.ask({ method: "GET", path: "/version" }, signal);
+  const version = await http.request({ method: "GET", path: "/version" }, signal);
   if (/"etcdserver":"(2\.|3\.[0-3]\.)/.test(version.body)) return wanted;
   const agree = async () => {
     await marks.put({ key, value: wanted, version: 0 }, signal);
@@ -138,12 +138,12 @@ async function chooseApi(http: StoreHttp, prefix: string, signal: AbortSignal): 
     if (!isShutInside.test(messageOf(error))) throw error;
     if (hasV2) return "v2";
     const text = `etcd's API v3 refuses etcd itself: its own certificate (--cert-file) must be for clients too (extendedKeyUsage clientAuth), or start it with --enable-v2=true`;
-    throw new KvFault("unsupported", text, { cause: error });
+    throw new KvError("unsupported", text, { cause: error });
   }
   if (chosen === "v2" && !hasV2) {
     const text =
       "the networks of this cluster store are in etcd's v2 data, which it does not serve: start etcd with --enable-v2=true";
-    throw new KvFault("unsupported", text);
+    throw new KvError("unsupported", text);
   }
   return chosen === "v3" ? "v3" : wanted;
 }

@@ -3,7 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
 import type { Kv } from "./kv.ts";
 
-const longestPauseMs = 50;
+const maxRetryDelayMs = 50;
 
 /** The new value: `undefined` leaves the old one, `null` deletes it. */
 export type Change = string | null | undefined;
@@ -65,7 +65,10 @@ export class Swaps {
       }
       if (!isLost) tries = 0;
       else
-        await this.#clock.sleep(this.#random.below(Math.min(longestPauseMs, 2 ** tries)), new AbortController().signal);
+        await this.#clock.sleep(
+          this.#random.below(Math.min(maxRetryDelayMs, 2 ** tries)),
+          new AbortController().signal,
+        );
     }
   }
 

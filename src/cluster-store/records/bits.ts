@@ -16,7 +16,7 @@ const blockBits = 32;
 const headerBytes = 16;
 const runBytes = 12;
 /** The longest row: a /8 with one bit for each address. */
-const mostBits = 2 ** 24;
+const maxBits = 2 ** 24;
 
 export function noBits(length: number): Bits {
   return { length, runs: [{ block: 0, count: Math.ceil(length / blockBits) }] };
@@ -120,7 +120,7 @@ export function decodeBits(text: string): Bits {
     throw new DecodeError("a row of bits", bytes.length, "it ends too early");
   }
   const length = Number(bytes.readBigUInt64BE(0));
-  if (length > mostBits) throw new DecodeError("a row of bits", 0, `${length} bits, expected ${mostBits} at most`);
+  if (length > maxBits) throw new DecodeError("a row of bits", 0, `${length} bits, expected ${maxBits} at most`);
   const runs: Run[] = [];
   let blocks = 0;
   for (let at = headerBytes; at < bytes.length; at += runBytes) {

@@ -64,7 +64,7 @@ const poolJson = z.object({ Pool: z.string(), Gateway: text, AuxAddresses: textM
 /** @throws if the value is no network; dockerd panics over some of these. */
 export function decodeNetwork(value: string): NetworkRecord {
   const json = networkJson.parse(JSON.parse(value));
-  const asked = json.ipamV4Config === "" ? [] : (configJson.parse(JSON.parse(json.ipamV4Config)) ?? []);
+  const requested = json.ipamV4Config === "" ? [] : (configJson.parse(JSON.parse(json.ipamV4Config)) ?? []);
   const given = json.ipamV4Info === "" ? [] : (infoJson.parse(JSON.parse(json.ipamV4Info)) ?? []);
   const network: Network = {
     id: json.id,
@@ -79,7 +79,7 @@ export function decodeNetwork(value: string): NetworkRecord {
       ipam: {
         driver: json.ipamType === "" ? "default" : json.ipamType,
         options: json.ipamOptions,
-        pools: asked.flatMap((pool): readonly IpamPoolSpec[] => {
+        pools: requested.flatMap((pool): readonly IpamPoolSpec[] => {
           const [subnet, ipRange] = [tryParseCidr(pool.PreferredPool), tryParseCidr(pool.SubPool)];
           const gateway = tryParseIp(pool.Gateway);
           if (subnet === undefined && gateway === undefined) return [];
@@ -108,8 +108,8 @@ export function markRemoval(value: string, isBeingRemoved: boolean): string {
 
 /** Encodes a network with all members, because dockerd panics if some are missing (docs/protocols/cluster-store.md). */
 export function encodeNetwork({ id, createdAt, spec, pools }: Network): string {
-  const asked = spec.ipam.pools.filter(({ subnet, gateway }) => subnet !== undefined || gateway !== undefined);
-  const configs = (asked.length === 0 ? [undefined] : asked).map((pool) => ({
+  const requested = spec.ipam.pools.filter(({ subnet, gateway }) => subnet !== undefined || gateway !== undefined);
+  const configs = (requested.length === 0 ? [undefined] : requested).map((pool) => ({
     PreferredPool: pool?.subnet === undefined ? "" : formatCidr(pool.subnet),
     SubPool: pool?.ipRange === undefined ? "" : formatCidr(pool.ipRange),
     Gateway: pool?.gateway ?? "",

@@ -1,7 +1,7 @@
 import { Scope } from "../../base/scope.ts";
 import type { HostContainers } from "../../engine/mod.ts";
-import { type HeardRoutes, HttpProxy, ordersSwarm, runOrders } from "../../http-routing/mod.ts";
-import type { NetworkRoom } from "../../network/mod.ts";
+import { HttpProxy, ordersSwarm, type ReceivedRoutes, runOrders } from "../../http-routing/mod.ts";
+import type { NetworkModule } from "../../network/mod.ts";
 import type { OpenSwarm } from "../../node/mod.ts";
 import type { RoomContext } from "./context.ts";
 
@@ -15,9 +15,9 @@ export function openHttpRouting(
     routes,
   }: {
     readonly containers: HostContainers;
-    readonly network: NetworkRoom;
+    readonly network: NetworkModule;
     readonly swarm: OpenSwarm;
-    readonly routes: HeardRoutes;
+    readonly routes: ReceivedRoutes;
   },
 ): AsyncDisposable {
   const stack = new AsyncDisposableStack();

@@ -7,7 +7,7 @@ import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts"
 import type { Doctor } from "../../doctor/mod.ts";
 import { FullDisk } from "../../engine/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
-import { ableLabel, type HeardRoutes, hasHaproxy } from "../../http-routing/mod.ts";
+import { ableLabel, hasHaproxy, type ReceivedRoutes } from "../../http-routing/mod.ts";
 import type { HostKernel } from "../../kernel/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine } from "../../node/mod.ts";
@@ -24,7 +24,7 @@ export function openNode(
     readonly networks: () => NodeNetworks;
     readonly engine: Promise<TaskEngine>;
     readonly doctor: Promise<Doctor>;
-    readonly routes: HeardRoutes;
+    readonly routes: ReceivedRoutes;
   },
   signal: AbortSignal,
 ): Promise<OpenSwarm> {
@@ -50,7 +50,7 @@ export function openNode(
         recovered: later.engine,
         probe: async (host, until) => (await probeHost(host, until)) !== "silent",
       },
-      answer: async (question, until) => (await withSignal(later.doctor, until)).answer(question, until),
+      handleQuery: async (question, until) => (await withSignal(later.doctor, until)).handleQuery(question, until),
       hostname: hostname(),
       engineVersion: dockerVersion,
       get labels() {

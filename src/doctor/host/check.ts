@@ -1,6 +1,6 @@
 import type { CauseCode } from "../causes.ts";
 import type { Finding } from "../model.ts";
-import type { HostReadings, Looks } from "./readings.ts";
+import type { HostReadings, Samples } from "./readings.ts";
 
 export interface HostCheck {
   readonly name: string;
@@ -9,7 +9,7 @@ export interface HostCheck {
   /** Describes for a person what was seen; `untested` is the reason if nothing could be seen. */
   readonly seen: (now: HostReadings) => string | { readonly untested: string };
   /** Finds problems. `isAskedFor` says that the user has chosen this check by its name. */
-  readonly find: (looks: Looks, isAskedFor: boolean) => readonly Cause[];
+  readonly find: (samples: Samples, isRequested: boolean) => readonly Cause[];
 }
 
 /** A finding without the host's name. */

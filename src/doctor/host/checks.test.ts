@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { parseCidr, parseIp, parseMac } from "../../base/ip.ts";
 import type { EncryptedNetwork, EncryptedPeer, EncryptionReport } from "../../network/mod.ts";
 import type { CauseCode } from "../causes.ts";
-import { judgeHost } from "../doctor.ts";
+import { diagnoseHost } from "../doctor.ts";
 import type { HostReadings, SwarmReadings } from "./readings.ts";
 
 const peer: EncryptedPeer = {
@@ -246,16 +246,16 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   ["WEFT508", encrypted({ stoppedOut: 4n }), /1 packet just dropped instead of sent unencrypted/],
 ];
 
-describe("judgeHost()", () => {
+describe("diagnoseHost()", () => {
   it("finds nothing on a healthy host, whatever was dropped long ago", () => {
-    const { findings, checks } = judgeHost([healthy, healthy]);
+    const { findings, checks } = diagnoseHost([healthy, healthy]);
     assert.deepEqual(findings, []);
     assert.ok(checks.every(({ outcome }) => outcome === "ok"));
   });
 
   for (const [code, now, what] of planted) {
     it(`names ${code} alone: ${what.source}`, () => {
-      const { findings } = judgeHost([healthy, { ...healthy, ...now }]);
+      const { findings } = diagnoseHost([healthy, { ...healthy, ...now }]);
       assert.deepEqual(
         findings.map((found) => found.code),
         [code],
@@ -272,12 +272,12 @@ describe("judgeHost()", () => {
       return { ...healthy, networks: [{ ...web, claims: [first, { ...second, ...more }] }] };
     };
     const sameIp = with2({ address: first.address, mac: first.mac });
-    assert.deepEqual(judgeHost([healthy, sameIp]).findings, []);
+    assert.deepEqual(diagnoseHost([healthy, sameIp]).findings, []);
     for (const [now, what] of [
       [sameIp, /^2 containers of network "web" have the address 172\.18\.0\.2/],
       [with2({ mac: first.mac }), /have the hardware address 02:42:ac:12:00:02/],
     ] as const) {
-      const { findings } = judgeHost([now, now]);
+      const { findings } = diagnoseHost([now, now]);
       assert.deepEqual(
         findings.map(({ code }) => code),
         ["WEFT209"],
@@ -293,14 +293,14 @@ describe("judgeHost()", () => {
       const now = { ...healthy, routes: [lan], networks: [{ ...shared, driver }] };
       for (const askedBy of ["host", "container"] as const) {
         const looked = { ...now, nameservers: { ...healthy.nameservers, askedBy } };
-        assert.deepEqual(judgeHost([looked, looked]).findings, [], driver);
+        assert.deepEqual(diagnoseHost([looked, looked]).findings, [], driver);
       }
     }
     const own = { ...healthy, routes: [{ ...lan, link: "br0" }], networks: [{ ...shared, bridge: "br0" }] };
-    assert.deepEqual(judgeHost([own, own]).findings, []);
+    assert.deepEqual(diagnoseHost([own, own]).findings, []);
     const hidden = { ...own, routes: [...own.routes, { destination: parseCidr("10.30.0.0/16"), link: "tun0" }] };
     assert.deepEqual(
-      judgeHost([hidden, hidden]).findings.map(({ code }) => code),
+      diagnoseHost([hidden, hidden]).findings.map(({ code }) => code),
       ["WEFT305"],
     );
   });
@@ -308,7 +308,7 @@ describe("judgeHost()", () => {
   it("tells once of a host that is down or silent", () => {
     const leaderless = { isLeaderless: true, aloneMs: 12_000 };
     for (const more of [{ nodes: [{ ...node, isDown: true }] }, { silent: [address] }, leaderless]) {
-      const { findings } = judgeHost([healthy, { ...healthy, ...back(0, 1450), swarm: { ...swarm, ...more } }]);
+      const { findings } = diagnoseHost([healthy, { ...healthy, ...back(0, 1450), swarm: { ...swarm, ...more } }]);
       assert.equal(findings.length, 1);
       assert.notEqual(findings[0]?.code, "WEFT204");
     }
@@ -321,7 +321,7 @@ describe("judgeHost()", () => {
         swarm: { ...swarm, dataPort: 7789, nodes: [{ ...node, engine }] },
         networks: [{ ...cloth, isEncrypted: true }],
       };
-      return judgeHost([now, now]).findings.length > 0;
+      return diagnoseHost([now, now]).findings.length > 0;
     };
     for (const old of ["19.03.8", "20.10.24+dfsg1", "23.0.6", "24.0.2"]) assert.ok(found(old), old);
     for (const able of ["23.0.7", "24.0.3", "28.5.2", "29.0.0", ""]) assert.ok(!found(able), able);
@@ -335,14 +335,14 @@ describe("judgeHost()", () => {
       swarm: { ...swarm, state: "locked" } as const,
     };
     assert.deepEqual(
-      judgeHost([healthy, now]).findings.map(({ severity }) => severity),
+      diagnoseHost([healthy, now]).findings.map(({ severity }) => severity),
       ["error", "error", "warning"],
     );
   });
 
   it("says what it could not test, and does only the checks that were asked for", () => {
     const now = { ...healthy, neighbours: undefined };
-    const { checks } = judgeHost([now, now], ["neighbours", "swarm"]);
+    const { checks } = diagnoseHost([now, now], ["neighbours", "swarm"]);
     assert.deepEqual(
       checks.map(({ name, outcome }) => [name, outcome]),
       [
@@ -354,9 +354,9 @@ describe("judgeHost()", () => {
 
   it("misses encryption only where it is used or asked for", () => {
     const now = { ...healthy, encryption: { ...keys, fault: "the kernel has no ESP", networks: [] } };
-    assert.deepEqual(judgeHost([now, now]).findings, []);
+    assert.deepEqual(diagnoseHost([now, now]).findings, []);
     const refused = { ...now, networks: [{ ...cloth, isEncrypted: true }] };
-    for (const { findings } of [judgeHost([now, now], ["encryption"]), judgeHost([refused, refused])]) {
+    for (const { findings } of [diagnoseHost([now, now], ["encryption"]), diagnoseHost([refused, refused])]) {
       assert.deepEqual(
         findings.map(({ code }) => code),
         ["WEFT312"],
@@ -369,6 +369,6 @@ describe("judgeHost()", () => {
       ...healthy,
       ...encrypted({ isUp: false, isGuarded: false, peers: [{ ...peer, isEncrypted: false }] }),
     };
-    assert.deepEqual(judgeHost([now, now]).findings, []);
+    assert.deepEqual(diagnoseHost([now, now]).findings, []);
   });
 });

@@ -1,15 +1,15 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { CauseCode } from "../causes.ts";
 import { cause, type HostCheck } from "./check.ts";
-import { findEncryptionFaults } from "./encryption.ts";
-import { holeCheck } from "./holes.ts";
+import { findEncryptionProblems } from "./encryption.ts";
 import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
 import type { Fill, HostReadings } from "./readings.ts";
-import { findOldEncryption, findSwarmFaults } from "./swarm.ts";
+import { findOldEncryption, findSwarmProblems } from "./swarm.ts";
+import { tunnelPathCheck } from "./tunnel-paths.ts";
 import { underlayCheck, withoutLostPaths } from "./underlay.ts";
-import { wayCheck } from "./ways.ts";
+import { vulnerabilityCheck } from "./vulnerabilities.ts";
 
 /** A table that is filled to this part counts as nearly full. */
 const nearlyFull = 0.8;
@@ -81,10 +81,10 @@ export const hostChecks: readonly HostCheck[] = [
     name: "published ports",
     seen: ({ takenPorts }) => `${takenPorts.length} taken by other programs`,
     find: ([, { takenPorts }]) =>
-      takenPorts.map(({ publish, of, why, holder }) =>
+      takenPorts.map(({ publish, of, why: reason, holder }) =>
         cause("WEFT311", "error", {
           what: `${holder ?? "another program"} has port ${publish} of this host, which ${of} publishes`,
-          evidence: [why],
+          evidence: [reason],
           remedy: of.startsWith("service ")
             ? "stop that program or give it another port, and this one opens by itself; or publish another port"
             : `stop that program or give it another port, then run docker restart ${of}`,
@@ -132,7 +132,7 @@ export const hostChecks: readonly HostCheck[] = [
     nearlyFullDisk,
   ),
   missingFilesCheck,
-  holeCheck,
+  vulnerabilityCheck,
   {
     name: "volumes",
     seen: ({ volumeRemarks: remarks }) => `${remarks.length} with unexpected options`,
@@ -186,19 +186,19 @@ export const hostChecks: readonly HostCheck[] = [
   {
     name: "swarm",
     seen: ({ swarm }) => swarm.state,
-    find: ([, now]) => [...findSwarmFaults(withoutLostPaths(now)), ...findOldEncryption(now)],
+    find: ([, now]) => [...findSwarmProblems(withoutLostPaths(now)), ...findOldEncryption(now)],
   },
   underlayCheck,
-  wayCheck,
+  tunnelPathCheck,
   {
     name: "encryption",
     seen: ({ encryption }) => encryption.fault ?? `${encryption.networks.length} encrypted networks`,
-    find: ([before, now], isAskedFor) => {
+    find: ([before, now], isRequested) => {
       // Without encrypted networks nothing is wrong if the host cannot encrypt. Both lists are needed, because a host
       // that cannot encrypt has no such network in its report.
       const isWanted = now.encryption.networks.length > 0 || now.networks.some(({ isEncrypted }) => isEncrypted);
-      if (!isWanted && !isAskedFor) return [];
-      return findEncryptionFaults(now.encryption, before.encryption);
+      if (!isWanted && !isRequested) return [];
+      return findEncryptionProblems(now.encryption, before.encryption);
     },
   },
 ];

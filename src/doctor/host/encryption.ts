@@ -2,15 +2,15 @@ import type { EncryptedNetwork, EncryptionReport } from "../../network/mod.ts";
 import type { Cause } from "./check.ts";
 
 /** Finds problems with encrypted networks on this host. `before` is the state a moment ago. Pure. */
-export function findEncryptionFaults(now: EncryptionReport, before: EncryptionReport): readonly Cause[] {
+export function findEncryptionProblems(now: EncryptionReport, before: EncryptionReport): readonly Cause[] {
   const causes: Cause[] = [];
-  const { fault, keyTags, networks } = now;
+  const { fault: problem, keyTags, networks } = now;
   const up = networks.filter(({ isUp }) => isUp);
-  if (fault !== undefined) {
+  if (problem !== undefined) {
     causes.push({
       code: "WEFT312",
       severity: up.length > 0 ? "error" : "warning",
-      what: `this host cannot encrypt: ${fault}`,
+      what: `this host cannot encrypt: ${problem}`,
       evidence: [],
       remedy:
         "load the kernel modules: modprobe esp4 esp6 (if this is a container, on its host); until then tasks of encrypted networks run on other nodes",
@@ -27,7 +27,7 @@ export function findEncryptionFaults(now: EncryptionReport, before: EncryptionRe
   }
   for (const network of up) {
     const { name } = network;
-    if (!network.isGuarded && fault === undefined) {
+    if (!network.isGuarded && problem === undefined) {
       causes.push({
         code: "WEFT507",
         severity: "error",

@@ -113,8 +113,8 @@ export function doublesIn({ networks }: Pick<HostReadings, "networks">): readonl
     const shared = (of: "address" | "mac") =>
       [...Map.groupBy(network.claims, (claim) => claim[of])].filter(([, claims]) => claims.length > 1);
     const byAddress = shared("address");
-    const told = new Set(byAddress.flatMap(([, claims]) => claims));
-    const byMac = shared("mac").filter(([, claims]) => !claims.every((claim) => told.has(claim)));
+    const reported = new Set(byAddress.flatMap(([, claims]) => claims));
+    const byMac = shared("mac").filter(([, claims]) => !claims.every((claim) => reported.has(claim)));
     return [...byAddress, ...byMac].map(([what, claims]) => ({ key: `${network.name} ${what}`, network, claims }));
   });
 }

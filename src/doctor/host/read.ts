@@ -3,14 +3,14 @@ import type { IpAddress } from "../../base/ip.ts";
 import { type ContainerList, volumeRemarks } from "../../engine/mod.ts";
 import type { Gossip, GossipMember } from "../../gossip/mod.ts";
 import { cardCounters, type Kernel } from "../../kernel/mod.ts";
-import type { FirewallReport, NetworkExaminer, Networks, SwarmNetworks } from "../../network/mod.ts";
+import type { FirewallReport, NetworkInspector, Networks, SwarmNetworks } from "../../network/mod.ts";
 import { hasFullDisk, type Swarm } from "../../swarm/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import type { Runtime } from "./holes.ts";
 import type { LoadReader } from "./load.ts";
 import { findPortHolder } from "./port-holder.ts";
 import type { Counters, Fill, HostReadings, ReadNetwork, SwarmReadings, TakenPort } from "./readings.ts";
+import type { Runtime } from "./vulnerabilities.ts";
 
 export interface ReadOptions {
   readonly node: string;
@@ -20,14 +20,14 @@ export interface ReadOptions {
   readonly containers: Pick<ContainerList, "list">;
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay">;
-  readonly examiner: Pick<NetworkExaminer, "claims" | "outsideServers">;
+  readonly examiner: Pick<NetworkInspector, "claims" | "outsideServers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
   /** The servers that `--dns` names. */
   readonly dnsServers: () => readonly IpAddress[];
   /** Called at each look, so it must be cheap. */
   readonly runtimes: () => Promise<readonly Runtime[]>;
   /** Undefined outside a swarm. */
-  readonly gossip: () => Pick<Gossip, "members" | "troubles"> | undefined;
+  readonly gossip: () => Pick<Gossip, "members" | "problems"> | undefined;
 }
 
 /** Looks at the host once, only by reading. `known` has readings of an earlier look that need not be repeated. */
@@ -90,8 +90,8 @@ async function readFirewall(
 }
 
 async function readTakenPorts({ ports }: FirewallReport): Promise<readonly TakenPort[]> {
-  const taken = ports.flatMap(({ publish, container, taken: why }) =>
-    why === undefined ? [] : [{ publish, of: container, why }],
+  const taken = ports.flatMap(({ publish, container, taken: reason }) =>
+    reason === undefined ? [] : [{ publish, of: container, why: reason }],
   );
   return Promise.all(taken.map(async (port) => ({ ...port, holder: await findPortHolder(port.publish) })));
 }
@@ -99,7 +99,7 @@ async function readTakenPorts({ ports }: FirewallReport): Promise<readonly Taken
 async function readSwarm({ swarm, gossip, dataPath }: ReadOptions): Promise<SwarmReadings> {
   const { state, error, controlAvailable, aloneMs, isLeaderless, remoteManagers } = swarm.info();
   const nodes = controlAvailable ? await swarm.nodes() : [];
-  const troubles = gossip()?.troubles();
+  const problems = gossip()?.problems();
   return {
     state,
     error,
@@ -108,8 +108,8 @@ async function readSwarm({ swarm, gossip, dataPath }: ReadOptions): Promise<Swar
     isLeaderless,
     nodes: nodes.map(nodeReadings),
     dataPort: dataPath()?.portHostOrder,
-    silent: [...silentAddresses(gossip()?.members() ?? []), ...(troubles?.lost ?? [])],
-    gossip: troubles,
+    silent: [...silentAddresses(gossip()?.members() ?? []), ...(problems?.lost ?? [])],
+    gossip: problems,
   };
 }
 

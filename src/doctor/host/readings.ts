@@ -1,10 +1,10 @@
 import type { Cidr, IpAddress } from "../../base/ip.ts";
 import type { MissingFiles } from "../../engine/mod.ts";
-import type { GossipTroubles } from "../../gossip/mod.ts";
+import type { GossipProblems } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport } from "../../network/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
-import type { Runtime } from "./holes.ts";
 import type { HostLoad } from "./load.ts";
+import type { Runtime } from "./vulnerabilities.ts";
 
 /** The facts from which the checks of a host decide. */
 export interface HostReadings {
@@ -45,11 +45,11 @@ export interface HostReadings {
   /** Missing in regular checks, for which it costs too much. */
   readonly missingFiles?: MissingFiles | undefined;
   /** Undefined for regular looks, which send nothing. */
-  readonly tries: HostTries | undefined;
+  readonly tries: HostProbes | undefined;
 }
 
 /** The answers to packets that the doctor has sent. */
-export interface HostTries {
+export interface HostProbes {
   /** Undefined if this node is not on ingress. */
   readonly tunnels: TriedTunnels | undefined;
   /** The name servers that did not answer. */
@@ -132,8 +132,8 @@ export interface SwarmReadings {
   /** The addresses of nodes that gossip considers dead. */
   readonly silent: readonly string[];
   /** Undefined without gossip. */
-  readonly gossip: GossipTroubles | undefined;
+  readonly gossip: GossipProblems | undefined;
 }
 
 /** Two looks at the host. Counters that have grown in between show what happens now. */
-export type Looks = readonly [before: HostReadings, now: HostReadings];
+export type Samples = readonly [before: HostReadings, now: HostReadings];

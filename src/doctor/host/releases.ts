@@ -3,10 +3,10 @@
  * series, the oldest series first. Later series never had the fault, and earlier ones are never mended. False for a
  * text that is no release. Pure.
  */
-export function isBefore(version: string, mended: readonly string[]): boolean {
+export function isBefore(version: string, fixedIn: readonly string[]): boolean {
   const [major, minor, patch] = numbersOf(version);
   if (major === undefined || minor === undefined || patch === undefined) return false;
-  const series = mended.map(numbersOf);
+  const series = fixedIn.map(numbersOf);
   const own = series.find((one) => one[0] === major && one[1] === minor);
   if (own !== undefined) return patch < (own[2] ?? 0);
   return series.some(([otherMajor = 0, otherMinor = 0]) => {

@@ -5,7 +5,7 @@ import type { HostReadings, SwarmReadings } from "./readings.ts";
 import { isBefore } from "./releases.ts";
 
 /** Finds problems with this node's part in the swarm, and with other nodes as far as this one knows them. Pure. */
-export function findSwarmFaults(swarm: SwarmReadings): readonly Cause[] {
+export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
   const { state, error, nodes, silent, gossip, aloneMs, managers } = swarm;
   if (state === "locked") {
     return [
@@ -40,7 +40,7 @@ export function findSwarmFaults(swarm: SwarmReadings): readonly Cause[] {
       }),
     ];
   }
-  const nodeFaults = nodes.flatMap(({ name, address, isDown, hasFullDisk, message }) => {
+  const nodeProblems = nodes.flatMap(({ name, address, isDown, hasFullDisk, message }) => {
     if (isDown) {
       return [
         cause("WEFT413", "warning", {
@@ -69,7 +69,7 @@ export function findSwarmFaults(swarm: SwarmReadings): readonly Cause[] {
       }),
     ];
   });
-  return [...nodeFaults, ...gossipFaults(swarm)];
+  return [...nodeProblems, ...gossipProblems(swarm)];
 }
 
 function leaderless({ nodes, silent }: SwarmReadings): Cause {
@@ -86,7 +86,7 @@ function leaderless({ nodes, silent }: SwarmReadings): Cause {
   });
 }
 
-function gossipFaults({ gossip, nodes, silent }: SwarmReadings): readonly Cause[] {
+function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Cause[] {
   if (gossip === undefined) return [];
   const { withoutUdp, withoutTcp, unreadable, late } = gossip;
   const named = (address: IpAddress) => {

@@ -30,10 +30,10 @@ export function withoutLostPaths({ swarm, underlay }: HostReadings): SwarmReadin
   return { ...swarm, silent: swarm.silent.filter((address) => !lost.has(address)) };
 }
 
-function withoutDevice({ fault }: HostTunnels): Cause {
+function withoutDevice({ fault: problem }: HostTunnels): Cause {
   return cause("WEFT701", "error", {
     what: "this host cannot open its WireGuard tunnels, so its containers may not reach those on other hosts",
-    evidence: [fault],
+    evidence: [problem],
     remedy: "mend what the line above names; weftd tries again by itself",
   });
 }

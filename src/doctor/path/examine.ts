@@ -5,24 +5,24 @@ import type { Swarm } from "../../swarm/mod.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { PathReport } from "../model.ts";
 import { smallProbeBytes } from "../probes.ts";
-import type { Answers } from "./answers.ts";
-import { judgePath, sharedNetwork } from "./judge.ts";
-import { differences } from "./judge-names.ts";
+import { differences } from "./check-names.ts";
+import { diagnosePath, sharedNetwork } from "./diagnose.ts";
 import {
-  type Heard,
-  heardSchema,
-  type Look,
+  descriptionSchema,
+  type HostDescription,
   listeningSchema,
-  lookSchema,
-  type Question,
+  type Query,
+  type Received,
   reachSchema,
+  receivedSchema,
   triedSchema,
-} from "./questions.ts";
+} from "./queries.ts";
+import type { QueryHandler } from "./query-handler.ts";
 import type { End, Path } from "./step.ts";
 
 export interface ExamineOptions {
-  readonly answers: Answers;
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "askNode">;
+  readonly handler: QueryHandler;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "queryNode">;
   readonly clock: Clock;
 }
 
@@ -34,10 +34,10 @@ export interface PathRequest {
 }
 
 const maxPorts = 5;
-const newsMs = 1000;
+const gossipDelayMs = 1000;
 
 /** Sends a question to one host. */
-type Ask = (question: Question, signal: AbortSignal) => Promise<unknown>;
+type SendQuery = (query: Query, signal: AbortSignal) => Promise<unknown>;
 
 /**
  * Finds both containers and tests the way between them. On a manager they may be on any Weft node, otherwise they must
@@ -57,11 +57,11 @@ export async function examinePath(
   const seen = { from: a.end, to: b.end, shared: sharedNetwork(a.end.container, b.end.container) };
   const [attempt, shared] = await Promise.all([
     tryTrip({ a, b, path: seen, port }, signal),
-    withoutNews(seen, [a, b], clock, signal),
+    awaitingGossip(seen, [a, b], clock, signal),
   ]);
   const path = { ...seen, shared, trip: "trip" in attempt ? attempt.trip : undefined };
   const isOtherPortOpen = isCutBetween(path) ? await tryOtherPort(a, b, signal) : undefined;
-  const { findings, checks } = judgePath({ ...path, ...(isOtherPortOpen !== undefined && { isOtherPortOpen }) });
+  const { findings, checks } = diagnosePath({ ...path, ...(isOtherPortOpen !== undefined && { isOtherPortOpen }) });
   return {
     from: { container: a.end.container.name, node: a.end.node },
     to: { container: b.end.container.name, node: b.end.node },
@@ -74,14 +74,14 @@ export async function examinePath(
 
 interface Found {
   readonly end: End;
-  readonly ask: Ask;
+  readonly send: SendQuery;
 }
 
 async function find(term: string, options: ExamineOptions, signal: AbortSignal): Promise<Found> {
-  const { answers, swarm } = options;
-  const here: Ask = (question, until) => answers.reply(question, until);
-  const question = { kind: "look", term } as const;
-  const own = found(lookSchema.parse(await here(question, signal)), here);
+  const { handler, swarm } = options;
+  const here: SendQuery = (query, until) => handler.reply(query, until);
+  const query = { kind: "look", term } as const;
+  const own = found(descriptionSchema.parse(await here(query, signal)), here);
   if (own !== undefined) return own;
   const { controlAvailable, nodeId } = swarm.info();
   if (!controlAvailable) {
@@ -91,24 +91,24 @@ async function find(term: string, options: ExamineOptions, signal: AbortSignal):
   }
   const others = (await swarm.nodes()).filter(({ id }) => id !== nodeId);
   const unasked: string[] = [];
-  const looks = await Promise.all(
+  const descriptions = await Promise.all(
     others.map(async ({ id, status, description }) => {
       const name = description?.hostname ?? id;
       if (status?.state !== NodeStatus_State.READY) {
         unasked.push(`${name} (down)`);
         return undefined;
       }
-      const ask: Ask = async (asked, until) =>
-        JSON.parse(await withSignal(swarm.askNode(id, JSON.stringify(asked)), until));
+      const send: SendQuery = async (request, until) =>
+        JSON.parse(await withSignal(swarm.queryNode(id, JSON.stringify(request)), until));
       try {
-        return found(lookSchema.parse(await ask(question, signal)), ask);
+        return found(descriptionSchema.parse(await send(query, signal)), send);
       } catch (error) {
         unasked.push(`${name} (${messageOf(error).split("\n")[0]})`);
         return undefined;
       }
     }),
   );
-  const first = looks.filter((look) => look !== undefined).sort((x, y) => rank(x) - rank(y))[0];
+  const first = descriptions.filter((look) => look !== undefined).sort((x, y) => rank(x) - rank(y))[0];
   if (first !== undefined) return first;
   const rest = unasked.length === 0 ? "" : `; not asked: ${unasked.join(", ")}`;
   throw new EngineError("not-found", `No such container on any node: ${term}${rest}`);
@@ -119,15 +119,15 @@ function rank({ end }: Found): number {
   return end.container.isRunning ? 0 : 1;
 }
 
-function found({ container, ...host }: Look, ask: Ask): Found | undefined {
-  return container === null ? undefined : { end: { ...host, container }, ask };
+function found({ container, ...host }: HostDescription, send: SendQuery): Found | undefined {
+  return container === null ? undefined : { end: { ...host, container }, send };
 }
 
 /**
  * Removes differences that only exist because gossip needs a moment to spread. Only what the two nodes report
  * differently at both looks remains.
  */
-async function withoutNews(
+async function awaitingGossip(
   path: Omit<Path, "trip">,
   ends: readonly [Found, Found],
   clock: Clock,
@@ -136,14 +136,14 @@ async function withoutNews(
   const { shared } = path;
   const first = differences(path);
   if (shared === undefined || first.length === 0) return shared;
-  await clock.sleep(newsMs, signal);
-  const looks = await Promise.all(
-    ends.map(async ({ ask, end }) => {
-      const { container } = lookSchema.parse(await ask({ kind: "look", term: end.container.id }, signal));
+  await clock.sleep(gossipDelayMs, signal);
+  const descriptions = await Promise.all(
+    ends.map(async ({ send, end }) => {
+      const { container } = descriptionSchema.parse(await send({ kind: "look", term: end.container.id }, signal));
       return container?.endpoints.find(({ network }) => network === shared.to.network);
     }),
   ).catch(() => []);
-  const [from, to] = looks;
+  const [from, to] = descriptions;
   const later = from === undefined || to === undefined ? [] : differences({ ...path, shared: { from, to } });
   const lasting = first.filter((one) => later.some(({ state }) => state === one.state));
   const kept = (end: typeof shared.from) => {
@@ -165,11 +165,11 @@ function isCutBetween({ trip }: Pick<Path, "trip">): boolean {
  */
 async function tryOtherPort(a: Found, b: Found, signal: AbortSignal): Promise<boolean | undefined> {
   try {
-    const { ticket, port } = listeningSchema.parse(await b.ask({ kind: "open" }, signal));
+    const { ticket, port } = listeningSchema.parse(await b.send({ kind: "open" }, signal));
     const address = b.end.dataPath;
     if (address === null) return undefined;
-    const tried = triedSchema.parse(await a.ask({ kind: "try", address, port, ticket }, signal));
-    await b.ask({ kind: "heard", ticket }, signal);
+    const tried = triedSchema.parse(await a.send({ kind: "try", address, port, ticket }, signal));
+    await b.send({ kind: "heard", ticket }, signal);
     return tried.isAnswered;
   } catch {
     signal.throwIfAborted();
@@ -194,7 +194,7 @@ async function tryTrip(
   const [near, far] = [isRemote ? from.dataPath : null, isRemote ? to.dataPath : null];
   try {
     const { ticket, port: probePort } = listeningSchema.parse(
-      await b.ask(
+      await b.send(
         {
           ...{ kind: "listen", container: to.container.id, network: shared.to.network },
           ...{ peer: near, from: shared.from.address },
@@ -206,7 +206,7 @@ async function tryTrip(
     const addresses = virtualIp ? [shared.to.address, virtualIp] : [shared.to.address];
     const targets = portsOf(to, port).flatMap((one) => addresses.map((address) => ({ address, port: one })));
     const reach = reachSchema.parse(
-      await a.ask(
+      await a.send(
         {
           ...{
             kind: "reach",
@@ -221,7 +221,7 @@ async function tryTrip(
         signal,
       ),
     );
-    const heard: Heard = heardSchema.parse(await b.ask({ kind: "heard", ticket }, signal));
+    const heard: Received = receivedSchema.parse(await b.send({ kind: "heard", ticket }, signal));
     return { trip: { reach, heard } };
   } catch (error) {
     signal.throwIfAborted();

@@ -21,7 +21,7 @@ export async function countFrames(
     ticket,
     peer,
     portHostOrder,
-    isSealed,
+    isSealed: isEncrypted,
     inner,
   }: {
     readonly ticket: string;
@@ -37,7 +37,7 @@ export async function countFrames(
   const table: NftTable = {
     family,
     name: `weft-doctor-${ticket}`,
-    body: body({ family, peer, port: portHostOrder, isSealed, inner }),
+    body: body({ family, peer, port: portHostOrder, isSealed: isEncrypted, inner }),
   };
   const unit = `doctor/${ticket}`;
   const objects: readonly KernelObject[] = [{ kind: "nft-table", ns: "host", table }];
@@ -61,10 +61,11 @@ interface Counted {
   readonly inner: readonly [IpAddress, IpAddress] | undefined;
 }
 
-function body({ family, peer, port, isSealed, inner }: Counted): string {
-  const what = isSealed ? "meta l4proto esp" : `udp dport ${port}`;
-  const count = (way: "saddr" | "daddr", counter: string) => `${family} ${way} ${peer} ${what} counter name ${counter}`;
-  const stranger =
+function body({ family, peer, port, isSealed: isEncrypted, inner }: Counted): string {
+  const what = isEncrypted ? "meta l4proto esp" : `udp dport ${port}`;
+  const count = (direction: "saddr" | "daddr", counter: string) =>
+    `${family} ${direction} ${peer} ${what} counter name ${counter}`;
+  const unexpected =
     inner === undefined
       ? ""
       : `udp dport ${port} ${carries(inner)} ${family} saddr != ${peer} add @strangers { ${family} saddr counter }\n`;
@@ -76,7 +77,7 @@ ${count("daddr", "leaving")}
 }
 chain in { type filter hook prerouting priority -400; policy accept;
 ${count("saddr", "coming")}
-${stranger}}`;
+${unexpected}}`;
 }
 
 /**

@@ -1,13 +1,13 @@
 import type { CauseCode } from "../causes.ts";
 import type { Finding } from "../model.ts";
-import type { Heard, Look, LookedAt, Reach } from "./questions.ts";
+import type { DescribedContainer, HostDescription, Reach, Received } from "./queries.ts";
 
 /** A container with its host. Both hosts were asked at the same time. */
-export interface End extends Omit<Look, "container"> {
-  readonly container: LookedAt;
+export interface End extends Omit<HostDescription, "container"> {
+  readonly container: DescribedContainer;
 }
 
-type Endpoint = LookedAt["endpoints"][number];
+type Endpoint = DescribedContainer["endpoints"][number];
 
 /** Everything that was found out about the way from one container to another. */
 export interface Path {
@@ -16,7 +16,7 @@ export interface Path {
   /** The network that they share, with the end of each. */
   readonly shared: { readonly from: Endpoint; readonly to: Endpoint } | undefined;
   /** The results of the probes; undefined if none were sent. */
-  readonly trip: { readonly reach: Reach; readonly heard: Heard } | undefined;
+  readonly trip: { readonly reach: Reach; readonly heard: Received } | undefined;
   /**
    * Whether probes on another UDP port get through between the hosts. This is only tried if those on the tunnels' port
    * do not.

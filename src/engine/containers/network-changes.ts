@@ -2,9 +2,9 @@ import { EngineError } from "../../base/errors.ts";
 import {
   type ContainerNetworks,
   type EndpointRequest,
-  ifMeant,
   type Network,
   predefinedNames,
+  unlessIdPrefixMatch,
 } from "../../network/mod.ts";
 import { endpointsOf } from "../lifecycle/sandbox-request.ts";
 import type { ContainerRecord, ContainerSpec } from "../model.ts";
@@ -117,7 +117,9 @@ export async function disconnectNetwork(
   const before = endpointsOf(container.spec);
   const asked = before.find(({ network }) => network === options.network);
   // For a stopped container the network may be unknown here until it starts.
-  const network = asked ? ifMeant(asked, await tryFind(networks, asked.network)) : await networks.find(options.network);
+  const network = asked
+    ? unlessIdPrefixMatch(asked, await tryFind(networks, asked.network))
+    : await networks.find(options.network);
   if (network !== undefined) refuseHost(container, network);
   const endpoints = await withoutNetwork(networks, before, network ?? options.network);
   if (network !== undefined && endpoints.length === before.length && !options.force) {
@@ -185,7 +187,7 @@ async function withoutNetwork(
   const kept: EndpointRequest[] = [];
   for (const endpoint of endpoints) {
     const found = await networks.find(endpoint.network).catch(() => undefined);
-    if (ifMeant(endpoint, found)?.id !== network.id) kept.push(endpoint);
+    if (unlessIdPrefixMatch(endpoint, found)?.id !== network.id) kept.push(endpoint);
   }
   return kept;
 }

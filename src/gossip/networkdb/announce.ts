@@ -1,8 +1,8 @@
 import type { Instant } from "../../base/clock.ts";
+import { messageOverheadBytes } from "./broadcast.ts";
 import { encodeDbMessage, type NetworkEvent, type NodeEvent } from "./codec.ts";
 import { attachmentKey, deliver, usesDeliveries } from "./delivery.ts";
 import { dbTiming, type EntryInput, isActive, messageOfEntry, type OwnNetwork, peersOf, type Turn } from "./model.ts";
-import { messageOverheadBytes } from "./news.ts";
 import { type Entry, entryId } from "./tables.ts";
 
 // This file makes the messages about this node itself, its networks and its entries. They are delivered (delivery.ts), or
@@ -12,7 +12,7 @@ import { type Entry, entryId } from "./tables.ts";
  * compat: dockerd reads a changed record as the end of a peer, and ignores a changed name. So the old entry ends,
  * with its `former` value, and a new one begins, unless told otherwise.
  */
-export function say(
+export function broadcastEntry(
   turn: Turn,
   network: OwnNetwork,
   { kind, networkId, table, key, value }: EntryInput,
@@ -26,8 +26,8 @@ export function say(
   const end = former === undefined ? undefined : next(former, forgetAt);
   const entry = next(value, kind === "remove" ? forgetAt : undefined);
   db.tables.set(entry);
-  const said = encodeDbMessage(messageOfEntry(entry, now, isUpdate ? "update" : "create"));
-  const bytes = end === undefined ? said : together(encodeDbMessage(messageOfEntry(end, now, "create")), said);
+  const encoded = encodeDbMessage(messageOfEntry(entry, now, isUpdate ? "update" : "create"));
+  const bytes = end === undefined ? encoded : compound(encodeDbMessage(messageOfEntry(end, now, "create")), encoded);
   if (usesDeliveries(db)) {
     deliver(turn, peersOf(db, networkId).all(), entryId(entry), bytes);
     return;
@@ -35,7 +35,10 @@ export function say(
   // The message is sent directly to peers first. The queue covers losses.
   if (network.own.length + network.relayed.length === 0)
     db.gossipAt = Math.max(db.gossipAt, now + dbTiming.gossipIntervalMs);
-  network.own.add(`${table}/${key}`, bytes.length + messageOverheadBytes > db.config.packetBudgetBytes ? said : bytes);
+  network.own.add(
+    `${table}/${key}`,
+    bytes.length + messageOverheadBytes > db.config.packetBudgetBytes ? encoded : bytes,
+  );
   const pending = db.pending.tables.get(networkId) ?? [];
   pending.push(bytes);
   db.pending.tables.set(networkId, pending);
@@ -43,7 +46,7 @@ export function say(
 }
 
 /** Joins two messages into one, so that a node that gets the end of an entry also gets its new beginning. */
-export function together(end: Uint8Array, beginning: Uint8Array): Uint8Array {
+export function compound(end: Uint8Array, beginning: Uint8Array): Uint8Array {
   return encodeDbMessage({ kind: "compound", messages: [end, beginning] });
 }
 

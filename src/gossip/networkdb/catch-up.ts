@@ -29,7 +29,7 @@ export function catchUp(turn: Turn): void {
  * Asks each address that the push/pull with `sender` has just given a second name. A member list does not say which
  * name is the newer one, but the answer names the node that lives there.
  */
-export function askWhoIsThere({ db, now, out }: Turn, sender: string): void {
+export function probeAmbiguousAddresses({ db, now, out }: Turn, sender: string): void {
   const certain = [db.config.advertise, db.nodes.get(sender) ?? db.config.advertise];
   for (const node of db.nodes.values()) {
     const isJustReplaced = node.state.kind === "left" && node.state.isReplaced && node.state.since === now;

@@ -1,4 +1,4 @@
-import { highestTime } from "../plausible.ts";
+import { highestTime } from "../counter-limits.ts";
 import type { Turn } from "./model.ts";
 
 /** A Lamport clock of 64 bits, wrapping as Go's does (reference: network-data-plane 4.4). */

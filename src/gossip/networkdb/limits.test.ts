@@ -25,7 +25,7 @@ function receive(db: NetworkDb, message: DbMessage, now = 0): void {
   step(db, { kind: "user", payload: encodeDbMessage(message) }, now);
 }
 
-function say(db: NetworkDb, node: string, key: string, bytes: number): void {
+function broadcastEntry(db: NetworkDb, node: string, key: string, bytes: number): void {
   const value = new Uint8Array(bytes);
   const entry = { kind: "table", change: "create", time: 10n, table: "t", networkId: "n", residualSeconds: 0 } as const;
   receive(db, { ...entry, node, key, value });
@@ -33,21 +33,21 @@ function say(db: NetworkDb, node: string, key: string, bytes: number): void {
 
 test("a node that says too much fills its own share, and others are heard", () => {
   const db = newDb();
-  for (let i = 0; i < 100; i++) say(db, "a", `k${i}`, limits.valueBytes);
+  for (let i = 0; i < 100; i++) broadcastEntry(db, "a", `k${i}`, limits.valueBytes);
   const held = entriesOf(db, "t", "n").length * limits.valueBytes;
   assert.ok(held > limits.nodeBytes / 2 && held <= limits.nodeBytes, `${held >> 20} MiB`);
-  say(db, "b", "of-b", 100);
+  broadcastEntry(db, "b", "of-b", 100);
   assert.ok(entriesOf(db, "t", "n").some(({ key }) => key === "of-b"));
   receive(db, { kind: "network", change: "leave", time: 6n, node: "a", networkId: "n" });
   receive(db, { kind: "network", change: "join", time: 7n, node: "a", networkId: "n" });
-  say(db, "a", "again", 100);
+  broadcastEntry(db, "a", "again", 100);
   assert.equal(entriesOf(db, "t", "n").length, 2, "what is gone takes no place");
 });
 
 test("names and values longer than anything real are not kept", () => {
   const db = newDb();
-  say(db, "a", "k".repeat(limits.nameBytes + 1), 1);
-  say(db, "a", "k", limits.valueBytes + 1);
+  broadcastEntry(db, "a", "k".repeat(limits.nameBytes + 1), 1);
+  broadcastEntry(db, "a", "k", limits.valueBytes + 1);
   assert.deepEqual([entriesOf(db, "t", "n"), db.skippedMessages], [[], 2]);
 });
 

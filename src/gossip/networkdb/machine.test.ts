@@ -84,7 +84,7 @@ test("a changed entry ends and begins anew for others, in one message; the same 
       saidOf(sentTo(sent, "a")),
     );
   };
-  const twice = (...said: string[]) => [said, said];
+  const twice = (...encoded: string[]) => [encoded, encoded];
   assert.deepEqual(write("put", 1, 1_000), twice("create k 1"));
   for (let now = 2_000; now < 4_000; now += 200) step(db, { kind: "tick" }, now);
   assert.deepEqual(write("put", 1, 4_000), [[], []]);

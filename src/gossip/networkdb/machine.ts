@@ -3,7 +3,8 @@ import { assertNever, DecodeError } from "../../base/errors.ts";
 import { limits } from "../limits.ts";
 import { type Endpoint, isSameEndpoint } from "../swim/model.ts";
 import { announceSelf, networkEventKey } from "./announce.ts";
-import { askWhoIsThere, catchUp, noteMissed } from "./catch-up.ts";
+import { announceAllTo, announceTo, flush, gossipTables } from "./broadcast.ts";
+import { catchUp, noteMissed, probeAmbiguousAddresses } from "./catch-up.ts";
 import {
   type BulkSync,
   type DbMessage,
@@ -13,9 +14,8 @@ import {
   type NetworkPushPull,
   type NodeEvent,
 } from "./codec.ts";
-import { comeBack, contradictEnd } from "./contradict.ts";
 import { isRelayed, nextDelivery, receiveDelivery, sendDeliveries, usesDeliveries } from "./delivery.ts";
-import { dropState, endLingering, lingerEntriesOf, reportGone, visibleEntriesOf } from "./entry-ends.ts";
+import { dropState, endLingering, lingerEntriesOf, reportGone, visibleEntriesOf } from "./entry-removal.ts";
 import { witness } from "./lamport.ts";
 import {
   commonNetworks,
@@ -34,10 +34,10 @@ import {
   type Source,
   type Turn,
 } from "./model.ts";
-import { flush, gossipTables, greet, greetOnAll } from "./news.ts";
-import { joinNetwork, leaveNetwork, sayChangesAgain, writeEntry } from "./own-networks.ts";
-import { decideContests, defended, nextContest } from "./rivals.ts";
-import { peerSynced, periodicSync, requestSync, respondToSync, synced, syncSoon, syncWithNewcomer } from "./sync.ts";
+import { joinNetwork, leaveNetwork, rebroadcastChanges, writeEntry } from "./own-networks.ts";
+import { defended, nextConflictDeadline, resolveConflicts } from "./ownership-conflicts.ts";
+import { reannounce, refuteLeave } from "./refute.ts";
+import { peerSynced, periodicSync, requestSync, respondToSync, synced, syncSoon, syncWithNewNode } from "./sync.ts";
 import { tableEvent } from "./table-event.ts";
 import { entryId } from "./tables.ts";
 
@@ -73,7 +73,7 @@ export function nextDeadline(db: NetworkDb): Instant {
   }
   for (const { until } of db.lingering.values()) deadlines.push(until);
   for (const { again } of db.changed.values()) deadlines.push(again);
-  for (const contest of db.contests.values()) deadlines.push(nextContest(contest));
+  for (const contest of db.contests.values()) deadlines.push(nextConflictDeadline(contest));
   return Math.min(...deadlines);
 }
 
@@ -168,11 +168,11 @@ export function localState(db: NetworkDb, isJoin: boolean): Uint8Array {
 
 function tick(turn: Turn): void {
   const { db, now, out } = turn;
-  comeBack(turn);
-  decideContests(turn, (claimant) => syncSoon(turn, claimant, 0));
+  reannounce(turn);
+  resolveConflicts(turn, (claimant) => syncSoon(turn, claimant, 0));
   if (db.flushAt !== undefined && db.flushAt <= now) flush(turn);
   if (db.gossipAt <= now) gossipTables(turn);
-  sayChangesAgain(turn);
+  rebroadcastChanges(turn);
   sendDeliveries(turn);
   endLingering(turn);
   catchUp(turn);
@@ -253,11 +253,11 @@ function memberJoined(turn: Turn, member: MemberJoined): void {
   if (isSameEndpoint(member, db.config.advertise)) {
     // The member is this node from before its restart. Much later it is a false message that others believe.
     retire(turn, node, true);
-    if (turn.now - db.startedAt > dbTiming.joinEchoMs) contradictEnd(turn);
+    if (turn.now - db.startedAt > dbTiming.joinEchoMs) refuteLeave(turn);
     return;
   }
   // The member may not know our networks yet.
-  greetOnAll(turn, node);
+  announceAllTo(turn, node);
 }
 
 /**
@@ -301,8 +301,8 @@ function activate(turn: Turn, node: RemoteNode): void {
     turn.out.push({ kind: "change", event: eventOf(entry, "put") });
   }
   // Both sides missed changes while the member was away.
-  syncWithNewcomer(turn, node, db.nodes.size, 0);
-  greetOnAll(turn, node);
+  syncWithNewNode(turn, node, db.nodes.size, 0);
+  announceAllTo(turn, node);
 }
 
 function retire(turn: Turn, node: RemoteNode, isReplaced: boolean): void {
@@ -360,12 +360,12 @@ function remoteState(turn: Turn, { state, isJoin }: Extract<DbInput, { kind: "re
   const message = decode(turn, state);
   if (message?.kind !== "push-pull") return;
   nodeEvent(turn, { kind: "node", change: "join", time: message.time, node: message.node });
-  askWhoIsThere(turn, message.node);
+  probeAmbiguousAddresses(turn, message.node);
   for (const { networkId, node, time, isLeaving } of message.attachments) {
     const event: NetworkEvent = { kind: "network", change: isLeaving ? "leave" : "join", time, node, networkId };
     // Others have probably missed it too. For a node that joins, everything is news.
-    const isNews = networkEvent(turn, event) && (!isJoin || node === message.node);
-    if (isNews && isRelayed(turn.db, "sync"))
+    const isNew = networkEvent(turn, event) && (!isJoin || node === message.node);
+    if (isNew && isRelayed(turn.db, "sync"))
       turn.db.clusterQueue.add(networkEventKey(networkId, node), encodeDbMessage(event));
   }
 }
@@ -374,12 +374,12 @@ function remoteState(turn: Turn, { state, isJoin }: Extract<DbInput, { kind: "re
 function nodeEvent(turn: Turn, event: NodeEvent): boolean {
   const { db } = turn;
   if (!witness(turn, db.networkClock, event.time)) return false;
-  if (event.node === db.config.name && event.change === "leave" && event.time > db.announced) contradictEnd(turn);
+  if (event.node === db.config.name && event.change === "leave" && event.time > db.announced) refuteLeave(turn);
   const node = db.nodes.get(event.node);
   if (node === undefined || node.time >= event.time) return false;
   node.time = event.time;
   if (isSameEndpoint(node, db.config.advertise)) {
-    if (event.change === "join") contradictEnd(turn);
+    if (event.change === "join") refuteLeave(turn);
     return false;
   }
   if (event.change === "join") {
@@ -399,7 +399,7 @@ function networkEvent(turn: Turn, event: NetworkEvent): boolean {
   if (!witness(turn, db.networkClock, event.time)) return false;
   if (event.node === db.config.name) {
     const isTrue = event.change === "join" || event.time <= (ownNetwork(db, event.networkId)?.time ?? event.time);
-    if (!isTrue) contradictEnd(turn);
+    if (!isTrue) refuteLeave(turn);
     return false;
   }
   const node = db.nodes.get(event.node);
@@ -421,11 +421,11 @@ function networkEvent(turn: Turn, event: NetworkEvent): boolean {
   notePeer(db, node, [event.networkId]);
   const isNew = known === undefined || known.forgetAt !== undefined;
   if (!isNew || !isJoined(db, event.networkId)) return true;
-  greet(turn, node, event.networkId);
+  announceTo(turn, node, event.networkId);
   // A new node syncs with us by itself, so this sync is for two nodes that did not know each other. With deliveries
   // their greetings do that, but a node that we believed gone may also have missed deletions.
   if (known !== undefined || !usesDeliveries(db)) {
-    syncWithNewcomer(turn, node, peersOf(db, event.networkId).size, 200 + db.config.random.below(1000));
+    syncWithNewNode(turn, node, peersOf(db, event.networkId).size, 200 + db.config.random.below(1000));
   }
   return true;
 }

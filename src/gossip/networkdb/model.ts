@@ -7,7 +7,7 @@ import type { Endpoint } from "../swim/model.ts";
 import type { TableMessage } from "./codec.ts";
 import type { Deliveries } from "./delivery.ts";
 import { LamportClock } from "./lamport.ts";
-import type { Contest } from "./rivals.ts";
+import type { OwnershipConflict } from "./ownership-conflicts.ts";
 import { type Entry, Tables } from "./tables.ts";
 
 export const dbTiming = {
@@ -129,11 +129,11 @@ export interface NetworkDb {
   /** Our own entries that changed a moment ago, with their previous value. The keys are the same as in `lingering`. */
   readonly changed: Map<string, { readonly input: EntryInput; readonly former: Uint8Array; readonly again: Instant }>;
   /** Claims to other nodes' entries, by the owners' names. */
-  readonly contests: Map<string, Contest>;
+  readonly contests: Map<string, OwnershipConflict>;
   /** The time of our last NodeEvent. */
   announced: bigint;
   hasLeft: boolean;
-  /** When to send everything of ours anew, and when that was done last (contradict.ts). */
+  /** When to send everything of ours anew, and when that was done last (refute.ts). */
   returnAt: Instant | undefined;
   returnedAt: Instant;
   readonly startedAt: Instant;

@@ -1,10 +1,10 @@
 import { EngineError } from "../../base/errors.ts";
 import { BroadcastQueue } from "../broadcast-queue.ts";
-import { announceNetwork, say } from "./announce.ts";
+import { announceNetwork, broadcastEntry } from "./announce.ts";
+import { flush } from "./broadcast.ts";
 import { usesDeliveries } from "./delivery.ts";
-import { endLingering, reportGone } from "./entry-ends.ts";
+import { endLingering, reportGone } from "./entry-removal.ts";
 import { dbTiming, type EntryInput, isJoined, ownNetwork, peersOf, type Turn } from "./model.ts";
-import { flush } from "./news.ts";
 import { requestSync, synced, syncPartners } from "./sync.ts";
 import { entryId } from "./tables.ts";
 
@@ -74,11 +74,11 @@ export function writeEntry(turn: Turn, input: EntryInput): void {
   if (!isDelete && isLive && isSame && known.owner === db.config.name) return;
   const id = entryId(input);
   db.changed.delete(id);
-  if (isDelete) say(turn, network, { ...input, value: known?.value ?? input.value });
-  else if (input.kind === "amend") say(turn, network, input, { isUpdate: isLive });
-  else if (known === undefined || isSame) say(turn, network, input);
+  if (isDelete) broadcastEntry(turn, network, { ...input, value: known?.value ?? input.value });
+  else if (input.kind === "amend") broadcastEntry(turn, network, input, { isUpdate: isLive });
+  else if (known === undefined || isSame) broadcastEntry(turn, network, input);
   else {
-    say(turn, network, input, { former: known.value });
+    broadcastEntry(turn, network, input, { former: known.value });
     if (!usesDeliveries(db)) db.changed.set(id, { input, former: known.value, again: now + dbTiming.repeatMs });
   }
 }
@@ -87,7 +87,7 @@ export function writeEntry(turn: Turn, input: EntryInput): void {
  * Sends changed entries again. A node that hears the beginning before the end, because others forward them separately,
  * still has the old entry.
  */
-export function sayChangesAgain(turn: Turn): void {
+export function rebroadcastChanges(turn: Turn): void {
   const { db, now } = turn;
   for (const [id, { input, former, again }] of [...db.changed]) {
     if (again > now) continue;
@@ -95,6 +95,6 @@ export function sayChangesAgain(turn: Turn): void {
     const network = ownNetwork(db, input.networkId);
     const known = db.tables.get(input.networkId, input.table, input.key);
     const isOurs = known?.owner === db.config.name && known.deletedUntil === undefined;
-    if (network !== undefined && isOurs) say(turn, network, input, { former });
+    if (network !== undefined && isOurs) broadcastEntry(turn, network, input, { former });
   }
 }

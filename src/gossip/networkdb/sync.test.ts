@@ -7,7 +7,7 @@ import { nextDeadline, step } from "./machine.ts";
 import { createNetworkDb, type DbOutput, type NetworkDb } from "./model.ts";
 
 const at = (i: number) => ({ address: parseIp(`10.0.0.${i}`), portHostOrder: 7946 });
-const asked = (outputs: readonly DbOutput[]) => outputs.flatMap((o) => (o.kind === "user-stream" ? [o.to] : []));
+const requested = (outputs: readonly DbOutput[]) => outputs.flatMap((o) => (o.kind === "user-stream" ? [o.to] : []));
 
 function attach(db: NetworkDb, i: number, now: number): void {
   const node = `p${i}`;
@@ -21,13 +21,13 @@ function joined(peers: number): { readonly db: NetworkDb; readonly partners: str
   const config = { name: "me", advertise: at(250), startedMs: 0, packetBudgetBytes: 1300, random: seededRandom(1) };
   const db = createNetworkDb(config, 0);
   for (let i = 1; i <= peers; i++) attach(db, i, 0);
-  return { db, partners: asked(step(db, { kind: "join-network", networkId: "n" }, 0)) };
+  return { db, partners: requested(step(db, { kind: "join-network", networkId: "n" }, 0)) };
 }
 
 function askedUntil(db: NetworkDb, from: number, end: number): string[] {
   const names: string[] = [];
   for (let now = from; now <= end; now = Math.max(now + 1, nextDeadline(db))) {
-    names.push(...asked(step(db, { kind: "tick" }, now)));
+    names.push(...requested(step(db, { kind: "tick" }, now)));
   }
   return names;
 }

@@ -1,3 +1,4 @@
+import { creation, eagerPeers, ownJoin } from "./broadcast.ts";
 import { type BulkSync, type Digest, encodeDbMessage } from "./codec.ts";
 import {
   commonNetworks,
@@ -11,7 +12,6 @@ import {
   type RemoteNode,
   type Turn,
 } from "./model.ts";
-import { creation, eagerPeers, ownJoin } from "./news.ts";
 
 // A bulk sync gives two nodes the same entries of some networks, over TCP. With dockerd each side sends all that it has.
 // Between nodes with Weft's extensions only the entries of those owners are sent about which the two differ:
@@ -33,14 +33,18 @@ export function requestSync(turn: Turn, to: RemoteNode, networkIds: readonly str
 }
 
 /** Responds to a peer's bulk sync if it asks for that. Its messages must have been handled before. */
-export function respondToSync(turn: Turn, to: RemoteNode, { isRequest, networkIds: asked, digests }: BulkSync): void {
+export function respondToSync(
+  turn: Turn,
+  to: RemoteNode,
+  { isRequest, networkIds: requested, digests }: BulkSync,
+): void {
   if (!isRequest && digests === undefined) return;
   const { db } = turn;
   const theirs = new Map(digests?.map(({ networkId, hashes }) => [networkId, new Set(hashes)]));
-  const networkIds = [...new Set(isRequest ? asked : theirs.keys())].filter((id) => isJoined(db, id));
+  const networkIds = [...new Set(isRequest ? requested : theirs.keys())].filter((id) => isJoined(db, id));
   const messages = networkIds.flatMap((id) => contents(turn, to, id, theirs.get(id)));
-  const lacks = ({ networkId, hashes }: Digest) => theirs.get(networkId)?.isSubsetOf(new Set(hashes)) === false;
-  const ours = isRequest && digests !== undefined ? networkIds.map((id) => digestOf(db, id)).filter(lacks) : [];
+  const isMissing = ({ networkId, hashes }: Digest) => theirs.get(networkId)?.isSubsetOf(new Set(hashes)) === false;
+  const ours = isRequest && digests !== undefined ? networkIds.map((id) => digestOf(db, id)).filter(isMissing) : [];
   send(turn, to, { isRequest: false, networkIds, messages, digests: ours });
 }
 
@@ -105,7 +109,7 @@ export function syncPartners(peers: number): number {
  * Syncs with a node that is new here or back, if this node is among its partners. Otherwise the periodic sync comes
  * early: the node may have written its entries long ago, so that nobody repeats them, but every other peer has them.
  */
-export function syncWithNewcomer(turn: Turn, node: RemoteNode, peers: number, delayMs: number): void {
+export function syncWithNewNode(turn: Turn, node: RemoteNode, peers: number, delayMs: number): void {
   const { db, now } = turn;
   const { random } = db.config;
   const { earlySyncMs } = dbTiming;

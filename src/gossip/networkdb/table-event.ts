@@ -1,6 +1,5 @@
-import { together } from "./announce.ts";
+import { compound } from "./announce.ts";
 import type { TableMessage } from "./codec.ts";
-import { contradictEntry } from "./contradict.ts";
 import { isRelayed } from "./delivery.ts";
 import { witness } from "./lamport.ts";
 import {
@@ -13,7 +12,8 @@ import {
   type Source,
   type Turn,
 } from "./model.ts";
-import { isRefused } from "./rivals.ts";
+import { isRefused } from "./ownership-conflicts.ts";
+import { refuteEntry } from "./refute.ts";
 import { requestSync } from "./sync.ts";
 import { type Entry, entryId } from "./tables.ts";
 
@@ -29,7 +29,7 @@ export function tableEvent(turn: Turn, event: TableMessage, bytes: Uint8Array, s
   const known = db.tables.get(event.networkId, event.table, event.key);
   const isOurs = known?.owner === db.config.name && known.deletedUntil === undefined;
   if (event.node === db.config.name || isOurs) {
-    contradictEntry(turn, network, event, known);
+    refuteEntry(turn, network, event, known);
     return;
   }
   const owner = db.nodes.get(event.node);
@@ -52,7 +52,7 @@ export function tableEvent(turn: Turn, event: TableMessage, bytes: Uint8Array, s
     value: new Uint8Array(event.value),
     deletedUntil: isDelete ? now + Math.min(residualMs, dbTiming.tombstoneMs) : undefined,
   };
-  if (!db.tables.hasRoomFor(entry)) return;
+  if (!db.tables.hasCapacityFor(entry)) return;
   const wasVisible = known !== undefined && isVisible(db, known);
   db.tables.set(entry);
   const id = entryId(entry);
@@ -79,6 +79,6 @@ export function tableEvent(turn: Turn, event: TableMessage, bytes: Uint8Array, s
   if (!isInSync || (isUnknownDelete && !(isBulkSync && residualMs > minResidualMs))) return;
   if (isBulkSync && network.relayed.length > relayQueueLimit) return;
   network.own.remove(`${event.table}/${event.key}`);
-  const news = isDelete || ended === undefined ? bytes : together(ended.bytes, bytes);
-  network.relayed.add(`${event.table}/${event.key}`, news);
+  const payload = isDelete || ended === undefined ? bytes : compound(ended.bytes, bytes);
+  network.relayed.add(`${event.table}/${event.key}`, payload);
 }

@@ -33,7 +33,7 @@ export class Tables {
   #allBytes = 0;
 
   /** Whether there is room for one more entry of this owner. Entries that are already known may change. */
-  hasRoomFor(entry: Entry): boolean {
+  hasCapacityFor(entry: Entry): boolean {
     const known = this.get(entry.networkId, entry.table, entry.key);
     if (known !== undefined && sizeOf(known) >= sizeOf(entry)) return true;
     const bytes = sizeOf(entry);

@@ -48,7 +48,7 @@ export function delegateOf(serf: SerfNode): SwimDelegate {
 }
 
 /** Queues a new event of ours. The returned bytes may be sent directly as well. */
-export function tell(serf: SerfNode, name: string, payload: Uint8Array): Uint8Array {
+export function userEvent(serf: SerfNode, name: string, payload: Uint8Array): Uint8Array {
   const event: SerfEvent = { kind: "event", time: serf.eventTime, name, payload };
   serf.eventTime += 1;
   remember(serf.events, keyOf(event), event);
@@ -74,7 +74,7 @@ export function receive(serf: SerfNode, bytes: Uint8Array): readonly SerfOutput[
     case "state":
       return merge(serf, message);
     case "event":
-      return hear(serf, message, bytes);
+      return receiveEvent(serf, message, bytes);
     case "query": {
       serf.queryTime = Math.max(serf.queryTime, message.time + 1);
       const key = `${message.time} ${message.id}`;
@@ -103,10 +103,10 @@ function merge(serf: SerfNode, state: SerfState): readonly SerfOutput[] {
   serf.time = Math.max(serf.time, state.time);
   serf.eventTime = Math.max(serf.eventTime, state.eventTime);
   serf.queryTime = Math.max(serf.queryTime, state.queryTime);
-  return state.events.flatMap((event) => hear(serf, { kind: "event", ...event }, undefined));
+  return state.events.flatMap((event) => receiveEvent(serf, { kind: "event", ...event }, undefined));
 }
 
-function hear(serf: SerfNode, event: SerfEvent, bytes: Uint8Array | undefined): readonly SerfOutput[] {
+function receiveEvent(serf: SerfNode, event: SerfEvent, bytes: Uint8Array | undefined): readonly SerfOutput[] {
   serf.eventTime = Math.max(serf.eventTime, event.time + 1);
   if (serf.events.has(keyOf(event)) || isOld(serf.eventTime, event)) return [];
   remember(serf.events, keyOf(event), event);

@@ -17,7 +17,7 @@ import {
   respond,
   type SerfNode,
   type SerfOutput,
-  tell,
+  userEvent,
 } from "./machine.ts";
 
 /**
@@ -36,7 +36,7 @@ export interface SerfOptions {
   readonly portHostOrder: number;
   readonly onEvent: (name: string, payload: string) => void;
   /** Answers a query. Undefined if another member may know the answer. */
-  readonly answer: (name: string, payload: string) => string | undefined;
+  readonly handleQuery: (name: string, payload: string) => string | undefined;
   /** Called when a member has come, or is back. It has heard none of the earlier events. */
   readonly onMember: () => void;
 }
@@ -45,7 +45,7 @@ export interface SerfOptions {
 export interface Serf extends AsyncDisposable {
   /** Replaces the addresses. Those that are no members' are tried again and again. */
   join(addresses: readonly IpAddress[]): void;
-  tell(name: string, payload: string): void;
+  userEvent(name: string, payload: string): void;
   /** The names of the other members. */
   members(): readonly string[];
 }
@@ -107,9 +107,9 @@ class SerfEngine implements Serf {
     this.#tick();
   }
 
-  tell(name: string, payload: string): void {
+  userEvent(name: string, payload: string): void {
     if (this.#isClosed) return;
-    const bytes = tell(this.#serf, name, Buffer.from(payload));
+    const bytes = userEvent(this.#serf, name, Buffer.from(payload));
     // The event is also sent directly, because somebody waits for a container that has just started.
     for (const to of this.members()) this.#run({ kind: "send-user", to, payload: bytes, withAlive: false });
     this.#schedule();
@@ -141,7 +141,7 @@ class SerfEngine implements Serf {
     if (this.#isClosed) return undefined;
     if (message.kind === "ping") return { kind: "ack", sequence: message.sequence };
     if (message.kind === "push-pull") return this.#run({ kind: "push-pull-request", message });
-    if (message.kind === "user") this.#hear(() => receive(this.#serf, message.payload));
+    if (message.kind === "user") this.#handle(() => receive(this.#serf, message.payload));
     return undefined;
   }
 
@@ -163,13 +163,13 @@ class SerfEngine implements Serf {
         this.#send(output.to, output.parts, output.withCrc);
         return;
       case "stream-ping":
-        void this.#converse(output.to, output.message, output.timeoutMs).then((answer) => {
+        void this.#exchange(output.to, output.message, output.timeoutMs).then((answer) => {
           if (answer?.kind === "ack") this.#run({ kind: "stream-ack", sequence: answer.sequence });
         });
         return;
       case "push-pull": {
         const { isJoin } = output.message;
-        void this.#converse(output.to, output.message).then((answer) => {
+        void this.#exchange(output.to, output.message).then((answer) => {
           if (answer?.kind === "push-pull") this.#run({ kind: "push-pull-answer", isJoin, message: answer });
         });
         return;
@@ -180,10 +180,10 @@ class SerfEngine implements Serf {
         if (output.kind === "member-joined" && output.member.name !== this.#options.name) this.#options.onMember();
         return;
       case "user":
-        this.#hear(() => receive(this.#serf, output.payload));
+        this.#handle(() => receive(this.#serf, output.payload));
         return;
       case "remote-state":
-        this.#hear(() => receiveState(this.#serf, output.state));
+        this.#handle(() => receiveState(this.#serf, output.state));
         return;
       case "member-confirmed":
       case "member-missed":
@@ -193,18 +193,18 @@ class SerfEngine implements Serf {
     }
   }
 
-  #hear(read: () => readonly SerfOutput[]): void {
-    let news: readonly SerfOutput[];
+  #handle(read: () => readonly SerfOutput[]): void {
+    let outputs: readonly SerfOutput[];
     try {
-      news = read();
+      outputs = read();
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       this.#deps.log.debug("a serf message could not be read", { error: error.message });
       return;
     }
-    const { onEvent, answer } = this.#options;
+    const { onEvent, handleQuery: answer } = this.#options;
     const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();
-    for (const output of news) {
+    for (const output of outputs) {
       if (output.kind === "event") {
         onEvent(output.event.name, text(output.event.payload));
         continue;
@@ -219,8 +219,8 @@ class SerfEngine implements Serf {
         this.#send(to, [encodeMessage({ kind: "user", payload: response })], false);
       };
       if (query.wantsAck) send(true, "");
-      const said = answer(query.name, text(query.payload));
-      if (said !== undefined) send(false, said);
+      const response = answer(query.name, text(query.payload));
+      if (response !== undefined) send(false, response);
     }
   }
 
@@ -230,10 +230,10 @@ class SerfEngine implements Serf {
   }
 
   /** Sends a message over TCP. Never rejects. */
-  async #converse(to: Endpoint, message: StreamMessage, timeoutMs?: number): Promise<StreamMessage | undefined> {
+  async #exchange(to: Endpoint, message: StreamMessage, timeoutMs?: number): Promise<StreamMessage | undefined> {
     try {
       const limit = timeoutMs === undefined ? {} : { timeoutMs };
-      return await this.#transport?.converse(to, message, { awaitAnswer: true, ...limit });
+      return await this.#transport?.exchange(to, message, { awaitResponse: true, ...limit });
     } catch (error) {
       this.#deps.log.debug("a serf peer does not answer", { to: formatEndpoint(to), error: messageOf(error) });
       return undefined;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { decodeSerf, encodeSerf, type SerfMessage } from "./codec.ts";
-import { createSerf, delegateOf, receive, receiveState, tell } from "./machine.ts";
+import { createSerf, delegateOf, receive, receiveState, userEvent } from "./machine.ts";
 
 const bytes = (hex: string) => new Uint8Array(Buffer.from(hex, "hex"));
 const plain = (text: string) => new Uint8Array(Buffer.from(text));
@@ -61,7 +61,7 @@ test("messages survive the way, and damaged ones are refused or read, never more
 
 test("news is told once and passed on, by either way", () => {
   const [one, two, three] = [createSerf("one"), createSerf("two"), createSerf("three")];
-  const sent = tell(one, "jl", plain("join"));
+  const sent = userEvent(one, "jl", plain("join"));
   const event = { kind: "event", time: 1, name: "jl", payload: plain("join") };
   assert.deepEqual(receive(two, sent), [{ kind: "event", event }]);
   assert.deepEqual(receive(two, sent), []);
@@ -75,9 +75,9 @@ test("news is told once and passed on, by either way", () => {
   assert.deepEqual(receiveState(three, state), [{ kind: "event", event }]);
   assert.deepEqual(receive(three, sent), []);
   // The next event has a later time than all events that were received.
-  assert.deepEqual(decodeSerf(tell(three, "jl", plain("leave"))), { ...event, time: 2, payload: plain("leave") });
-  for (let i = 0; i < 1000; i++) tell(one, `event ${i}`, plain(""));
+  assert.deepEqual(decodeSerf(userEvent(three, "jl", plain("leave"))), { ...event, time: 2, payload: plain("leave") });
+  for (let i = 0; i < 1000; i++) userEvent(one, `event ${i}`, plain(""));
   assert.equal(one.events.size, 512);
-  receive(two, tell(one, "newest", plain("")));
+  receive(two, userEvent(one, "newest", plain("")));
   assert.deepEqual(receive(two, encodeSerf({ kind: "event", time: 2, name: "old", payload: plain("") })), []);
 });

@@ -1,7 +1,7 @@
 import type { Instant } from "../../base/clock.ts";
 import { assertNever } from "../../base/errors.ts";
+import { highestIncarnation } from "../counter-limits.ts";
 import { limits } from "../limits.ts";
-import { highestIncarnation } from "../plausible.ts";
 import { type Alive, type Dead, encodeMessage, type PacketMessage, type PushPull, type Suspect } from "./codec.ts";
 import type { MemberRecord, MemberState } from "./members.ts";
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "./model.ts";
@@ -132,7 +132,7 @@ function tick(turn: Turn): void {
   }
   if (swim.refuteAt !== undefined && swim.refuteAt <= now) {
     swim.refuteAt = undefined;
-    sayAlive(turn);
+    broadcastAlive(turn);
   }
   if (swim.gossipAt <= now) gossip(turn);
 }
@@ -278,12 +278,12 @@ function refute(turn: Turn, accusedIncarnation: number): void {
   const refuted = { ...me, incarnation: Math.max(me.incarnation, accusedIncarnation) + 1 };
   swim.members.put(refuted);
   adjustAwareness(swim, 1);
-  sayAlive(turn);
+  broadcastAlive(turn);
   // A moment later, others believe even such a high number.
   if (refuted.incarnation > highest(turn)) swim.refuteAt = now + refuteAgainMs;
 }
 
-function sayAlive(turn: Turn): void {
+function broadcastAlive(turn: Turn): void {
   const { swim } = turn;
   const message = encodeMessage(aliveOf(self(swim)));
   swim.broadcasts.add(swim.config.name, message);

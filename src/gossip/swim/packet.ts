@@ -19,7 +19,7 @@ const maxLayers = 4;
  * Smaller packets are not compressed: that would cost more than all other work on them, and save no packet. A large one
  * may then pass a tunnel without being fragmented.
  */
-const leastCompressibleBytes = 1100;
+const minCompressibleBytes = 1100;
 const noAad = new Uint8Array();
 
 interface PacketOptions {
@@ -35,7 +35,7 @@ export function encodePackets(parts: readonly Uint8Array[], options: PacketOptio
   for (let i = 0; i < parts.length; i += maxCompoundParts) {
     const group = parts.slice(i, i + maxCompoundParts);
     const plain = group.length === 1 ? (group[0] as Uint8Array) : encodeCompound(group);
-    const small = plain.length < leastCompressibleBytes ? plain : smaller(plain, encodeCompressed(plain));
+    const small = plain.length < minCompressibleBytes ? plain : smaller(plain, encodeCompressed(plain));
     const checked = options.withCrc ? withCrc(small) : small;
     packets.push(options.keyring.length > 0 ? seal(checked, options.keyring, options.random, noAad) : checked);
   }

@@ -14,9 +14,9 @@ export function gossip(turn: Turn): void {
   const { swim, now } = turn;
   if (swim.broadcasts.length === 0 && !swim.config.delegate.hasBroadcasts()) return;
   swim.gossipAt = now + timing.gossipIntervalMs;
-  const canHear = ({ state }: MemberRecord) =>
+  const isReachable = ({ state }: MemberRecord) =>
     isUp(state) || (state.kind === "dead" && now - state.since <= timing.gossipToTheDeadMs);
-  const peers = pick(turn, gossipNodes, canHear);
+  const peers = pick(turn, gossipNodes, isReachable);
   // News is taken from the queue even if nobody can get it: whoever joins later gets everything by push/pull.
   if (peers.length === 0) takeBroadcasts(swim, swim.config.partsBudgetBytes);
   for (const peer of peers) {

@@ -1,11 +1,11 @@
 import type { Backend } from "../table.ts";
-import { type CrowdLimits, crowdRules, crowdTable } from "./crowds.ts";
+import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
 import { forwardedRules } from "./forwarded.ts";
-import { forgivingRule } from "./outage.ts";
+import { ignoreHttpErrorsRule } from "./outage.ts";
 import { firstCheckMs, type ProxyServer, retries, serverOptions } from "./server.ts";
 import type { ProxySettings } from "./settings.ts";
 import { firstDescriptor } from "./supervisor.ts";
-import { mostConnections } from "./waiting.ts";
+import { maxConnections } from "./waiting.ts";
 
 /** The names of the files in the proxy's directory. */
 export const files = {
@@ -36,7 +36,7 @@ export interface Layout {
   /** The path of the proxy's files, as HAProxy sees it. */
   readonly directory: string;
   readonly settings: ProxySettings;
-  readonly crowdLimits: CrowdLimits;
+  readonly crowdLimits: ConnectionLimits;
   /** The key for cookies that name a task. It is the same on every node. */
   readonly cookieKey: string;
   /** The socket by which TLS connections come back to HAProxy if no task gets them as they are. */
@@ -92,7 +92,7 @@ export function configText(
     head(layout, generation),
     ...(passesTls(layout) ? [passingFrontend(layout)] : []),
     frontend(layout),
-    crowdTable,
+    connectionTable,
     ...slots.map((name) => section(name, [])),
     ...[...layout.own].map(([name, backend]) =>
       section(name, ownLines(backend, layout.cookieKey, ownSocket(layout, generation))),
@@ -176,11 +176,11 @@ function findPassed(rule: string, variable: string, directory: string): string {
  * The frontend that reads the name in a client's first message. Connections that no task gets as they are go to the
  * next frontend.
  */
-function passingFrontend({ directory, innerSocket, settings, crowdLimits }: Layout): string {
+function passingFrontend({ directory, innerSocket, settings, crowdLimits: connectionLimits }: Layout): string {
   return `frontend tls
   mode tcp
   bind fd@${firstDescriptor + 1}
-  ${crowdRules(settings, crowdLimits)}
+  ${connectionLimitRules(settings, connectionLimits)}
   log stdout format raw local0 info
   ${logFormat(directory, ['"host":"%{+E}[var(txn.host)]"', '"ms":%Tt'])}
   tcp-request inspect-delay 10s
@@ -217,7 +217,7 @@ function frontend(layout: Layout): string {
   return `frontend http
   bind fd@${firstDescriptor}
   bind ${secure} ssl crt-list ${directory}/${files.certificates} strict-sni alpn h2,http/1.1
-  ${crowdRules(settings, layout.crowdLimits)}
+  ${connectionLimitRules(settings, layout.crowdLimits)}
   capture request header host len 253
   log stdout format raw local0 info
   ${logFormat(directory, fields)}
@@ -236,7 +236,7 @@ function frontend(layout: Layout): string {
   http-request set-var(txn.path) path
   http-request set-var(txn.key) var(txn.host),concat(,txn.path,/)
   http-request set-pathq %[var(txn.sent)] if { var(txn.sent) -m found }
-${passesTls(layout) ? misdirected(directory) : ""}${thumbprint === undefined ? "" : authorityAnswer(directory, thumbprint)}  http-request set-var(txn.away) ssl_fc,iif(https:,http:),concat(,txn.key),map_beg(${directory}/${files.redirects})
+${passesTls(layout) ? misdirected(directory) : ""}${thumbprint === undefined ? "" : challengeResponse(directory, thumbprint)}  http-request set-var(txn.away) ssl_fc,iif(https:,http:),concat(,txn.key),map_beg(${directory}/${files.redirects})
   http-request redirect code 301 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 301 }
   http-request redirect code 302 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 302 }
   ${toHttps} { var(txn.host),${secureMap} }
@@ -248,7 +248,7 @@ ${passesTls(layout) ? misdirected(directory) : ""}${thumbprint === undefined ? "
   ${findRoute("txn.any", " !{ var(txn.to) -m found }")}
   http-request set-var(txn.idle) int(1) unless { var(txn.to),nbsrv gt 0 } || { stopping }
   http-request return status 503 hdr x-weft-route none if ${idle} !{ var(txn.to) -m found }
-  http-request lua.await_task if ${idle} { fe_conn le ${mostConnections} }
+  http-request lua.await_task if ${idle} { fe_conn le ${maxConnections} }
   http-request return status 503 hdr x-weft-route no-task hdr retry-after 2 if ${idle} { var(txn.to),nbsrv eq 0 }
   use_backend %[var(txn.to)]`;
 }
@@ -267,11 +267,11 @@ function misdirected(directory: string): string {
  * The answer to a certificate authority (RFC 8555 section 8.3). It is made of the question and our account, so every
  * node can give it at once.
  */
-function authorityAnswer(directory: string, thumbprint: string): string {
-  const isAsked = "{ path -m reg ^/\\.well-known/acme-challenge/[A-Za-z0-9_-]+$ }";
+function challengeResponse(directory: string, thumbprint: string): string {
+  const isChallenge = "{ path -m reg ^/\\.well-known/acme-challenge/[A-Za-z0-9_-]+$ }";
   const isOurs = `{ var(txn.host),map(${directory}/${files.automatic}) -m found }`;
   const answer = `lf-string "%[path,field(4,/)].${thumbprint}"`;
-  return `  http-request return status 200 content-type text/plain ${answer} if ${isAsked} ${isOurs}\n`;
+  return `  http-request return status 200 content-type text/plain ${answer} if ${isChallenge} ${isOurs}\n`;
 }
 
 function portOf(port: number, usual: number): string {
@@ -285,7 +285,7 @@ function ownLines(backend: Backend, cookieKey: string, socket: string): readonly
   if (stripped !== "/") lines.push(...strippingLines(stripped));
   // `serverOf` (running-proxy.ts) names these servers by their addresses.
   if (hidesHost === true) lines.push("http-send-name-header host");
-  if (outage !== undefined && passesTls !== true) lines.push(forgivingRule(socket));
+  if (outage !== undefined && passesTls !== true) lines.push(ignoreHttpErrorsRule(socket));
   switch (sticky?.kind) {
     case undefined:
       break;

@@ -22,7 +22,7 @@ const names = [
  * proxies stay, and what such a proxy leaves out is added. Pure.
  */
 export function forwardedRules({ httpPort, httpsPort, trusted }: ProxySettings): readonly string[] {
-  const said = {
+  const values = {
     "x-forwarded-proto": "%[ssl_fc,iif(https,http)]",
     "x-forwarded-host": "%[req.hdr(host)]",
     "x-forwarded-port": `%[ssl_fc,iif(${httpsPort},${httpPort})]`,
@@ -31,12 +31,12 @@ export function forwardedRules({ httpPort, httpsPort, trusted }: ProxySettings):
   };
   if (trusted.length === 0) {
     return [
-      ...names.filter((name) => !(name in said)).map((name) => `http-request del-header ${name}`),
-      ...Object.entries(said).map(([name, value]) => `http-request set-header ${name} ${value}`),
+      ...names.filter((name) => !(name in values)).map((name) => `http-request del-header ${name}`),
+      ...Object.entries(values).map(([name, value]) => `http-request set-header ${name} ${value}`),
     ];
   }
   const isTrusted = `{ src ${trusted.join(" ")} }`;
-  const isSaid = (name: string) => `{ req.hdr(${name}) -m len gt 0 }`;
+  const hasHeader = (name: string) => `{ req.hdr(${name}) -m len gt 0 }`;
   const others = "req.fhdr_cnt(x-forwarded-for)";
   return [
     ...names.map((name) => `http-request del-header ${name} unless ${isTrusted}`),
@@ -44,7 +44,9 @@ export function forwardedRules({ httpPort, httpsPort, trusted }: ProxySettings):
     `http-request set-header x-forwarded-for "%[req.fhdr(x-forwarded-for,1)], %[src]" if { ${others} eq 1 }`,
     `http-request add-header x-forwarded-for %[src] if { ${others} gt 1 }`,
     // The client used the other proxy's port, not ours.
-    `http-request set-header x-forwarded-port 443 if { req.hdr(x-forwarded-proto) -m str -i https wss } !${isSaid("x-forwarded-port")}`,
-    ...Object.entries(said).map(([name, value]) => `http-request set-header ${name} ${value} unless ${isSaid(name)}`),
+    `http-request set-header x-forwarded-port 443 if { req.hdr(x-forwarded-proto) -m str -i https wss } !${hasHeader("x-forwarded-port")}`,
+    ...Object.entries(values).map(
+      ([name, value]) => `http-request set-header ${name} ${value} unless ${hasHeader(name)}`,
+    ),
   ];
 }

@@ -106,7 +106,7 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
     return new Promise((resolve, reject) => {
       const { agent, method = "GET", port = proxy.port } = options;
       const headers = { host, ...options.headers };
-      const asking = request({ host: "127.0.0.1", port, path, method, headers, agent: agent ?? false }, (reply) => {
+      const outgoing = request({ host: "127.0.0.1", port, path, method, headers, agent: agent ?? false }, (reply) => {
         const chunks: Buffer[] = [];
         reply.on("data", (chunk: Buffer) => chunks.push(chunk));
         reply.on("end", () => {
@@ -115,8 +115,8 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
           resolve({ status: reply.statusCode ?? 0, headers: reply.headers, seen });
         });
       });
-      asking.on("error", reject);
-      asking.end();
+      outgoing.on("error", reject);
+      outgoing.end();
     });
   }
 
@@ -162,9 +162,9 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
       "other /": "four",
       "none.example /": "503 no-task",
     };
-    for (const [asked, expected] of Object.entries(cases)) {
-      const [host = "", path = ""] = asked.split(" ");
-      assert.equal(await taskOf(host, path), expected, asked);
+    for (const [requested, expected] of Object.entries(cases)) {
+      const [host = "", path = ""] = requested.split(" ");
+      assert.equal(await taskOf(host, path), expected, requested);
     }
     await haproxy.serve(served({ "a.example/": ["one"] }), never);
     assert.equal(await taskOf("other", "/"), "503 none");
@@ -392,13 +392,13 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
           headers: { host },
           agent: false,
         };
-        const asking = requestTls({ ...options, ca: certificate.pem, path: "/" }, (reply) => {
+        const outgoing = requestTls({ ...options, ca: certificate.pem, path: "/" }, (reply) => {
           let text = "";
           reply.on("data", (chunk: Buffer) => (text += String(chunk)));
           reply.on("end", () => resolve(JSON.parse(text) as Answer["seen"]));
         });
-        asking.on("error", reject);
-        asking.end();
+        outgoing.on("error", reject);
+        outgoing.end();
       });
     const checkAll = async () => {
       const { task, headers } = await overTls("a.example");

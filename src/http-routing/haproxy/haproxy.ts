@@ -2,13 +2,13 @@ import type { Clock } from "../../base/clock.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
 import { asServed, type ProxyCertificate, readCertificate } from "../certificates.ts";
 import type { Backend, RouteTable } from "../table.ts";
-import { ask } from "./admin.ts";
+import { runCommand } from "./admin.ts";
+import { assignSlots, type BackendSlots } from "./backend-slots.ts";
 import { adminSocket, configText, files, passesTls, serverLine } from "./config.ts";
-import { type CrowdLimits, crowdLimits } from "./crowds.ts";
-import { Departures } from "./departures.ts";
+import { type ConnectionLimits, connectionLimits } from "./connection-limits.ts";
+import { DrainingServers } from "./draining-servers.ts";
 import { certificatesText, type Maps, mapCommands, mapFiles, mapsOf, mapText } from "./maps.ts";
-import { forgivingScript } from "./outage.ts";
-import { type Places, placesFor } from "./places.ts";
+import { ignoreHttpErrorsScript } from "./outage.ts";
 import { Processes } from "./processes.ts";
 import { readRefusal } from "./refusal.ts";
 import { beginsDown, firstCheckMs, type ProxyServer, serverCommands } from "./server.ts";
@@ -31,7 +31,7 @@ export interface HaproxyOptions {
   readonly onLost: () => void;
   readonly clock: Clock;
   /** Tests can set lower ones. */
-  readonly crowdLimits?: CrowdLimits;
+  readonly crowdLimits?: ConnectionLimits;
 }
 
 /** The sites that HAProxy serves. */
@@ -48,10 +48,10 @@ export interface Served {
 }
 
 const startMs = 60_000;
-const lookMs = 10;
+const pollMs = 10;
 const registered = "New server registered";
 /** How often to add a new server before it gets requests without a check, because the machine is too busy. */
-const mostAttempts = 5;
+const maxAttempts = 5;
 /** The number of commands that are sent together: they share HAProxy's buffer of 16 KB. */
 const linesPerCommand = 100;
 
@@ -63,9 +63,9 @@ export class Haproxy {
   readonly #options: HaproxyOptions;
   readonly #folder: InsideDirectory;
   readonly #processes: Processes;
-  readonly #departures: Departures;
+  readonly #draining: DrainingServers;
   #generation = 0;
-  #places: Places | undefined;
+  #slots: BackendSlots | undefined;
   #maps: Maps | undefined;
   /** The certificates that the running HAProxy has read, with their names. */
   #certificates = "";
@@ -76,7 +76,7 @@ export class Haproxy {
   constructor(options: HaproxyOptions) {
     this.#options = options;
     this.#folder = options.folder;
-    this.#departures = new Departures(options.clock, (command, signal) => this.#ask(command, signal));
+    this.#draining = new DrainingServers(options.clock, (command, signal) => this.#ask(command, signal));
     this.#processes = new Processes(this.#folder, () => {
       this.forget();
       options.onLost();
@@ -89,19 +89,19 @@ export class Haproxy {
    */
   async serve(wanted: Served, signal: AbortSignal): Promise<void> {
     const served = this.#withCertificates(wanted);
-    const isFree = (slot: string) => !this.#servers.has(slot) && !this.#departures.isIn(slot);
-    const { places, isThere } = placesFor(served.table, this.#places, isFree);
-    this.#places = undefined;
+    const isFree = (slot: string) => !this.#servers.has(slot) && !this.#draining.isIn(slot);
+    const { slots, isThere } = assignSlots(served.table, this.#slots, isFree);
+    this.#slots = undefined;
     this.#isLost = false;
-    if (isThere && certificateList(served) === this.#certificates) await this.#change(served, places, signal);
-    else await this.#start(served, places, signal);
-    if (!this.#isLost) this.#places = places;
+    if (isThere && certificateList(served) === this.#certificates) await this.#change(served, slots, signal);
+    else await this.#start(served, slots, signal);
+    if (!this.#isLost) this.#slots = slots;
   }
 
   /** Forgets what HAProxy had, because it runs no more or does not do what it was told. The next call starts it. */
   forget(): void {
     this.#isLost = true;
-    this.#places = undefined;
+    this.#slots = undefined;
   }
 
   /**
@@ -109,7 +109,7 @@ export class Haproxy {
    * @param beginnings how the names of the servers in question begin; without any, all servers are meant.
    */
   async diverted(signal: AbortSignal, ...beginnings: readonly string[]): Promise<void> {
-    await this.#departures.over(beginnings);
+    await this.#draining.over(beginnings);
     // An earlier process does not tell which requests it still has open.
     await this.#processes.alone(signal);
   }
@@ -120,22 +120,22 @@ export class Haproxy {
   }
 
   #ask(command: string, signal: AbortSignal): Promise<string> {
-    return ask({ folder: this.#folder, socket: adminSocket(String(this.#generation)) }, command, signal);
+    return runCommand({ folder: this.#folder, socket: adminSocket(String(this.#generation)) }, command, signal);
   }
 
-  async #start(served: Served, places: Places, signal: AbortSignal): Promise<void> {
+  async #start(served: Served, slots: BackendSlots, signal: AbortSignal): Promise<void> {
     const { restart, clock } = this.#options;
     // The running HAProxy may have been started by another weftd.
     this.#generation = Math.max(this.#generation + 1, clock.wall().getTime());
     this.#writeCertificates(served.certificates);
-    this.#folder.write(files.actions, `${waitingScript}${forgivingScript}`);
-    const { maps, servers, text } = this.#writeFiles(served, places);
+    this.#folder.write(files.actions, `${waitingScript}${ignoreHttpErrorsScript}`);
+    const { maps, servers, text } = this.#writeFiles(served, slots);
     restart();
-    const refusal = await this.#untilAnswers(signal);
+    const refusal = await this.#untilResponding(signal);
     if (refusal !== undefined) {
-      const backends = new Map([...served.table.backends].map(([key, backend]) => [places.names.get(key), backend]));
+      const backends = new Map([...served.table.backends].map(([key, backend]) => [slots.names.get(key), backend]));
       const error = readRefusal(refusal, text, {
-        serviceOf: (place) => backends.get(place)?.targets[0]?.serviceId,
+        serviceOf: (slot) => backends.get(slot)?.targets[0]?.serviceId,
         certificates: served.certificates.map(({ id }) => id),
       });
       // Otherwise the next start would find the refused certificates among the files.
@@ -147,7 +147,7 @@ export class Haproxy {
     this.#maps = maps;
     this.#certificates = certificateList(served);
     this.#servers = servers;
-    this.#departures.forget();
+    this.#draining.forget();
     this.#folder.write(files.ready, "");
   }
 
@@ -158,27 +158,27 @@ export class Haproxy {
     for (const socket of others) {
       // A process answers here until it is told to stop. After that it may go on for long with its open connections.
       while (await isAnswering({ folder: this.#folder, socket }, signal)) {
-        await this.#options.clock.sleep(lookMs, signal);
+        await this.#options.clock.sleep(pollMs, signal);
       }
       this.#folder.remove(socket);
     }
   }
 
   /** Writes the files that HAProxy needs to serve all this from its start. */
-  #writeFiles(served: Served, places: Places) {
-    const maps = mapsOf(served, served.certificates, places);
+  #writeFiles(served: Served, slots: BackendSlots) {
+    const maps = mapsOf(served, served.certificates, slots);
     const servers = new Map<string, Map<string, ProxyServer>>();
     const lines = new Map<string, readonly string[]>();
     for (const backend of served.table.backends.values()) {
-      const place = places.names.get(backend.key) as string; // every backend has one
+      const slot = slots.names.get(backend.key) as string; // every backend has one
       const tasks = served.tasksOf(backend);
-      if (tasks.length > 0) servers.set(place, new Map(tasks.map((task) => [task.name, task])));
+      if (tasks.length > 0) servers.set(slot, new Map(tasks.map((task) => [task.name, task])));
       lines.set(
-        place,
+        slot,
         tasks.map((task) => serverLine(task, backend)),
       );
     }
-    const layout = { crowdLimits, ...this.#options, slots: places.slots, own: places.own };
+    const layout = { crowdLimits: connectionLimits, ...this.#options, slots: slots.slots, own: slots.own };
     const text = configText(layout, String(this.#generation), (name) => lines.get(name) ?? []);
     for (const file of mapFiles) this.#folder.write(files[file], mapText(maps[file]));
     this.#folder.write(files.config, text);
@@ -214,7 +214,7 @@ export class Haproxy {
    * Waits until HAProxy answers.
    * @returns why HAProxy does not start, if it says so.
    */
-  async #untilAnswers(signal: AbortSignal): Promise<string | undefined> {
+  async #untilResponding(signal: AbortSignal): Promise<string | undefined> {
     const { clock } = this.#options;
     const end = clock.now() + startMs;
     for (;;) {
@@ -229,7 +229,7 @@ export class Haproxy {
       }
       const refusal = this.#processes.refusal(String(this.#generation));
       if (refusal !== undefined) return refusal;
-      await clock.sleep(lookMs, signal);
+      await clock.sleep(pollMs, signal);
     }
   }
 
@@ -237,59 +237,54 @@ export class Haproxy {
    * Changes the running HAProxy. New tasks are added before the routes to them, and old routes are removed before their
    * tasks.
    */
-  async #change(served: Served, places: Places, signal: AbortSignal): Promise<void> {
+  async #change(served: Served, slots: BackendSlots, signal: AbortSignal): Promise<void> {
     const wanted = new Map(
-      [...served.table.backends.values()].map((backend) => [places.names.get(backend.key) as string, backend]),
+      [...served.table.backends.values()].map((backend) => [slots.names.get(backend.key) as string, backend]),
     );
-    for (const [place, backend] of wanted) await this.#addServers(place, backend, served.tasksOf(backend), signal);
-    await this.#changeMaps(mapsOf(served, served.certificates, places), places, signal);
-    for (const [place, servers] of [...this.#servers]) {
-      const backend = wanted.get(place);
+    for (const [slot, backend] of wanted) await this.#addServers(slot, backend, served.tasksOf(backend), signal);
+    await this.#changeMaps(mapsOf(served, served.certificates, slots), slots, signal);
+    for (const [slot, servers] of [...this.#servers]) {
+      const backend = wanted.get(slot);
       const staying = new Set((backend === undefined ? [] : served.tasksOf(backend)).map(({ name }) => name));
       for (const name of [...servers.keys()]) {
         if (staying.has(name)) continue;
-        await this.#command(`set server ${place}/${name} state maint`, "", signal);
+        await this.#command(`set server ${slot}/${name} state maint`, "", signal);
         servers.delete(name);
-        this.#departures.begin(`${place}/${name}`, signal);
+        this.#draining.begin(`${slot}/${name}`, signal);
       }
-      if (servers.size === 0) this.#servers.delete(place);
+      if (servers.size === 0) this.#servers.delete(slot);
     }
     // The container's first process may start HAProxy again while weftd does not run.
-    this.#writeFiles(served, places);
+    this.#writeFiles(served, slots);
   }
 
-  async #addServers(
-    place: string,
-    backend: Backend,
-    tasks: readonly ProxyServer[],
-    signal: AbortSignal,
-  ): Promise<void> {
-    const known = this.#servers.get(place) ?? new Map<string, ProxyServer>();
+  async #addServers(slot: string, backend: Backend, tasks: readonly ProxyServer[], signal: AbortSignal): Promise<void> {
+    const known = this.#servers.get(slot) ?? new Map<string, ProxyServer>();
     for (const task of tasks) {
       if (known.has(task.name)) continue;
-      const server = `${place}/${task.name}`;
-      if (await this.#departures.stays(server)) await this.#command(`set server ${server} state ready`, "", signal);
-      else await this.#addServer(place, backend, task, signal);
-      this.#servers.set(place, known.set(task.name, task));
+      const server = `${slot}/${task.name}`;
+      if (await this.#draining.stays(server)) await this.#command(`set server ${server} state ready`, "", signal);
+      else await this.#addServer(slot, backend, task, signal);
+      this.#servers.set(slot, known.set(task.name, task));
     }
   }
 
-  async #addServer(place: string, { options }: Backend, task: ProxyServer, signal: AbortSignal): Promise<void> {
+  async #addServer(slot: string, { options }: Backend, task: ProxyServer, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
-    const server = `${place}/${task.name}`;
+    const server = `${slot}/${task.name}`;
     for (let attempt = 1; ; attempt++) {
       const began = clock.now();
-      await this.#command(serverCommands(place, task, options).join(";"), registered, signal);
+      await this.#command(serverCommands(slot, task, options).join(";"), registered, signal);
       // If this took longer, HAProxy may have missed the moment for its first check of the server.
       if (!beginsDown(options) || clock.now() - began < firstCheckMs) return;
-      if (attempt === mostAttempts) return await this.#command(`set server ${server} health up`, "", signal);
+      if (attempt === maxAttempts) return await this.#command(`set server ${server} health up`, "", signal);
       await this.#command(`set server ${server} state maint;del server ${server}`, "Server deleted", signal);
     }
   }
 
-  async #changeMaps(after: Maps, places: Places, signal: AbortSignal): Promise<void> {
+  async #changeMaps(after: Maps, slots: BackendSlots, signal: AbortSignal): Promise<void> {
     const before = this.#maps;
-    const isUsed = { automatic: this.#options.settings.thumbprint !== undefined, passed: passesTls(places) };
+    const isUsed = { automatic: this.#options.settings.thumbprint !== undefined, passed: passesTls(slots) };
     for (const file of mapFiles) {
       // HAProxy does not know a file that its configuration does not name.
       if ((file === "automatic" || file === "passed") && !isUsed[file]) continue;
@@ -314,9 +309,9 @@ export class Haproxy {
   }
 }
 
-async function isAnswering(at: Parameters<typeof ask>[0], signal: AbortSignal): Promise<boolean> {
+async function isAnswering(at: Parameters<typeof runCommand>[0], signal: AbortSignal): Promise<boolean> {
   try {
-    return (await ask(at, "show info", signal)) !== "";
+    return (await runCommand(at, "show info", signal)) !== "";
   } catch {
     signal.throwIfAborted();
     return false;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Entry, RoutedService } from "../model.ts";
 import { routeTable } from "../table.ts";
+import { assignSlots } from "./backend-slots.ts";
 import { mapsOf } from "./maps.ts";
-import { placesFor } from "./places.ts";
 
 test("a name is in the quick maps unless something leads elsewhere from it", () => {
   const entry = (host: string, path = "/"): Entry => ({ hosts: [host], path, network: "net", port: 80, options: {} });
@@ -14,9 +14,9 @@ test("a name is in the quick maps unless something leads elsewhere from it", () 
     redirects: [{ host: "moved.example", path: "/old", to: "https://plain.example", status: 301 }],
   };
   const table = routeTable([service]);
-  const { places } = placesFor(table, undefined, () => true);
+  const { slots } = assignSlots(table, undefined, () => true);
   const certificate = { id: "c", pem: "", names: ["secure.example"], beginsMs: 0, endsMs: 1 };
-  const maps = mapsOf({ table, nameOf: () => "shop" }, [certificate], places);
+  const maps = mapsOf({ table, nameOf: () => "shop" }, [certificate], slots);
   assert.deepEqual([...maps.quickPlain.keys()], ["plain.example/"]);
   assert.deepEqual([...maps.quickSecure.keys()], ["plain.example/", "secure.example/"]);
   assert.equal(maps.quickPlain.get("plain.example/"), maps.routes.get("plain.example/"));

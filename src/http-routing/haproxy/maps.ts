@@ -1,7 +1,7 @@
 import { covers, type ProxyCertificate } from "../certificates.ts";
 import type { Backend, RouteTable } from "../table.ts";
+import type { BackendSlots } from "./backend-slots.ts";
 import { files, terminated } from "./config.ts";
-import type { Places } from "./places.ts";
 
 /** The content of HAProxy's maps, by their files. */
 export type Maps = Readonly<Record<MapFile, ReadonlyMap<string, string>>>;
@@ -23,11 +23,11 @@ export type MapFile = (typeof mapFiles)[number];
 export function mapsOf(
   { table, nameOf }: { readonly table: RouteTable; readonly nameOf: (backend: Backend) => string },
   certificates: readonly ProxyCertificate[],
-  places: Places,
+  slots: BackendSlots,
 ): Maps {
-  const placeOf = ({ key }: Backend) => places.names.get(key) as string; // every backend has one
+  const slotOf = ({ key }: Backend) => slots.names.get(key) as string; // every backend has one
   const secure = new Map<string, string>();
-  const passed = new Map([...table.passed].map(([host, backend]) => [host, placeOf(backend)]));
+  const passed = new Map([...table.passed].map(([host, backend]) => [host, slotOf(backend)]));
   for (const [route, { options }] of table.routes) {
     const host = hostOf(route);
     if (table.passed.has(host)) continue;
@@ -38,7 +38,7 @@ export function mapsOf(
   // These tasks accept nothing but TLS, so plain requests are redirected to HTTPS.
   for (const host of table.passed.keys()) if (!table.plainRoutes.has(`${host}/`)) secure.set(host, "1");
   const placed = (routes: RouteTable["routes"]) =>
-    new Map([...routes].map(([route, backend]) => [route, placeOf(backend)]));
+    new Map([...routes].map(([route, backend]) => [route, slotOf(backend)]));
   const [routes, plainRoutes] = [placed(table.routes), placed(table.plainRoutes)];
   const redirected = (scheme: string) =>
     [...table.redirects.keys()].flatMap((from) => (from.startsWith(scheme) ? [from.slice(scheme.length)] : []));
@@ -50,7 +50,7 @@ export function mapsOf(
     ...{ routes, plainRoutes },
     quickPlain: quick(plainRoutes, [...secure.keys()], redirected("http:")),
     quickSecure: quick(routes, redirected("https:")),
-    names: new Map([...table.backends.values()].map((backend) => [placeOf(backend), nameOf(backend)])),
+    names: new Map([...table.backends.values()].map((backend) => [slotOf(backend), nameOf(backend)])),
     automatic: new Map([...table.automatic].map((host) => [host, "1"])),
     redirects: table.redirects,
     ...{ secure, passed },

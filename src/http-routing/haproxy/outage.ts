@@ -4,7 +4,7 @@ import type { EntryOptions } from "../model.ts";
  * How HAProxy leaves out a task that fails too often. Each failure counts as a failed check, and a successful check
  * resets the count. HAProxy checks once in the given time, even a task that is left out. Pure.
  */
-export function outageWords({ outage, passesTls }: EntryOptions): readonly string[] {
+export function outageOptions({ outage, passesTls }: EntryOptions): readonly string[] {
   if (outage === undefined) return [];
   const times = ["inter", "fastinter", "downinter"].map((name) => `${name} ${outage.withinMs}ms`);
   const observed = passesTls === true ? "layer4" : "layer7";
@@ -17,11 +17,11 @@ export function outageWords({ outage, passesTls }: EntryOptions): readonly strin
  * the task. It is none: one broken page would take out every task.
  * @param socket accepts HAProxy's commands. Lua itself does not know servers that were added at run time.
  */
-export function forgivingRule(socket: string): string {
+export function ignoreHttpErrorsRule(socket: string): string {
   return `http-response lua.forgive ${socket} if { status ge 500 }`;
 }
 
-export const forgivingScript = `local function forgive(txn, socket)
+export const ignoreHttpErrorsScript = `local function forgive(txn, socket)
   local admin = core.tcp()
   if admin:connect(socket) then
     admin:send("set server " .. txn.f:be_name() .. "/" .. txn.f:srv_name() .. " health up\\n")

@@ -22,10 +22,10 @@ export class Processes {
     this.#isWatching = true;
     const watcher = watch(this.#folder.path, { persistent: false, signal }, (_event, name) => {
       if (name === `${files.config}.${crashMark}`) this.#onCrash();
-      if (name === `${files.config}.${processesMark}`) this.#tell();
+      if (name === `${files.config}.${processesMark}`) this.#notify();
     });
     // The directory cannot be watched any more, because the container has ended.
-    watcher.on("error", () => this.#tell());
+    watcher.on("error", () => this.#notify());
   }
 
   /** Resolves when all HAProxy processes but the newest have ended, and with them the requests that they had begun. */
@@ -56,7 +56,7 @@ export class Processes {
     }
   }
 
-  #tell(): void {
+  #notify(): void {
     this.#changed.resolve();
     this.#changed = Promise.withResolvers();
   }

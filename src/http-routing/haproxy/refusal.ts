@@ -7,8 +7,8 @@ export class Refusal extends Error {
   /** The reasons, by the ids of the certificates that HAProxy complains about. */
   readonly certificates: ReadonlyMap<string, string>;
 
-  constructor(said: string, blamed: Pick<Refusal, "services" | "certificates">) {
-    super(`HAProxy refuses its configuration: ${said}`);
+  constructor(output: string, blamed: Pick<Refusal, "services" | "certificates">) {
+    super(`HAProxy refuses its configuration: ${output}`);
     this.services = blamed.services;
     this.certificates = blamed.certificates;
   }
@@ -21,14 +21,14 @@ export class Refusal extends Error {
  * id.
  */
 export function readRefusal(
-  said: string,
+  output: string,
   config: string,
-  served: { readonly serviceOf: (place: string) => string | undefined; readonly certificates: readonly string[] },
+  served: { readonly serviceOf: (slot: string) => string | undefined; readonly certificates: readonly string[] },
 ): Refusal {
   const services = new Map<string, string>();
   const certificates = new Map<string, string>();
   const lines = config.split("\n");
-  const alerts = [...said.matchAll(new RegExp(`\\[[^\\]\\s]*${files.config}:(\\d+)\\] ?: (.*)`, "g"))];
+  const alerts = [...output.matchAll(new RegExp(`\\[[^\\]\\s]*${files.config}:(\\d+)\\] ?: (.*)`, "g"))];
   for (const [, line = "", reason = ""] of alerts) {
     const section = lines.slice(0, Number(line)).findLast((text) => /^\S/.test(text)) ?? "";
     const service = served.serviceOf(section.replace(/^backend /, ""));
@@ -36,5 +36,5 @@ export function readRefusal(
     if (service !== undefined) services.set(service, reason);
     else if (certificate !== undefined) certificates.set(certificate, reason);
   }
-  return new Refusal(alerts[0]?.[2] ?? said.trim().slice(-200), { services, certificates });
+  return new Refusal(alerts[0]?.[2] ?? output.trim().slice(-200), { services, certificates });
 }

@@ -8,15 +8,15 @@ import { create } from "@bufbuild/protobuf";
 import { silentLog } from "../../base/log.ts";
 import { ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { readCertificate } from "../certificates.ts";
-import { HeardRoutes } from "../heard-routes.ts";
 import type { EntryOptions, RoutedService } from "../model.ts";
+import { ReceivedRoutes } from "../received-routes.ts";
 import { readService } from "../service.ts";
 import { swarmFacts } from "../swarm-facts.ts";
 import { routeTable } from "../table.ts";
 import { Refusal } from "./refusal.ts";
 import { defaultSettings } from "./settings.ts";
 import { hasNoHaproxy, startTestProxy } from "./testing.ts";
-import { ask, startTestTask } from "./testing-tasks.ts";
+import { httpRequest, startTestTask } from "./testing-tasks.ts";
 
 const never = new AbortController().signal;
 const settings = { ...defaultSettings, readsTraefik: true };
@@ -116,7 +116,7 @@ test("no value of any label keeps other services from being served", { skip: has
       hasAllCertificates: true,
     };
     await haproxy.serve(served, never);
-    assert.equal((await ask(proxy.port, `${name}.example`)).task, "one", name);
+    assert.equal((await httpRequest(proxy.port, `${name}.example`)).task, "one", name);
   };
   await serve("first", []);
   await serve("changed", hostile.slice(0, firstOfStart).flat());
@@ -138,10 +138,10 @@ test("more names than a line of HAProxy's files takes are served", { skip: hasNo
   await haproxy.serve({ ...served, table: routeTable([]) }, never);
   const table = routeTable([read("s", { [`${lb}hosts`]: hosts.join() })]);
   await haproxy.serve({ ...served, table }, never);
-  const asked = hosts.filter((_, index) => index % 57 === 0);
-  for (const host of asked) assert.equal((await ask(proxy.port, host)).task, "one", host);
+  const requested = hosts.filter((_, index) => index % 57 === 0);
+  for (const host of requested) assert.equal((await httpRequest(proxy.port, host)).task, "one", host);
   await haproxy.serve({ ...served, table, certificates: [certificate] }, never);
-  for (const host of asked) assert.equal((await ask(proxy.port, host)).status, 308, host);
+  for (const host of requested) assert.equal((await httpRequest(proxy.port, host)).status, 308, host);
 });
 
 test("what HAProxy itself refuses is left out by name, and the rest goes on", { skip: hasNoHaproxy }, async () => {
@@ -150,11 +150,11 @@ test("what HAProxy itself refuses is left out by name, and the rest goes on", { 
   const task = stack.use(await startTestTask("one", "127.0.0.2"));
   const reported: unknown[] = [];
   const log = { ...silentLog, error: (_: string, fields: object = {}) => void reported.push(...Object.values(fields)) };
-  const heard = new HeardRoutes(log);
+  const heard = new ReceivedRoutes(log);
   const haproxy = proxy.open();
   const tell = (id: string, options: EntryOptions = {}) => {
     const entries = [{ hosts: [`${id}.example`], path: "/", network: "net", port: 80, options }];
-    heard.hear("service", id, Buffer.from(JSON.stringify({ id, name: id, createdMs: 0, entries })));
+    heard.receive("service", id, Buffer.from(JSON.stringify({ id, name: id, createdMs: 0, entries })));
   };
   const serve = () => {
     const [table, certificates] = [routeTable(heard.services()), heard.certificates()];
@@ -172,7 +172,7 @@ test("what HAProxy itself refuses is left out by name, and the rest goes on", { 
     ["weak", 1024],
     ["strong", 2048],
   ] as const) {
-    heard.hear("certificate", id, selfSigned(proxy.directory, `${id}.example`, bits));
+    heard.receive("certificate", id, selfSigned(proxy.directory, `${id}.example`, bits));
   }
   await assert.rejects(serve(), (error) => {
     assert.ok(error instanceof Refusal);
@@ -180,13 +180,13 @@ test("what HAProxy itself refuses is left out by name, and the rest goes on", { 
     heard.leaveOut(error);
     return true;
   });
-  assert.equal((await ask(proxy.port, "good.example")).task, "one");
+  assert.equal((await httpRequest(proxy.port, "good.example")).task, "one");
   assert.match(String(reported), /^timed,.*timer overflow.*,weak,/);
   // A service that is told again unchanged is not tried again.
   tell("timed", { outage: { failures: 1, withinMs: 2 ** 40 } });
   await serve();
-  for (const name of ["good", "new"]) assert.equal((await ask(proxy.port, `${name}.example`)).task, "one");
+  for (const name of ["good", "new"]) assert.equal((await httpRequest(proxy.port, `${name}.example`)).task, "one");
   tell("timed", { outage: { failures: 1, withinMs: 1000 } });
   await serve();
-  assert.equal((await ask(proxy.port, "timed.example")).task, "one");
+  assert.equal((await httpRequest(proxy.port, "timed.example")).task, "one");
 });

@@ -1,5 +1,5 @@
 import type { EntryOptions } from "../model.ts";
-import { outageWords } from "./outage.ts";
+import { outageOptions } from "./outage.ts";
 
 /** One task as HAProxy knows it. */
 export interface ProxyServer {
@@ -30,15 +30,15 @@ export function beginsDown({ outage, isByVirtualIp }: EntryOptions): boolean {
  * The commands that add a server to a running HAProxy. They have to be sent together: HAProxy would first check a
  * server that is not enabled yet a day later, and it takes a server that leaves maintenance for a working one. Pure.
  */
-export function serverCommands(place: string, task: ProxyServer, options: EntryOptions): readonly string[] {
-  const server = `${place}/${task.name}`;
+export function serverCommands(slot: string, task: ProxyServer, options: EntryOptions): readonly string[] {
+  const server = `${slot}/${task.name}`;
   const { sticky, outage } = options;
   const hasCookie = sticky?.kind === "cookie" || sticky?.kind === "application-cookie";
   const isDown = beginsDown(options);
   return [
     `add server ${server} ${task.address}:${task.port}${serverOptions(task, options)}`,
     // This comes before the server is enabled, otherwise the server gets no cookie.
-    ...(hasCookie ? [`enable dynamic-cookie backend ${place}`] : []),
+    ...(hasCookie ? [`enable dynamic-cookie backend ${slot}`] : []),
     ...(isDown || outage !== undefined ? [`enable health ${server}`] : []),
     // These commands leave no moment in which the server gets requests without a check.
     ...(isDown ? [`set server ${server} state drain`, `set server ${server} health down`] : []),
@@ -53,7 +53,7 @@ export function serverOptions({ address }: ProxyServer, options: EntryOptions): 
   if (protocol === "h2c") words.push("proto h2");
   if (protocol === "https") words.push("ssl verify none");
   if (beginsDown(options)) words.push(`${watch} on-error mark-down`);
-  words.push(...outageWords(options));
+  words.push(...outageOptions(options));
   // Servers without a number of their own would share one point of the hash ring. The numbers must be the same on all
   // nodes.
   if (sticky?.kind === "header" || sticky?.kind === "address") words.push(`id ${ringNumber(address)}`);

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { files } from "./config.ts";
 import type { Haproxy } from "./haproxy.ts";
 import { hasNoHaproxy, startTestProxy, type TestProxy } from "./testing.ts";
-import { ask, servedBy, startTestTask, type TestTask } from "./testing-tasks.ts";
+import { httpRequest, servedBy, startTestTask, type TestTask } from "./testing-tasks.ts";
 
 const never = new AbortController().signal;
 const name = "a.example";
@@ -35,7 +35,7 @@ describe("tasks behind HAProxy", { skip: hasNoHaproxy }, () => {
   /** The tasks that answer a number of requests, some of which must not be repeated. */
   const answering = async ({ port }: TestProxy, count = 40) => {
     const methods = Array.from({ length: count }, (_, index) => (index % 2 === 0 ? "GET" : "POST"));
-    const answers = await Promise.all(methods.map((method) => ask(port, name, "/", method)));
+    const answers = await Promise.all(methods.map((method) => httpRequest(port, name, "/", method)));
     assert.deepEqual(new Set(answers.map(({ status }) => status)), new Set([200]));
     return new Set(answers.map(({ task }) => task));
   };
@@ -65,10 +65,10 @@ describe("tasks behind HAProxy", { skip: hasNoHaproxy }, () => {
     assert.deepEqual(await answering(proxy), new Set(["old"]));
     await haproxy.serve(servedBy({ [name]: [next] }), never);
     await haproxy.diverted(never);
-    const asked = answering(proxy);
+    const requested = answering(proxy);
     while (Number(/^CurrConns: (\d+)/m.exec(await haproxy.info(never))?.[1]) < 40) await sleep(5);
     await next.listen();
-    assert.deepEqual(await asked, new Set(["next"]));
+    assert.deepEqual(await requested, new Set(["next"]));
   });
 
   world("those that end without a word cost no request", async ({ proxy, haproxy, start }) => {
@@ -89,7 +89,7 @@ describe("tasks behind HAProxy", { skip: hasNoHaproxy }, () => {
     const failed = async (path: string, count = 40) => {
       let statuses: readonly number[] = [];
       for (let index = 0; index < count; index++) {
-        statuses = [...statuses, (await ask(proxy.port, name, path, "POST")).status];
+        statuses = [...statuses, (await httpRequest(proxy.port, name, path, "POST")).status];
       }
       return statuses.filter((status) => status === 502).length;
     };
@@ -116,7 +116,7 @@ describe("tasks behind HAProxy", { skip: hasNoHaproxy }, () => {
   world("one that leaves is waited for, and no other, also after a new start", async ({ proxy, haproxy, start }) => {
     const [busy, idle, rest] = [await start("busy"), await start("idle"), await start("rest")];
     await haproxy.serve(servedBy({ [name]: [busy] }), never);
-    const request = ask(proxy.port, name, "/held");
+    const request = httpRequest(proxy.port, name, "/held");
     await busy.held;
     await haproxy.serve(servedBy({ [name]: [busy, idle, rest] }), never);
     await haproxy.serve(servedBy({ [name]: [rest] }), never);
@@ -129,7 +129,7 @@ describe("tasks behind HAProxy", { skip: hasNoHaproxy }, () => {
     assert.equal((await request).task, "busy");
     await over;
 
-    const again = ask(proxy.port, name, "/held");
+    const again = httpRequest(proxy.port, name, "/held");
     await rest.held;
     haproxy.forget();
     await haproxy.serve(servedBy({ [name]: [rest, idle] }), never);

@@ -39,14 +39,14 @@ export async function startTestTask(name: string, address: string, options: Test
   const released = Promise.withResolvers<void>();
   const held = Promise.withResolvers<void>();
   let isClosing = false;
-  const answer: RequestListener = async (asked, reply) => {
-    if (isClosing) return void asked.socket.destroy();
-    if (asked.url === "/500") reply.statusCode = 500;
-    if (asked.url === "/held") {
+  const answer: RequestListener = async (incoming, reply) => {
+    if (isClosing) return void incoming.socket.destroy();
+    if (incoming.url === "/500") reply.statusCode = 500;
+    if (incoming.url === "/held") {
       held.resolve();
       await released.promise;
     }
-    reply.end(JSON.stringify({ task: name, headers: asked.headers }));
+    reply.end(JSON.stringify({ task: name, headers: incoming.headers }));
   };
   let server: Server & { closeAllConnections(): void };
   let port = 0;
@@ -94,7 +94,7 @@ export function servedBy(
   };
 }
 
-export interface TestAnswer {
+export interface TestResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   /** The name of the task that answered; empty if the proxy itself did. */
@@ -102,10 +102,10 @@ export interface TestAnswer {
 }
 
 /** A request on a connection of its own. */
-export function ask(port: number, host: string, path = "/", method = "GET"): Promise<TestAnswer> {
+export function httpRequest(port: number, host: string, path = "/", method = "GET"): Promise<TestResponse> {
   return new Promise((resolve, reject) => {
     const options = { host: "127.0.0.1", port, path, method, headers: { host }, agent: false } as const;
-    const asking = request(options, (reply) => {
+    const outgoing = request(options, (reply) => {
       let text = "";
       reply.on("data", (chunk: Buffer) => (text += String(chunk)));
       reply.on("error", reject);
@@ -114,7 +114,7 @@ export function ask(port: number, host: string, path = "/", method = "GET"): Pro
         resolve({ status: reply.statusCode ?? 0, headers: reply.headers, task });
       });
     });
-    asking.on("error", reject);
-    asking.end();
+    outgoing.on("error", reject);
+    outgoing.end();
   });
 }

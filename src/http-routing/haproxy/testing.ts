@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
 import { freePort } from "../../base/testing-port.ts";
 import { InsideDirectory } from "../../engine/mod.ts";
-import type { CrowdLimits } from "./crowds.ts";
+import type { ConnectionLimits } from "./connection-limits.ts";
 import { Haproxy } from "./haproxy.ts";
 import { defaultSettings, type ProxySettings } from "./settings.ts";
 import { supervisor } from "./supervisor.ts";
@@ -21,7 +21,7 @@ export interface TestProxy extends AsyncDisposable {
   readonly port: number;
   readonly securePort: number;
   /** Takes over the running HAProxy, like a weftd that has just started. */
-  open(settings?: Partial<ProxySettings>, crowdLimits?: CrowdLimits): Haproxy;
+  open(settings?: Partial<ProxySettings>, connectionLimits?: ConnectionLimits): Haproxy;
   /** How often HAProxy has ended by itself. */
   lost(): number;
 }
@@ -43,11 +43,11 @@ export async function startTestProxy(): Promise<TestProxy> {
   while (!(await isListening(port))) await sleep(20);
   return {
     ...{ directory, port, securePort },
-    open: (settings = {}, crowdLimits) =>
+    open: (settings = {}, connectionLimits) =>
       new Haproxy({
         ...{ folder, directory, cookieKey: "key", innerSocket, clock: systemClock },
         settings: { ...defaultSettings, ...settings },
-        ...(crowdLimits !== undefined && { crowdLimits }),
+        ...(connectionLimits !== undefined && { crowdLimits: connectionLimits }),
         restart: () => child.kill("SIGHUP"),
         onLost: () => {
           lost += 1;

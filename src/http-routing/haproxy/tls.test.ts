@@ -12,7 +12,7 @@ import { readCertificate } from "../certificates.ts";
 import type { Entry, RoutedService } from "../model.ts";
 import { type Backend, routeTable } from "../table.ts";
 import { hasNoHaproxy, startTestProxy } from "./testing.ts";
-import { ask, servedBy, startTestTask } from "./testing-tasks.ts";
+import { httpRequest, servedBy, startTestTask } from "./testing-tasks.ts";
 
 const never = new AbortController().signal;
 
@@ -28,7 +28,7 @@ function selfSigned(directory: string, name: string): { readonly key: string; re
 function askSecurely(port: number, servername: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const options = { host: "127.0.0.1", port, servername, headers: { host: servername }, agent: false } as const;
-    const asking = request({ ...options, rejectUnauthorized: false }, (reply) => {
+    const outgoing = request({ ...options, rejectUnauthorized: false }, (reply) => {
       const { subject } = (reply.socket as TLSSocket).getPeerCertificate();
       let text = "";
       reply.on("data", (chunk: Buffer) => (text += String(chunk)));
@@ -37,8 +37,8 @@ function askSecurely(port: number, servername: string): Promise<string> {
         resolve(`${task} ${subject.CN} ${headers["x-forwarded-for"] ?? "-"}`);
       });
     });
-    asking.on("error", reject);
-    asking.end();
+    outgoing.on("error", reject);
+    outgoing.end();
   });
 }
 
@@ -47,13 +47,13 @@ async function askTogether(port: number, [first = "", ...others]: readonly strin
   const options = { servername: first, rejectUnauthorized: false } as const;
   const session = connectHttp2(`https://127.0.0.1:${port}`, options);
   try {
-    const asked = [first, ...others].map(async (name) => {
+    const requested = [first, ...others].map(async (name) => {
       const stream = session.request({ ":authority": name });
       const [headers] = (await once(stream, "response")) as [Readonly<Record<string, number>>];
       stream.resume();
       return headers[":status"] ?? 0;
     });
-    return await Promise.all(asked);
+    return await Promise.all(requested);
   } finally {
     session.destroy();
   }
@@ -94,7 +94,7 @@ test("TLS goes to tasks by its name, and ends here for the other names of the po
   // Browsers use one connection for all names of a certificate. After status 421 they open another one.
   assert.deepEqual(await askTogether(proxy.securePort, ["web.example", "own.example", "x.example"]), [200, 421, 503]);
   await assert.rejects(askSecurely(proxy.securePort, "other.example"), /unrecognized name/i);
-  const { status, headers } = await ask(proxy.port, "own.example", "/x");
+  const { status, headers } = await httpRequest(proxy.port, "own.example", "/x");
   assert.deepEqual([status, headers.location], [308, "https://own.example/x"]);
 
   // A wildcard does not take over the names of other services.
@@ -121,7 +121,7 @@ test("a service's names are served with the certificate that it names, whatever 
   const table = routeTable([{ id: "web", name: "web", createdMs: 0, entries: [entry] }]);
   await proxy.open().serve({ ...servedBy({}), table, tasksOf: () => [task.server], certificates }, never);
   assert.equal(await askSecurely(proxy.securePort, "a.example"), "web old.example 127.0.0.1");
-  assert.equal((await ask(proxy.port, "a.example")).status, 308);
+  assert.equal((await httpRequest(proxy.port, "a.example")).status, 308);
 });
 
 test("what is for HTTPS only gets no plain request, whether there is a certificate or not", {
@@ -144,16 +144,16 @@ test("what is for HTTPS only gets no plain request, whether there is a certifica
   const haproxy = proxy.open();
   const served = { ...servedBy({}), table, tasksOf };
   const plain = async (host: string, path = "/") => {
-    const { status, task: answered } = await ask(proxy.port, host, path);
+    const { status, task: answered } = await httpRequest(proxy.port, host, path);
     return answered || status;
   };
   // A path in another form takes the longer way through HAProxy's rules.
   const all = async () => {
-    const asked = ["a.example", "x.b.example", "c.example", "open.example"].flatMap((host) => [
+    const requested = ["a.example", "x.b.example", "c.example", "open.example"].flatMap((host) => [
       plain(host, "/x"),
       plain(host, "//x"),
     ]);
-    return await Promise.all(asked);
+    return await Promise.all(requested);
   };
   await haproxy.serve(served, never);
   assert.deepEqual(await all(), [503, 503, 503, 503, "open", "open", "open", "open"]);
@@ -174,7 +174,7 @@ test("addresses lead elsewhere with their path, while everything else is served"
   ] as const;
   await haproxy.serve(servedBy({ "a.example": [task], "b.example": [task] }, {}, redirects), never);
   const answer = async (host: string, path: string) => {
-    const { status, headers, task: answered } = await ask(proxy.port, host, path);
+    const { status, headers, task: answered } = await httpRequest(proxy.port, host, path);
     return `${status} ${headers.location ?? answered}`;
   };
   assert.equal(await answer("a.example", "/x?y=1"), "302 https://b.example/app/x?y=1");

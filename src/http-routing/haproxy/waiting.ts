@@ -1,7 +1,7 @@
 /** How long a request waits for a task that accepts connections. */
 export const waitMs = 5000;
 /** With more connections than this, requests do not wait: one service without tasks must not take up all of them. */
-export const mostConnections = 20_000;
+export const maxConnections = 20_000;
 
 /**
  * A Lua action for HAProxy: a request waits while none of its backend's tasks accepts connections, for example while

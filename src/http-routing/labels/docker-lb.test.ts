@@ -93,9 +93,9 @@ test("a service names its certificate by one secret or two, which have to be its
   assert.equal(certificateOf({ ssl_cert: "a" }), "id-a");
   assert.equal(certificateOf({ ssl_cert: "a", ssl_key: "a" }), "id-a");
   assert.equal(certificateOf({ ssl_cert: "a", ssl_key: "b" }), "id-a-id-b");
-  const { entries, faults } = read({ hosts: "a.example", port: "80", ssl_cert: "foreign" });
+  const { entries, faults: problems } = read({ hosts: "a.example", port: "80", ssl_cert: "foreign" });
   assert.deepEqual(entries, []);
-  assert.match(faults[0]?.reason ?? "", /^com\.docker\.lb\.ssl_cert: the service may not use the secret "foreign": /);
+  assert.match(problems[0]?.reason ?? "", /^com\.docker\.lb\.ssl_cert: the service may not use the secret "foreign": /);
 });
 
 test("a label that cannot be followed keeps its route from being served, and is named", () => {
@@ -110,9 +110,9 @@ test("a label that cannot be followed keeps its route from being served, and is 
     network: "other",
     sticky_session_cookie: "a;b",
   })) {
-    const { entries, faults } = read({ hosts: "a.example", port: "80", [name]: value });
+    const { entries, faults: problems } = read({ hosts: "a.example", port: "80", [name]: value });
     assert.deepEqual(entries, [], name);
-    assert.match(faults[0]?.reason ?? "", new RegExp(`com\\.docker\\.lb\\.${name}`), name);
+    assert.match(problems[0]?.reason ?? "", new RegExp(`com\\.docker\\.lb\\.${name}`), name);
   }
 });
 
@@ -123,9 +123,13 @@ test("any text gives an entry that HAProxy can read, or a reason", () => {
   const redirects = fc.tuple(address, address).map((parts) => parts.join());
   fc.assert(
     fc.property(fc.dictionary(fc.constantFrom(...names), text), redirects, (labels, redirect) => {
-      const { entries, redirects: leading = [], faults } = read({ hosts: "a.example", ...labels, redirects: redirect });
+      const {
+        entries,
+        redirects: leading = [],
+        faults: problems,
+      } = read({ hosts: "a.example", ...labels, redirects: redirect });
       for (const { to } of leading) assert.match(to, /^https?:\/\/[a-z0-9_.-]+(:\d+)?(\/[^\s'"#\\;%]*)?$/);
-      assert.ok(entries.length + faults.length <= 1);
+      assert.ok(entries.length + problems.length <= 1);
       for (const { hosts, path, options } of entries) {
         for (const host of hosts) assert.match(host, /^(\*|(\*\.)?[a-z0-9_.-]+)$/);
         assert.match(path, /^\/[^\s'"#\\]*$/);

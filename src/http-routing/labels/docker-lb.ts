@@ -8,7 +8,7 @@ import { LabelError, parseDuration, parseFlag, parseHosts, parsePath, parseToken
 const prefix = "com.docker.lb.";
 const defaultOutageMs = 10_000;
 /** HAProxy counts the milliseconds in 31 bits. */
-const longestOutageMs = 24 * 24 * 3_600_000;
+const maxOutageMs = 24 * 24 * 3_600_000;
 const known = [
   ...["hosts", "port", "network", "context_root", "context_root_rewrite", "default_backend", "backend_mode"],
   ...["sticky_session_cookie", "ip_hash", "redirects", "max_fails", "fail_timeout", "service_cluster"],
@@ -70,7 +70,7 @@ function optionsOf(labels: Readonly<Record<string, string>>): EntryOptions {
     throw new LabelError(`${prefix}max_fails`, `${JSON.stringify(fails)} is no number`);
   }
   const hasOutage = Number(fails ?? 0) > 0;
-  if (hasOutage && withinMs > longestOutageMs) throw new LabelError(`${prefix}fail_timeout`, "is more than 24 days");
+  if (hasOutage && withinMs > maxOutageMs) throw new LabelError(`${prefix}fail_timeout`, "is more than 24 days");
   return {
     ...(flag("context_root_rewrite") && { stripsPath: true }),
     ...(sticky !== undefined && mode === "task" && { sticky }),

@@ -36,9 +36,9 @@ test("the labels of Docker's HTTP routing mesh", () => {
     "external_route=http://a.example,x=y",
     "",
   ]) {
-    const { entries, faults } = read(text);
+    const { entries, faults: problems } = read(text);
     assert.deepEqual(entries, [], text);
-    assert.match(faults[0]?.reason ?? "", /com\.docker\.ucp\.mesh\.http\.1/, text);
+    assert.match(problems[0]?.reason ?? "", /com\.docker\.ucp\.mesh\.http\.1/, text);
   }
   const two = readHrm(facts({ [label]: "http://a.example", [`${label}.2`]: "http://b.example" }));
   assert.equal(two.entries.length, 2);
@@ -88,10 +88,10 @@ test("names of Traefik's labels count for all services", () => {
   const toHttps = { "traefik.http.middlewares.https-redirect.redirectscheme.scheme": "https" };
   const auth = { "traefik.http.middlewares.admin-auth.basicauth.users": "x" };
   const read = (of: Readonly<Record<string, string>>, ...others: readonly Readonly<Record<string, string>>[]) => {
-    const { entries, faults } = readTraefik(facts(of), defaultSettings, new SharedNames([of, ...others]));
+    const { entries, faults: problems } = readTraefik(facts(of), defaultSettings, new SharedNames([of, ...others]));
     return [
       ...entries.map((one) => `${one.hosts.join()}:${one.port}${one.needsTls === true ? " by HTTPS" : ""}`),
-      ...faults.map(({ reason }) => reason),
+      ...problems.map(({ reason }) => reason),
     ];
   };
 
@@ -136,9 +136,9 @@ test("a service is left out when traefik.enable is not what Go calls true", () =
     assert.deepEqual(read(text), { entries: [], faults: [] }, text);
   }
   for (const text of ["", "no", "off", "tRuE", "constructor"]) {
-    const { entries, faults } = read(text);
-    assert.deepEqual([entries, faults[0]?.route], [[], "Host(`a.example`)"], text);
-    assert.match(faults[0]?.reason ?? "", /^traefik\.enable: ".*" is neither true nor false/, text);
+    const { entries, faults: problems } = read(text);
+    assert.deepEqual([entries, problems[0]?.route], [[], "Host(`a.example`)"], text);
+    assert.match(problems[0]?.reason ?? "", /^traefik\.enable: ".*" is neither true nor false/, text);
   }
 });
 
@@ -150,9 +150,9 @@ test("a router is served where its entry points are, and with tls only by HTTPS"
   ) => {
     const named = Object.entries(more).map(([name, value]) => [`traefik.http.routers.web.${name}`, value]);
     const labels = { "traefik.http.routers.web.rule": "Host(`a.example`)", ...Object.fromEntries(named) };
-    const { entries, faults } = readTraefik(facts(labels), { ...own, entryPoints });
+    const { entries, faults: problems } = readTraefik(facts(labels), { ...own, entryPoints });
     const [entry] = entries;
-    return entry === undefined ? (faults[0]?.reason ?? "") : entry.needsTls === true ? "HTTPS" : "both";
+    return entry === undefined ? (problems[0]?.reason ?? "") : entry.needsTls === true ? "HTTPS" : "both";
   };
   const cases: readonly (readonly [string, Readonly<Record<string, string>>])[] = [
     ["both", {}],
@@ -203,8 +203,8 @@ test("proxies that 0.1.0 set up serve an entry point of any name if the swarm's 
   const own = at("a", "Public");
   const read = (other: Readonly<Record<string, string>>, settings = {}) => {
     const proxies = { httpPort: 80, httpsPort: 443, ...settings };
-    const { entries, faults } = readTraefik(facts(own), proxies, new SharedNames([own, other]));
-    return faults[0]?.reason ?? entries.map(({ hosts, needsTls = false }) => `${hosts} ${needsTls}`).join();
+    const { entries, faults: problems } = readTraefik(facts(own), proxies, new SharedNames([own, other]));
+    return problems[0]?.reason ?? entries.map(({ hosts, needsTls = false }) => `${hosts} ${needsTls}`).join();
   };
   assert.equal(read(at("b", "public")), "a.example false");
   assert.equal(read({ "traefik.tcp.routers.db.entrypoints": "postgres" }), "a.example false");
@@ -213,7 +213,7 @@ test("proxies that 0.1.0 set up serve an entry point of any name if the swarm's 
   assert.match(read(at("b", "web")), /public is unknown/);
   assert.match(read({}, { entryPoints: {} }), /public is unknown/);
   // A service is read again when another one names an entry point.
-  assert.ok(traefikLinks(at("b", "web")).told.some((name) => traefikLinks(own).heard.includes(name)));
+  assert.ok(traefikLinks(at("b", "web")).provided.some((name) => traefikLinks(own).consumed.includes(name)));
 });
 
 test("of two routers for one address, that for HTTPS counts there", () => {
@@ -269,9 +269,9 @@ test("a router that asks for more is not served, and the label is named", () => 
     [rule, { "traefik.http.services.web.loadbalancer.healthcheck.path": "/" }],
   ];
   for (const [text, more] of cases) {
-    const { entries, faults } = readTraefik(facts({ "traefik.http.routers.web.rule": text, ...more }));
+    const { entries, faults: problems } = readTraefik(facts({ "traefik.http.routers.web.rule": text, ...more }));
     assert.deepEqual(entries, [], text);
-    assert.match(faults[0]?.reason ?? "", /traefik\.http\./, `${text} ${JSON.stringify(more)}`);
+    assert.match(problems[0]?.reason ?? "", /traefik\.http\./, `${text} ${JSON.stringify(more)}`);
   }
 });
 
@@ -286,15 +286,15 @@ test("a router to what only Traefik has leads nowhere", () => {
       }),
     );
   for (const service of ["api@internal", "Dashboard@Internal", "noop@internal", "shop@file"]) {
-    const { entries, faults } = router(service);
+    const { entries, faults: problems } = router(service);
     assert.deepEqual(entries, [], service);
     const reason = `traefik.http.routers.web.service: ${service.toLowerCase()} exists only in Traefik`;
-    assert.deepEqual(faults, [{ route: "Host(`a.example`)", reason }]);
+    assert.deepEqual(problems, [{ route: "Host(`a.example`)", reason }]);
   }
   const database = "traefik.tcp.routers.db.";
   const passing = { [`${database}rule`]: "HostSNI(`b.example`)", [`${database}tls.passthrough`]: "true" };
-  const { entries, faults } = router("dummy", { ...passing, [`${database}service`]: "db@file" });
-  assert.deepEqual([entries.length, faults.map(({ route }) => route)], [1, ["HostSNI(`b.example`)"]]);
+  const { entries, faults: problems } = router("dummy", { ...passing, [`${database}service`]: "db@file" });
+  assert.deepEqual([entries.length, problems.map(({ route }) => route)], [1, ["HostSNI(`b.example`)"]]);
   // Many stacks have it beside the router for HTTPS, to which the proxies lead by themselves.
   const toHttps = {
     "traefik.http.routers.web.middlewares": "to-https",
@@ -330,10 +330,10 @@ test("a router that may be closed takes the open ones under it with it", () => {
     ["Host(`other.example`)", "HostRegexp(`.*`)", auth],
   ];
   for (const [open, shut, more] of taken) {
-    const { entries, faults } = routers({ open, shut }, more);
+    const { entries, faults: problems } = routers({ open, shut }, more);
     assert.deepEqual(entries, [], `${open} beside ${shut}`);
-    assert.deepEqual([faults[0]?.route, faults[1]?.route], [shut, open]);
-    assert.match(faults[1]?.reason ?? "", /router shut/);
+    assert.deepEqual([problems[0]?.route, problems[1]?.route], [shut, open]);
+    assert.match(problems[1]?.reason ?? "", /router shut/);
   }
   const kept: readonly (readonly [string, string, Readonly<Record<string, string>>])[] = [
     [admin, a, auth],

@@ -1,5 +1,5 @@
 import { messageOf } from "../../base/errors.ts";
-import { anyHost, type Entry, type Fault, type Reading, type Redirect } from "../model.ts";
+import { anyHost, type Entry, type LabelProblem, type Reading, type Redirect } from "../model.ts";
 import { type ServiceFacts, targetNetwork, targetPort } from "./target.ts";
 import { formatAddress, LabelError, parseAddress, parseHost, parsePath, parseToken } from "./values.ts";
 
@@ -20,7 +20,7 @@ function isHrm(name: string): boolean {
 export function readHrm(facts: ServiceFacts): Reading {
   const entries: Entry[] = [];
   const redirects: Redirect[] = [];
-  const faults: Fault[] = [];
+  const problems: LabelProblem[] = [];
   for (const [name, text] of Object.entries(facts.labels).filter(([one]) => isHrm(one))) {
     try {
       const values = valuesOf(name, text);
@@ -28,10 +28,10 @@ export function readHrm(facts: ServiceFacts): Reading {
       if (redirect === undefined) entries.push(readOne(facts, name, values));
       else redirects.push(redirect);
     } catch (error) {
-      faults.push({ route: routeIn(text) ?? name, reason: messageOf(error) });
+      problems.push({ route: routeIn(text) ?? name, reason: messageOf(error) });
     }
   }
-  return { entries, redirects, faults };
+  return { entries, redirects, faults: problems };
 }
 
 type Values = ReadonlyMap<string, string>;

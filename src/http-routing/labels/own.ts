@@ -8,7 +8,7 @@ const plainLabel = `${prefix}plain`;
 const protocolLabel = `${prefix}protocol`;
 export const drainLabel = `${prefix}drain`;
 const known = ["sticky", "tls", "plain", "protocol", "drain"];
-const longestDrainMs = 24 * 3_600_000;
+const maxDrainMs = 24 * 3_600_000;
 
 /** Reads Weft's own labels. They add to the labels that give the service its routes, and win over them. */
 export function readOwn(labels: Readonly<Record<string, string>>): EntryOptions {
@@ -37,7 +37,7 @@ export function readDrainMs(labels: Readonly<Record<string, string>>): number | 
   const text = labels[drainLabel];
   if (text === undefined) return undefined;
   const ms = parseDuration(drainLabel, text);
-  if (ms <= longestDrainMs) return ms;
+  if (ms <= maxDrainMs) return ms;
   throw new LabelError(drainLabel, `${JSON.stringify(text)} is more than 24h`);
 }
 

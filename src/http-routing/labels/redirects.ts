@@ -1,12 +1,12 @@
 import type { Redirect } from "../model.ts";
 import { formatAddress, LabelError, parseAddress } from "./values.ts";
 
-const mostRedirects = 1000;
+const maxRedirects = 1000;
 
 /** Parses `from,to;from,to` with whole addresses. Each `from` must have one of the service's own names. Pure. */
 export function parseRedirects(label: string, text: string, hosts: readonly string[]): readonly Redirect[] {
   const parts = text.split(";").filter((part) => part.trim() !== "");
-  if (parts.length > mostRedirects) throw new LabelError(label, `more than ${mostRedirects} redirects`);
+  if (parts.length > maxRedirects) throw new LabelError(label, `more than ${maxRedirects} redirects`);
   return parts.map((part) => {
     const [from = "", to, ...more] = part.split(",");
     if (to === undefined || more.length > 0) {

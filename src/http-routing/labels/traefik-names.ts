@@ -89,19 +89,19 @@ export function serviceFrom(labels: Labels, label: string): string | undefined {
  * of these names in `heard` has to be read again. Pure.
  */
 export function traefikLinks(record: LabelRecord): {
-  readonly told: readonly string[];
-  readonly heard: readonly string[];
+  readonly provided: readonly string[];
+  readonly consumed: readonly string[];
 } {
   const { defined, callers, borrowed, entryPoints } = namesIn(record);
   const calls = [...callers.keys()];
   const called = [...defined].filter((name) => name.includes(".services."));
   return {
-    told: [
+    provided: [
       ...defined,
       ...calls.map((name) => `routers to ${name}`),
       ...(entryPoints.length > 0 ? ["entry points"] : []),
     ],
-    heard: [
+    consumed: [
       ...borrowed,
       ...calls,
       ...called.map((name) => `routers to ${name}`),

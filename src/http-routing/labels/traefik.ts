@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/errors.ts";
 import { defaultSettings } from "../haproxy/settings.ts";
-import { type Entry, type EntryOptions, type Fault, type Reading, routesOf } from "../model.ts";
+import { type Entry, type EntryOptions, type LabelProblem, type Reading, routesOf } from "../model.ts";
 import { type Listening, routerPorts, withOnlyEntryPoint } from "./entry-points.ts";
 import { type ServiceFacts, targetNetwork, targetPort } from "./target.ts";
 import { type Labels, namesFrom, namesOf, SharedNames, serviceFrom, traefikLabels } from "./traefik-names.ts";
@@ -16,8 +16,8 @@ const followed = [
 
 /** Whether the labels ask for a route, or define something that another service's router may name. */
 export function hasTraefik(labels: Readonly<Record<string, string>>): boolean {
-  const asks = /^traefik\.(http\.routers\.[^.]+\.rule$|(http|tcp)\.services\.)/i;
-  return Object.keys(labels).some((name) => asks.test(name) || isPassing(name));
+  const routeLabel = /^traefik\.(http\.routers\.[^.]+\.rule$|(http|tcp)\.services\.)/i;
+  return Object.keys(labels).some((name) => routeLabel.test(name) || isPassing(name));
 }
 
 /**
@@ -37,7 +37,7 @@ export function readTraefik(
   const enable = own.get("enable") ?? "true";
   if (truths.get(enable) !== true) return { entries: [], faults: truths.has(enable) ? [] : unclear(own, enable) };
   const entries: Entry[] = [];
-  const faults: Fault[] = [];
+  const problems: LabelProblem[] = [];
   const open: { readonly rule: string; readonly entry: Entry; readonly isForHttps: boolean }[] = [];
   const closed: { readonly router: string; readonly match: Match | undefined }[] = [];
   for (const { name: router, labels } of names.routersOf(facts.labels, "http")) {
@@ -52,7 +52,7 @@ export function readTraefik(
       const entry = readRouter(facts, labels, router, match);
       open.push({ rule, entry: { ...entry, ...(needsTls && { needsTls }) }, isForHttps });
     } catch (error) {
-      faults.push({ route: rule || `router ${router}`, reason: messageOf(error) });
+      problems.push({ route: rule || `router ${router}`, reason: messageOf(error) });
       if (mayBeClosed(labels, router)) closed.push({ router, match });
     }
   }
@@ -62,7 +62,7 @@ export function readTraefik(
     if (refused === undefined) entries.push(entry);
     else {
       const reason = `would answer requests of router ${refused.router} without its middlewares and TLS options`;
-      faults.push({ route: rule, reason });
+      problems.push({ route: rule, reason });
     }
   }
   for (const router of names.routersOf(facts.labels, "tcp")) {
@@ -72,14 +72,14 @@ export function readTraefik(
     try {
       entries.push(readPassing(facts, router, proxies));
     } catch (error) {
-      faults.push({ route: labels.get(`tcp.routers.${name}.rule`) ?? `router ${name}`, reason: messageOf(error) });
+      problems.push({ route: labels.get(`tcp.routers.${name}.rule`) ?? `router ${name}`, reason: messageOf(error) });
     }
   }
-  return { entries, faults };
+  return { entries, faults: problems };
 }
 
 /** The faults of a service whose `traefik.enable` is neither true nor false. Traefik leaves out such a service. */
-function unclear(labels: Labels, enable: string): readonly Fault[] {
+function unclear(labels: Labels, enable: string): readonly LabelProblem[] {
   const reason = `traefik.enable: ${JSON.stringify(enable)} is neither true nor false`;
   return [...labels].flatMap(([name, rule]) => (/\.routers\.[^.]+\.rule$/.test(name) ? { route: rule, reason } : []));
 }
@@ -103,8 +103,8 @@ function readRouter(facts: ServiceFacts, labels: Labels, router: string, match: 
     const prefixes = strippedBy(labels, name);
     if (prefixes === undefined) {
       const isKnown = [...labels.keys()].some((label) => label.startsWith(`http.middlewares.${name}.`));
-      const why = isKnown ? "is not supported" : "is not defined, or defined differently by several services";
-      throw new LabelError(`traefik.http.routers.${router}.middlewares`, `the middleware ${name} ${why}`);
+      const reason = isKnown ? "is not supported" : "is not defined, or defined differently by several services";
+      throw new LabelError(`traefik.http.routers.${router}.middlewares`, `the middleware ${name} ${reason}`);
     }
     return prefixes.map((text) => parsePath(`traefik.http.middlewares.${name}.stripprefix.prefixes`, text));
   });

@@ -1,6 +1,6 @@
 import { domainToASCII } from "node:url";
 import { nearestName } from "../../base/nearest-name.ts";
-import { isWord } from "../haproxy/words.ts";
+import { isSafeToken } from "../haproxy/tokens.ts";
 
 /** A label whose value cannot be followed. */
 export class LabelError extends Error {
@@ -10,8 +10,8 @@ export class LabelError extends Error {
 }
 
 /** @throws if HAProxy would misread the text, which would break the routes of other services. */
-function checkWord(label: string, text: string): void {
-  if (isWord(text)) return;
+function checkToken(label: string, text: string): void {
+  if (isSafeToken(text)) return;
   throw new LabelError(label, `${JSON.stringify(text.slice(0, 100))} is too long or contains one of ' " \\ # ; <`);
 }
 
@@ -77,7 +77,7 @@ export function parsePath(label: string, text: string | undefined): string {
   const path = text.replace(/\/{2,}/g, "/").replace(/(.)\/$/, "$1");
   const isPlain = /^\/[\w.~!$&()*+,;=:@/-]*$/.test(path) && !path.split("/").some((part) => /^\.{1,2}$/.test(part));
   if (!isPlain) throw new LabelError(label, `${JSON.stringify(text)} is not a path such as /app`);
-  checkWord(label, path);
+  checkToken(label, path);
   return path;
 }
 
@@ -101,7 +101,7 @@ export function parseAddress(label: string, text: string): Address {
   const isUsual = port === "" || parsePort(label, port) === { http: 80, https: 443 }[scheme];
   const authority = isUsual ? host : `${host}:${Number(port)}`;
   const address = { scheme, authority, host, path: parsePath(label, path) } as const;
-  checkWord(label, formatAddress(address));
+  checkToken(label, formatAddress(address));
   return address;
 }
 
@@ -125,7 +125,7 @@ export function parseToken(label: string, text: string): string {
   if (text.length > 128 || !/^[\w!#$%&'*+.^`|~-]+$/.test(text)) {
     throw new LabelError(label, `${JSON.stringify(text)} is not a valid name for a cookie or header`);
   }
-  checkWord(label, text);
+  checkToken(label, text);
   return text;
 }
 

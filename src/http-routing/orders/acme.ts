@@ -3,7 +3,7 @@ import { Agent, request } from "node:https";
 import type { Secret } from "../../base/secret.ts";
 
 /** An answer of the authority. */
-interface Answer {
+interface Reply {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly text: string;
@@ -42,7 +42,7 @@ export interface AccountBinding {
   readonly macKey: Secret<string>;
 }
 
-const answerMs = 30_000;
+const responseTimeoutMs = 30_000;
 const maxBytes = 1024 * 1024;
 /** How many nonces to try. An authority may refuse a nonce at any time, and gives the next one with its refusal. */
 const maxNonces = 5;
@@ -77,16 +77,16 @@ export class AcmeClient {
    * @param payload the content of the request; undefined only reads.
    * @throws {Error} with the authority's reason; a `NameRefusal` if the reason is one of several names.
    */
-  async post(target: string, payload: object | undefined, signal: AbortSignal): Promise<Answer> {
+  async post(target: string, payload: object | undefined, signal: AbortSignal): Promise<Reply> {
     const url = this.#directory[target] ?? target;
     for (let attempt = 1; ; attempt++) {
       if (this.#nonce === "") await this.#send("HEAD", this.#directory["newNonce"] ?? "", undefined, signal);
-      const answer = await this.#send("POST", url, this.#signed(url, payload), signal);
-      if (answer.status < 400) return answer;
-      const problem = problemOf(answer);
+      const response = await this.#send("POST", url, this.#signed(url, payload), signal);
+      if (response.status < 400) return response;
+      const problem = problemOf(response);
       if (problem.type?.endsWith(":badNonce") && attempt < maxNonces) continue;
       const [about] = problem.subproblems ?? [];
-      const reason = `the authority refuses: ${about?.detail ?? problem.detail ?? `status ${answer.status}`}`;
+      const reason = `the authority refuses: ${about?.detail ?? problem.detail ?? `status ${response.status}`}`;
       const refused = about?.identifier?.value;
       throw refused === undefined ? new Error(reason) : new NameRefusal(refused, reason);
     }
@@ -127,26 +127,30 @@ export class AcmeClient {
     return JSON.stringify({ protected: head, payload: body, signature });
   }
 
-  #send(method: string, url: string, body: string | undefined, signal: AbortSignal): Promise<Answer> {
+  #send(method: string, url: string, body: string | undefined, signal: AbortSignal): Promise<Reply> {
     return new Promise((resolve, reject) => {
       const headers = { "user-agent": "weft", ...(body !== undefined && { "content-type": "application/jose+json" }) };
-      const asking = request(url, { method, headers, agent: this.#agent, signal, timeout: answerMs }, (reply) => {
-        const chunks: Buffer[] = [];
-        let length = 0;
-        reply.on("data", (chunk: Buffer) => {
-          length += chunk.length;
-          if (length > maxBytes) reply.destroy(new Error("the authority's answer is too long"));
-          else chunks.push(chunk);
-        });
-        reply.on("error", reject);
-        reply.on("end", () => {
-          this.#nonce = String(reply.headers["replay-nonce"] ?? "");
-          resolve({ status: reply.statusCode ?? 0, headers: reply.headers, text: Buffer.concat(chunks).toString() });
-        });
-      });
-      asking.on("timeout", () => asking.destroy(new Error("the authority does not answer")));
-      asking.on("error", reject);
-      asking.end(body);
+      const outgoing = request(
+        url,
+        { method, headers, agent: this.#agent, signal, timeout: responseTimeoutMs },
+        (reply) => {
+          const chunks: Buffer[] = [];
+          let length = 0;
+          reply.on("data", (chunk: Buffer) => {
+            length += chunk.length;
+            if (length > maxBytes) reply.destroy(new Error("the authority's answer is too long"));
+            else chunks.push(chunk);
+          });
+          reply.on("error", reject);
+          reply.on("end", () => {
+            this.#nonce = String(reply.headers["replay-nonce"] ?? "");
+            resolve({ status: reply.statusCode ?? 0, headers: reply.headers, text: Buffer.concat(chunks).toString() });
+          });
+        },
+      );
+      outgoing.on("timeout", () => outgoing.destroy(new Error("the authority does not answer")));
+      outgoing.on("error", reject);
+      outgoing.end(body);
     });
   }
 }
@@ -155,7 +159,7 @@ function encoded(text: string): string {
   return Buffer.from(text).toString("base64url");
 }
 
-function problemOf({ text }: Answer): Problem {
+function problemOf({ text }: Reply): Problem {
   try {
     return JSON.parse(text) as Problem;
   } catch {

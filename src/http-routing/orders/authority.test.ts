@@ -13,7 +13,7 @@ import { accountOf, withBinding } from "./account.ts";
 import { newAccountKey, thumbprintOf } from "./account-key.ts";
 import { NameRefusal } from "./acme.ts";
 import { orderCertificate } from "./authority.ts";
-import { lookAtPath } from "./own-path.ts";
+import { checkChallengePath } from "./self-check.ts";
 import { hasNoPebble, startTestAuthority } from "./testing.ts";
 
 const skip = hasNoHaproxy || hasNoPebble;
@@ -43,15 +43,16 @@ test("an authority asks the proxy and gives a certificate", { skip }, async () =
   const account = accountWith(withBinding(key, { keyId: "customer-1", macKey }));
 
   const nodes = [{ address: "127.0.0.1", port: proxy.port }];
-  const look = (name: string, at = nodes) => lookAtPath(at, { name, thumbprint: thumbprintOf(key) }, never);
-  assert.deepEqual(await look("a.example"), { kind: "open" });
+  const selfCheck = (name: string, at = nodes) =>
+    checkChallengePath(at, { name, thumbprint: thumbprintOf(key) }, never);
+  assert.deepEqual(await selfCheck("a.example"), { kind: "open" });
   const reason = `127.0.0.1:${proxy.port} answers the certificate authority's request with status 503`;
-  assert.deepEqual(await look("unrouted.example"), { kind: "shut", reason });
+  assert.deepEqual(await selfCheck("unrouted.example"), { kind: "shut", reason });
   const nobody = { address: "127.0.0.1", port: await freePort() };
-  assert.deepEqual(await look("a.example", [nobody]), { kind: "unsure" });
-  assert.deepEqual(await look("a.example", [nobody, ...nodes]), { kind: "open" });
+  assert.deepEqual(await selfCheck("a.example", [nobody]), { kind: "unsure" });
+  assert.deepEqual(await selfCheck("a.example", [nobody, ...nodes]), { kind: "open" });
   const late = { address: "127.0.0.1", port: Number(new URL(records).port) };
-  assert.deepEqual(await look("a.example", [late, ...nodes]), { kind: "unsure" });
+  assert.deepEqual(await selfCheck("a.example", [late, ...nodes]), { kind: "unsure" });
 
   await assert.rejects(orderCertificate(accountWith(key), ["a.example"], never), /externalAccountBinding/);
   const pem = await orderCertificate(account, ["a.example", "b.example"], never);

@@ -70,7 +70,7 @@ export async function orderCertificate(
     const made = await client.post("newOrder", { identifiers: names.map((value) => ({ type: "dns", value })) }, until);
     const orderUrl = String(made.headers["location"]);
     const order = JSON.parse(made.text) as AcmeObject;
-    const asked: { readonly url: string; readonly name: string }[] = [];
+    const requested: { readonly url: string; readonly name: string }[] = [];
     for (const url of order.authorizations ?? []) {
       const { status, challenges = [], identifier: { value = "" } = {}, wildcard = false } = await read(url);
       if (status === "valid") continue;
@@ -87,9 +87,9 @@ export async function orderCertificate(
         });
       }
       await client.post(challenge.url, {}, until);
-      asked.push({ url, name });
+      requested.push({ url, name });
     }
-    for (const { url, name } of asked) {
+    for (const { url, name } of requested) {
       await settled(() => read(url), until).catch((error: unknown) => {
         until.throwIfAborted();
         throw new NameRefusal(name, messageOf(error));

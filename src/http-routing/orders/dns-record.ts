@@ -15,8 +15,8 @@ export interface DnsRecord {
 }
 
 /** @param answer the authority's token, a dot and the account's thumbprint. */
-export function recordFor(domain: string, answer: string): DnsRecord {
-  return { name: `_acme-challenge.${domain}`, value: createHash("sha256").update(answer).digest("base64url") };
+export function recordFor(domain: string, response: string): DnsRecord {
+  return { name: `_acme-challenge.${domain}`, value: createHash("sha256").update(response).digest("base64url") };
 }
 
 /**
@@ -39,9 +39,9 @@ async function run(program: string | undefined, words: readonly string[], signal
   await new Promise<void>((resolve, reject) => {
     execFile(program, words, { timeout: programMs, signal }, (error, _said, complaint) => {
       if (error === null) return resolve();
-      const why = complaint.trim().slice(-200) || messageOf(error);
+      const reason = complaint.trim().slice(-200) || messageOf(error);
       const tried = [program, ...words.slice(0, 2)].join(" ");
-      reject(new Error(`${tried} failed on the leading manager: ${why}`, { cause: error }));
+      reject(new Error(`${tried} failed on the leading manager: ${reason}`, { cause: error }));
     });
   });
 }

@@ -128,7 +128,7 @@ function leader(names: readonly string[], stored: StoredCertificate[]) {
     nowMs += ms;
   };
   const clock = { ...systemClock, sleep, now: () => nowMs as never, wall: () => new Date(nowMs) };
-  const run = (options: Pick<OrdersOptions, "order" | "look">) =>
+  const run = (options: Pick<OrdersOptions, "order" | "selfCheck">) =>
     assert.rejects(runOrders({ swarm, clock, log: silentLog, ...options }, done.signal));
   return { run, done, failures, forgotten, stored, passedMs: () => nowMs };
 }
@@ -144,15 +144,15 @@ test("the leader orders what is missing, a domain after another, and notes what 
     [stored("old", ["gone.example"], 1), trial],
   );
   const { run, done, failures, forgotten } = world;
-  const asked: string[] = [];
+  const requested: string[] = [];
   const order = async (_account: unknown, names: readonly string[]) => {
-    asked.push(names.join());
+    requested.push(names.join());
     if (names.includes("bad.a.example")) throw new NameRefusal("bad.a.example", "no address for bad.a.example");
-    if (asked.length === 3) done.abort();
+    if (requested.length === 3) done.abort();
     return selfSigned(names);
   };
-  await run({ order, look: async () => ({ kind: "open" }) });
-  assert.deepEqual(asked, ["a.example,b.a.example,bad.a.example", "a.example,b.a.example", "c.example"]);
+  await run({ order, selfCheck: async () => ({ kind: "open" }) });
+  assert.deepEqual(requested, ["a.example,b.a.example,bad.a.example", "a.example,b.a.example", "c.example"]);
   assert.deepEqual(forgotten, [["gone.example", ["old"]]]);
   assert.deepEqual(
     [...failures.values()].map(({ reason }) => reason),
@@ -163,21 +163,21 @@ test("the leader orders what is missing, a domain after another, and notes what 
 test("nothing is ordered before the proxies answer for a name, and those that do are not kept waiting", async () => {
   const { run, done, failures, passedMs } = leader(["late.example", "ready.example"], []);
   const beganMs = passedMs();
-  const asked: string[] = [];
+  const requested: string[] = [];
   let isOpen = false;
   const order = async (_account: unknown, names: readonly string[]) => {
-    asked.push(names.join());
+    requested.push(names.join());
     if (names.includes("late.example")) done.abort();
     return selfSigned(names);
   };
-  const look = async (_nodes: unknown, { name }: { readonly name: string }) => {
+  const selfCheck = async (_nodes: unknown, { name }: { readonly name: string }) => {
     if (failures.size > 0) isOpen = true;
     return name === "ready.example" || isOpen
       ? ({ kind: "open" } as const)
       : ({ kind: "shut", reason: "503" } as const);
   };
-  await run({ order, look });
-  assert.deepEqual(asked, ["ready.example", "late.example"]);
+  await run({ order, selfCheck });
+  assert.deepEqual(requested, ["ready.example", "late.example"]);
   assert.deepEqual(
     [...failures].map(([name, { count, reason }]) => [name, count, reason]),
     [["late.example", 2, "503"]],
@@ -197,7 +197,7 @@ test("a certificate of several names goes when none of them needs it", async () 
     void turn().then(() => done.abort());
     return selfSigned(names);
   };
-  await run({ order, look: async () => ({ kind: "open" }) });
+  await run({ order, selfCheck: async () => ({ kind: "open" }) });
   assert.deepEqual(
     left.map(({ id }) => id),
     ["a.example"],

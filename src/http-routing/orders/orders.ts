@@ -6,8 +6,8 @@ import type { RoutedService } from "../model.ts";
 import { thumbprintOf } from "./account-key.ts";
 import { NameRefusal } from "./acme.ts";
 import { type AcmeAccount, orderCertificate } from "./authority.ts";
-import { type AskedNode, lookAtPath, type OwnPath } from "./own-path.ts";
 import { type Failure, namesByOrder, needlessNames, orderTime, wantedNames } from "./schedule.ts";
+import { checkChallengePath, type ProxyNode, type SelfCheckResult } from "./self-check.ts";
 
 /** A secret with a certificate. */
 export interface StoredCertificate {
@@ -25,7 +25,7 @@ export interface OrdersSwarm {
   account(): Promise<(AcmeAccount & { readonly isPublic: boolean; readonly isTrial: boolean }) | undefined>;
   services(): Promise<readonly RoutedService[]>;
   /** The nodes that an authority may ask. */
-  nodes(): Promise<readonly AskedNode[]>;
+  nodes(): Promise<readonly ProxyNode[]>;
   certificates(): Promise<readonly StoredCertificate[]>;
   failures(): Promise<ReadonlyMap<string, Failure>>;
   /** Stores a certificate in place of earlier ordered ones, and forgets the names' failures. */
@@ -42,14 +42,14 @@ export interface OrdersOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly order?: typeof orderCertificate;
-  readonly look?: typeof lookAtPath;
+  readonly selfCheck?: typeof checkChallengePath;
 }
 
 /** Running proxies know a new route after this time. */
 const settleMs = 2000;
 /** How long the proxies may take to answer for a new name before that is called a failure. */
-const patienceMs = 60_000;
-const longestWaitMs = 3_600_000;
+const timeoutMs = 60_000;
+const maxWaitMs = 3_600_000;
 
 /** Orders and renews certificates for the names of routes, one after another. Only the leader does. */
 export async function runOrders(options: OrdersOptions, signal: AbortSignal): Promise<void> {
@@ -58,7 +58,7 @@ export async function runOrders(options: OrdersOptions, signal: AbortSignal): Pr
   let changed = Promise.withResolvers<void>();
   using _listening = swarm.onChange(() => changed.resolve());
   for (;;) {
-    let waitMs = longestWaitMs;
+    let waitMs = maxWaitMs;
     try {
       waitMs = await orderNext(options, closedSince, signal);
     } catch (error) {
@@ -67,7 +67,7 @@ export async function runOrders(options: OrdersOptions, signal: AbortSignal): Pr
       waitMs = settleMs;
     }
     const over = new AbortController();
-    const timer = clock.sleep(Math.min(Math.max(waitMs, 0), longestWaitMs), AbortSignal.any([signal, over.signal]));
+    const timer = clock.sleep(Math.min(Math.max(waitMs, 0), maxWaitMs), AbortSignal.any([signal, over.signal]));
     await Promise.race([timer, changed.promise]).finally(() => over.abort());
     await timer.catch(() => signal.throwIfAborted());
     changed = Promise.withResolvers<void>();
@@ -83,7 +83,7 @@ export async function runOrders(options: OrdersOptions, signal: AbortSignal): Pr
 async function orderNext(options: OrdersOptions, closedSince: Map<string, number>, signal: AbortSignal) {
   const { swarm, clock, log, order = orderCertificate } = options;
   const account = await swarm.account();
-  if (account === undefined) return longestWaitMs;
+  if (account === undefined) return maxWaitMs;
   const nowMs = clock.wall().getTime();
   const known = (await swarm.certificates()).flatMap(readStored);
   const failures = await swarm.failures();
@@ -106,7 +106,7 @@ async function orderNext(options: OrdersOptions, closedSince: Map<string, number
     })
     .sort((a, b) => a.atMs - b.atMs);
   const [next] = due;
-  if (next === undefined) return longestWaitMs;
+  if (next === undefined) return maxWaitMs;
   if (next.atMs > nowMs) return next.atMs - nowMs;
   const fail = async (name: string, reason: string, count: number) => {
     log.warn("cannot get a certificate", { name, reason });
@@ -153,21 +153,21 @@ async function openNames(
   options: OrdersOptions & { readonly account: AcmeAccount; readonly closedSince: Map<string, number> },
   signal: AbortSignal,
 ): Promise<{ readonly open: readonly string[]; readonly shut: ReadonlyMap<string, string> }> {
-  const { swarm, clock, account, closedSince, look = lookAtPath } = options;
+  const { swarm, clock, account, closedSince, selfCheck = checkChallengePath } = options;
   const nodes = await swarm.nodes();
   const thumbprint = thumbprintOf(account.keyPem.reveal());
   const open: string[] = [];
   const shut = new Map<string, string>();
   const paths = await Promise.all(
-    names.map((name): OwnPath | Promise<OwnPath> => {
+    names.map((name): SelfCheckResult | Promise<SelfCheckResult> => {
       // For `*.` names the authority asks DNS, not our nodes.
-      return name.startsWith("*.") ? { kind: "open" } : look(nodes, { name, thumbprint }, signal);
+      return name.startsWith("*.") ? { kind: "open" } : selfCheck(nodes, { name, thumbprint }, signal);
     }),
   );
   for (const [index, name] of names.entries()) {
-    const path = paths[index] as OwnPath; // one for each
+    const path = paths[index] as SelfCheckResult; // one for each
     const sinceMs = closedSince.get(name) ?? clock.now();
-    const isOver = clock.now() - sinceMs >= patienceMs;
+    const isOver = clock.now() - sinceMs >= timeoutMs;
     if (path.kind === "open" || (path.kind === "unsure" && isOver)) {
       closedSince.delete(name);
       open.push(name);

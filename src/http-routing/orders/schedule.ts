@@ -17,7 +17,7 @@ const minuteMs = 60_000;
  * often the fault of a node that has just gone.
  */
 const pausesMs = [1 / 6, 1, 5, 15, 60].map((minutes) => minutes * minuteMs);
-const longestPauseMs = 12 * 60 * minuteMs;
+const maxPauseMs = 12 * 60 * minuteMs;
 /** Endings of names that only resolve in some networks. No authority gives certificates for them. */
 const privateEndings = ["localhost", "local", "internal", "test", "lan", "home.arpa"];
 
@@ -58,7 +58,7 @@ export function orderTime(
 }
 
 /** The most names that Let's Encrypt puts into one certificate. */
-const mostNames = 100;
+const maxNames = 100;
 
 /**
  * Groups names into orders. Names of one domain share a certificate, because authorities limit the certificates for a
@@ -69,8 +69,8 @@ export function namesByOrder(names: readonly string[]): readonly (readonly strin
   // Authorities refuse a name together with a `*.` name that covers it.
   const needed = names.filter((name) => name.startsWith("*.") || !names.includes(name.replace(/^[^.]+/, "*")));
   return [...Map.groupBy(needed, domainOf).values()].flatMap((all) =>
-    Array.from({ length: Math.ceil(all.length / mostNames) }, (_, index) =>
-      all.slice(index * mostNames, (index + 1) * mostNames),
+    Array.from({ length: Math.ceil(all.length / maxNames) }, (_, index) =>
+      all.slice(index * maxNames, (index + 1) * maxNames),
     ),
   );
 }
@@ -110,5 +110,5 @@ export function needlessNames(options: {
 }
 
 export function pauseMs(failures: number): number {
-  return pausesMs[failures - 1] ?? longestPauseMs;
+  return pausesMs[failures - 1] ?? maxPauseMs;
 }

@@ -92,7 +92,7 @@ export function dumpConnections(filter?: ConnectionFilter): MessageBuilder {
  * Asks for the number of entries in the namespace. The answer claims that more follows, but only an acknowledgement
  * does.
  */
-export function askCount(): MessageBuilder {
+export function countRequest(): MessageBuilder {
   return new MessageBuilder(IPCTNL_MSG_CT_GET_STATS, flags.request | flags.acknowledge).raw(Uint8Array.of(0, 0, 0, 0));
 }
 

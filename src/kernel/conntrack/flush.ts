@@ -5,9 +5,9 @@ import type { NetlinkMessage } from "../netlink/codec.ts";
 import type { NetlinkSocket } from "../netlink/socket.ts";
 import { abortSockets } from "./abort.ts";
 import {
-  askCount,
   type Connection,
   type ConnectionFilter,
+  countRequest,
   decodeConnection,
   decodeCount,
   deleteConnection,
@@ -63,7 +63,7 @@ export function flushConnections(socket: NetlinkSocket, match: ConntrackMatch, o
 
 function countConnections(socket: NetlinkSocket): number | undefined {
   try {
-    return decodeCount(socket.get("count connections", askCount()));
+    return decodeCount(socket.get("count connections", countRequest()));
   } catch (error) {
     if (error instanceof KernelError) return undefined;
     throw error;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { afterFailure, afterRepair, delayMs, type History, isOver, isWorthTelling, noHistory } from "./backoff.ts";
+import { afterFailure, afterRepair, delayMs, type History, isOver, noHistory, shouldWarn } from "./backoff.ts";
 
 function repaired(times: number, at = 0): History {
   let history = noHistory;
@@ -30,11 +30,11 @@ test("delayMs() tries again soon what failed, then less and less often", () => {
   assert.deepEqual(delays, [40, 80, 160, 320, 30_000]);
 });
 
-test("isWorthTelling() once a quarrel", () => {
+test("shouldWarn() once a quarrel", () => {
   const quarrel = repaired(20);
-  assert.ok(!isWorthTelling(repaired(19), 0));
-  assert.ok(isWorthTelling(quarrel, 0));
-  assert.ok(!isWorthTelling({ ...quarrel, isTold: true }, 0));
-  assert.ok(!isWorthTelling(afterRepair({ ...quarrel, isTold: true }, 10), 10), "the same quarrel");
-  assert.ok(!afterRepair({ ...quarrel, isTold: true }, 100_000).isTold, "a new one may be told of again");
+  assert.ok(!shouldWarn(repaired(19), 0));
+  assert.ok(shouldWarn(quarrel, 0));
+  assert.ok(!shouldWarn({ ...quarrel, isLogged: true }, 0));
+  assert.ok(!shouldWarn(afterRepair({ ...quarrel, isLogged: true }, 10), 10), "the same quarrel");
+  assert.ok(!afterRepair({ ...quarrel, isLogged: true }, 100_000).isLogged, "a new one may be told of again");
 });

@@ -9,7 +9,7 @@ import type { LinkRecord } from "../netlink/link.ts";
 import { decodePolicy, deletePolicy, putPolicy } from "../netlink/xfrm-policy.ts";
 import { deleteState, dumpStates, newState } from "../netlink/xfrm-state.ts";
 import { compareText } from "../plan.ts";
-import { doubtedBy } from "./classify.ts";
+import { claimsToVerify } from "./classify.ts";
 import type { DriftEvent } from "./events.ts";
 import { decodeSecurityEvents } from "./security-events.ts";
 
@@ -58,7 +58,7 @@ function doubted(events: readonly DriftEvent[], options: { readonly yields?: boo
     isOwnSecurityPort: (_: Netns, port: number) => port === 43,
     isOtherLink: () => undefined,
   };
-  return [...doubtedBy(events, ours)].map(({ key }) => key.replace(/ (host|\/ns\/a)/, "")).sort(compareText);
+  return [...claimsToVerify(events, ours)].map(({ key }) => key.replace(/ (host|\/ns\/a)/, "")).sort(compareText);
 }
 
 function link(ns: Netns, change: "gone" | "down" | "other", record: Partial<LinkRecord>): DriftEvent {

@@ -22,7 +22,7 @@ export interface Ours {
  * The claims that a batch of events makes doubtful. Pure. Only a link's last state in the batch counts: a link that
  * we create starts down and without a bridge.
  */
-export function doubtedBy(events: readonly DriftEvent[], ours: Ours): ReadonlySet<Claim> {
+export function claimsToVerify(events: readonly DriftEvent[], ours: Ours): ReadonlySet<Claim> {
   const doubted = new Set<Claim>();
   const doubt = (claims: Iterable<Claim>) => {
     for (const claim of claims) if (!claim.leaving) doubted.add(claim);

@@ -8,8 +8,8 @@ import { type KernelObject, type Netns, nsKey } from "../model.ts";
 import { describeStep } from "../ops.ts";
 import { linkKey, phaseOf, rankOf } from "../plan.ts";
 import type { Reconciler, Repaired } from "../reconciler.ts";
-import { afterFailure, afterRepair, delayMs, type History, isOver, isWorthTelling, noHistory } from "./backoff.ts";
-import { doubtedBy, type Ours } from "./classify.ts";
+import { afterFailure, afterRepair, delayMs, type History, isOver, noHistory, shouldWarn } from "./backoff.ts";
+import { claimsToVerify, type Ours } from "./classify.ts";
 import type { DriftEvent } from "./events.ts";
 
 export interface DriftOptions {
@@ -55,7 +55,7 @@ export class Drift implements AsyncDisposable {
   }
 
   seen(events: readonly DriftEvent[]): void {
-    const doubted = doubtedBy(events, this.#ours);
+    const doubted = claimsToVerify(events, this.#ours);
     for (const claim of doubted) claim.sure = false;
     this.#mark(doubted);
   }
@@ -86,7 +86,7 @@ export class Drift implements AsyncDisposable {
       this.#work();
       return;
     }
-    this.#tellOnce(unit, history, delay);
+    this.#warnOnce(unit, history, delay);
     const timer = clock.after(delay, () => {
       this.#waiting.delete(unit);
       this.#dirty.add(unit);
@@ -134,18 +134,18 @@ export class Drift implements AsyncDisposable {
       const failed = afterFailure(history);
       this.#history.set(unit, failed);
       log.debug("could not restore what another program removed", { unit, error: messageOf(error) });
-      if (isWorthTelling(failed, clock.now())) {
-        this.#history.set(unit, { ...failed, isTold: true });
+      if (shouldWarn(failed, clock.now())) {
+        this.#history.set(unit, { ...failed, isLogged: true });
         log.warn("cannot restore what another program removed; retrying", { unit, error: messageOf(error) });
       }
       this.#markUnit(unit);
     }
   }
 
-  #tellOnce(unit: string, history: History, delay: number): void {
+  #warnOnce(unit: string, history: History, delay: number): void {
     const { clock, log } = this.#options;
-    if (history.failures > 0 || !isWorthTelling(history, clock.now())) return;
-    this.#history.set(unit, { ...history, isTold: true });
+    if (history.failures > 0 || !shouldWarn(history, clock.now())) return;
+    this.#history.set(unit, { ...history, isLogged: true });
     const objects = [...this.#options.units.claims.of(unit).values()].filter(({ sure }) => !sure).map(({ key }) => key);
     log.warn("another program keeps removing what Weft restores; restoring less often", {
       unit,

@@ -5,7 +5,7 @@ import { mainTable, type RouteRecord } from "../netlink/route.ts";
 import type { DriftEvent } from "./events.ts";
 
 /** Reads the complete state, at the start and after lost events. */
-export interface HostLook {
+export interface RouteSource {
   links(): readonly LinkRecord[];
   routes(): readonly RouteRecord[];
 }
@@ -15,13 +15,13 @@ export interface HostLook {
  * Link-local routes are left out, because every link has them.
  */
 export class HostRoutes {
-  readonly #look: HostLook;
+  readonly #source: RouteSource;
   readonly #names = new Map<number, string>();
   readonly #routes = new Map<string, RouteRecord>();
   #isKnown = false;
 
-  constructor(look: HostLook) {
-    this.#look = look;
+  constructor(source: RouteSource) {
+    this.#source = source;
   }
 
   seen(events: readonly DriftEvent[]): void {
@@ -36,18 +36,18 @@ export class HostRoutes {
   }
 
   list(): readonly RouteInfo[] {
-    if (!this.#isKnown) this.#lookAtAll();
+    if (!this.#isKnown) this.#reload();
     return [...this.#routes.values()].flatMap(({ destination, gateway, linkIndex, isConnected }) => {
       const link = this.#names.get(linkIndex ?? -1);
       return link === undefined ? [] : [{ destination, gateway, link, isConnected }];
     });
   }
 
-  #lookAtAll(): void {
+  #reload(): void {
     this.#names.clear();
     this.#routes.clear();
-    for (const { index, name } of this.#look.links()) this.#names.set(index, name);
-    for (const route of this.#look.routes()) this.#add(route);
+    for (const { index, name } of this.#source.links()) this.#names.set(index, name);
+    for (const route of this.#source.routes()) this.#add(route);
     this.#isKnown = true;
   }
 

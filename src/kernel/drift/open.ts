@@ -19,7 +19,7 @@ import { Drift } from "./drift.ts";
 import { HostRoutes } from "./host-routes.ts";
 import { DriftWatcher } from "./watcher.ts";
 
-export interface KeptOptions {
+export interface SelfHealingOptions {
   readonly appliers: Appliers;
   readonly namespaces: Namespaces;
   readonly nft: NftContexts;
@@ -30,14 +30,14 @@ export interface KeptOptions {
 }
 
 /** A reconciler that restores what others delete, until it is disposed. */
-export interface Kept extends AsyncDisposable {
+export interface SelfHealingReconciler extends AsyncDisposable {
   readonly units: Reconciler;
   /** Unicast routes of the host's main table, as they are now. */
   hostRoutes(): readonly RouteInfo[];
 }
 
 /** Starts to listen before anything is created, so that no change is missed. */
-export function openKept(options: KeptOptions): Kept {
+export function openSelfHealing(options: SelfHealingOptions): SelfHealingReconciler {
   const { namespaces, nft, clock, log } = options;
   const anchor = new NatAnchor(nft, log);
   const copies = new GuardCopies(nft, log);
@@ -87,7 +87,7 @@ export function openKept(options: KeptOptions): Kept {
 
 /** Wraps the appliers, so that everything that they create is watched. */
 function watched(
-  { appliers, namespaces }: KeptOptions,
+  { appliers, namespaces }: SelfHealingOptions,
   means: { readonly watcher: DriftWatcher; readonly anchor: NatAnchor; readonly copies: GuardCopies },
 ): Appliers {
   const { watcher, anchor, copies } = means;

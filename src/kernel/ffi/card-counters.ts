@@ -27,8 +27,8 @@ export function cardCounters(link: string): ReadonlyMap<string, number> {
   ioctl ??= declare();
   const call = ioctl;
   const socket = openSocketFd("read a card's counters", AF_INET, SOCK_DGRAM, 0);
-  const ask = (leastBytes: number, fill: (view: DataView) => void): DataView | undefined => {
-    const bytes = leastBytes + spareBytes;
+  const ask = (minBytes: number, fill: (view: DataView) => void): DataView | undefined => {
+    const bytes = minBytes + spareBytes;
     const [request, command] = [koffi.alloc("uint8_t", 40), koffi.alloc("uint8_t", bytes)];
     try {
       const view = new DataView(koffi.view(command, bytes));

@@ -5,17 +5,17 @@ import { networkInterfaces } from "node:os";
 import { test } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import { openBoundSocket } from "../sockets.ts";
-import { type AnswerDatagram, type DatagramServer, serveDatagrams } from "./datagrams.ts";
+import { type DatagramHandler, type DatagramServer, serveDatagrams } from "./datagrams.ts";
 
 const largest = 65_507;
 
-function serve(address: string, answer: AnswerDatagram): DatagramServer {
+function serve(address: string, answer: DatagramHandler): DatagramServer {
   const fd = openBoundSocket({ type: "udp", address: parseIp(address), portHostOrder: 0 });
   return serveDatagrams(fd, answer, (error) => assert.fail(error));
 }
 
 /** Sends all questions at once, no more than a socket's buffer holds. Returns the first `count` answers. */
-async function ask(
+async function exchange(
   address: string,
   port: number,
   questions: readonly string[],
@@ -52,7 +52,7 @@ for (const address of ["127.0.0.1", "::1"]) {
     });
     const clients = numbered(4, "client").map(async (name) => {
       const questions = numbered(40, `${name} question`);
-      const answers = await ask(address, server.port, ["nothing", ...questions], questions.length);
+      const answers = await exchange(address, server.port, ["nothing", ...questions], questions.length);
       assert.deepEqual(answers, new Set(questions.map((question) => `re ${question}`)));
     });
     await Promise.all(clients);
@@ -69,7 +69,7 @@ test("the largest datagram is answered with another, and those that are too larg
     return Buffer.from("x".repeat(tooLarge.get(text) ?? 0) || text.toUpperCase());
   });
   const long = "a".repeat(largest);
-  const answers = await ask("127.0.0.1", server.port, ["first", ...tooLarge.keys(), long, "last"], 3);
+  const answers = await exchange("127.0.0.1", server.port, ["first", ...tooLarge.keys(), long, "last"], 3);
   assert.deepEqual(answers, new Set(["FIRST", long.toUpperCase(), "LAST"]));
 });
 

@@ -11,7 +11,7 @@ const batchSize = 32;
 const batchesInRow = 8;
 
 /** Answers a datagram at once, later or not at all. The promise does not reject. */
-export type AnswerDatagram = (bytes: Uint8Array) => Uint8Array | Promise<Uint8Array> | undefined;
+export type DatagramHandler = (bytes: Uint8Array) => Uint8Array | Promise<Uint8Array> | undefined;
 
 /** Disposing closes the socket. */
 export interface DatagramServer extends Disposable {
@@ -24,7 +24,7 @@ export interface DatagramServer extends Disposable {
  */
 export function serveDatagrams(
   fd: number,
-  answer: AnswerDatagram,
+  answer: DatagramHandler,
   onError: (error: KernelError) => void,
 ): DatagramServer {
   let isOpen = true;
@@ -71,13 +71,13 @@ interface Datagram {
 
 /** Receives waiting datagrams, at most a batch. Returns the errno if there are none. */
 function receive(fd: number): readonly Datagram[] | number {
-  place ??= open();
-  const { native, headers, lengths, peers, data } = place;
+  buffers ??= open();
+  const { native, headers, lengths, peers, data } = buffers;
   for (let i = 0; i < batchSize; i++) {
     headers.setUint32(i * headerBytes + 8, peerBytes, true);
     lengths.setUint32(i * iovBytes + 8, dataBytes, true);
   }
-  const count = native.recvmmsg(fd, place.address, batchSize, MSG_DONTWAIT, null);
+  const count = native.recvmmsg(fd, buffers.address, batchSize, MSG_DONTWAIT, null);
   if (count < 0) return koffi.errno();
   return Array.from({ length: count }, (_, i) => ({
     bytes: copyOf(data, i * dataBytes, headers.getUint32(i * headerBytes + 56, true)),
@@ -91,8 +91,8 @@ const copyOf = (from: Uint8Array, at: number, length: number): Uint8Array =>
 
 /** Sends at most a batch of datagrams. */
 function send(fd: number, datagrams: readonly Datagram[]): void {
-  place ??= open();
-  const { native, headers, lengths, peers, data } = place;
+  buffers ??= open();
+  const { native, headers, lengths, peers, data } = buffers;
   for (const [i, { bytes, peer }] of datagrams.entries()) {
     // Longer datagrams are not copied: the kernel refuses them before it reads their data.
     if (bytes.length <= dataBytes) data.set(bytes, i * dataBytes);
@@ -102,7 +102,7 @@ function send(fd: number, datagrams: readonly Datagram[]): void {
   }
   // Each call ends at the first datagram that cannot be sent, so that one is skipped.
   for (let sent = 0; sent < datagrams.length; ) {
-    const count = native.sendmmsg(fd, place.address + sent * headerBytes, datagrams.length - sent, MSG_DONTWAIT);
+    const count = native.sendmmsg(fd, buffers.address + sent * headerBytes, datagrams.length - sent, MSG_DONTWAIT);
     sent += Math.max(1, count);
   }
 }
@@ -113,7 +113,7 @@ interface Native {
 }
 
 /** Memory for a batch, with a fixed address because the headers point to it. Only one call at a time may use it. */
-interface Place {
+interface Buffers {
   readonly native: Native;
   /** The address of `headers` in memory. */
   readonly address: number;
@@ -123,7 +123,7 @@ interface Place {
   readonly data: Uint8Array;
 }
 
-let place: Place | undefined;
+let buffers: Buffers | undefined;
 
 /** struct mmsghdr (64 bit): struct msghdr as in ./messages.ts, then the u32 length of what was received at 56. */
 const headerBytes = 64;
@@ -133,7 +133,7 @@ const peerBytes = 28;
 /** Enough for any datagram. Memory is only used where something was written. */
 const dataBytes = 1 << 16;
 
-function open(): Place {
+function open(): Buffers {
   const libc = koffi.load("libc.so.6");
   const native: Native = {
     recvmmsg: libc.func(

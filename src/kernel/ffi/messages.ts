@@ -19,7 +19,7 @@ interface Native {
 }
 
 /** Memory with a fixed address, because the header points to it. Only one call at a time may use it. */
-interface Place {
+interface Buffers {
   readonly native: Native;
   readonly header: unknown;
   readonly headerView: DataView;
@@ -27,7 +27,7 @@ interface Place {
   readonly control: DataView;
 }
 
-let place: Place | undefined;
+let buffers: Buffers | undefined;
 
 /** A datagram with the number of its namespace; undefined for the socket's own. */
 export interface Datagram {
@@ -38,8 +38,8 @@ export interface Datagram {
 
 /** Receives a datagram. Never waits: returns the negated errno if there is none. */
 export function receiveFromAnywhere(fd: number): Datagram | number {
-  place ??= open();
-  const { native, header, headerView, data, control } = place;
+  buffers ??= open();
+  const { native, header, headerView, data, control } = buffers;
   // The kernel writes the received length into msg_controllen.
   headerView.setBigUint64(40, BigInt(controlBytes), true);
   for (;;) {
@@ -68,9 +68,9 @@ function namespaceNumber(control: DataView, written: number): number | undefined
  * watching it. So that error is switched off (`noOverrunErrors`), and this is called after each read.
  */
 export function droppedDatagrams(fd: number): number {
-  place ??= open();
+  buffers ??= open();
   const [info, length] = [new Uint8Array(meminfoFields * 4), Uint8Array.of(meminfoFields * 4, 0, 0, 0)];
-  if (place.native.getsockopt(fd, SOL_SOCKET, SO_MEMINFO, info, length) < 0) return 0;
+  if (buffers.native.getsockopt(fd, SOL_SOCKET, SO_MEMINFO, info, length) < 0) return 0;
   return new DataView(info.buffer).getUint32(SK_MEMINFO_DROPS * 4, true);
 }
 
@@ -88,7 +88,7 @@ export function netlinkPort(fd: number): number {
  *
  * struct iovec:  0 base   8 u64 length
  */
-function open(): Place {
+function open(): Buffers {
   const libc = koffi.load("libc.so.6");
   const native: Native = {
     recvmsg: libc.func("intptr_t recvmsg(int fd, void *header, int flags)") as unknown as Native["recvmsg"],

@@ -3,11 +3,11 @@ import { InvariantError } from "../../base/errors.ts";
 import { setNamespace, systemError } from "./libc.ts";
 
 /** The main thread's original network namespace. It stays open, because it is the only way back. */
-let home: number | undefined;
+let original: number | undefined;
 
 export function ownNamespaceFd(): number {
-  home ??= openSync("/proc/thread-self/ns/net", "r");
-  return home;
+  original ??= openSync("/proc/thread-self/ns/net", "r");
+  return original;
 }
 
 /** The inode of a network namespace. It is the same for all descriptors of one namespace. */

@@ -30,7 +30,7 @@ interface Native {
 }
 
 /** Memory with a fixed address, because the header points to it. Only one call at a time may use it. */
-interface Place {
+interface Buffers {
   readonly native: Native;
   readonly header: unknown;
   readonly headerView: DataView;
@@ -39,27 +39,27 @@ interface Place {
   readonly control: DataView;
 }
 
-let place: Place | undefined;
+let buffers: Buffers | undefined;
 
 /** A pair of connected sockets that preserve messages. What is sent on the first waits at the second, up to `bytes`. */
 export function socketPair(step: string, bytes: number): readonly [sender: number, receiver: number] {
-  place ??= open();
+  buffers ??= open();
   const pair = new Int32Array(2);
-  if (place.native.socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0) throw failed(step);
+  if (buffers.native.socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0) throw failed(step);
   const [sender = -1, receiver = -1] = pair;
   const size = new Uint8Array(4);
   new DataView(size.buffer).setInt32(0, bytes, true);
-  place.native.setsockopt(sender, SOL_SOCKET, SO_SNDBUFFORCE, size, 4);
+  buffers.native.setsockopt(sender, SOL_SOCKET, SO_SNDBUFFORCE, size, 4);
   return [sender, receiver];
 }
 
 /** Sends a text of at least one character with copies of descriptors. Never waits. */
 export function sendDescriptors(step: string, socket: number, text: string, descriptors: readonly number[]): void {
-  place ??= open();
-  const { native, header, headerView, iov, control } = place;
+  buffers ??= open();
+  const { native, header, headerView, iov, control } = buffers;
   const bytes = Buffer.from(text);
   if (bytes.length > maxTextBytes || descriptors.length > maxDescriptors) throw new RangeError(`${step}: too long`);
-  place.text.set(bytes);
+  buffers.text.set(bytes);
   iov.setBigUint64(8, BigInt(bytes.length), true);
   const length = 16 + descriptors.length * 4;
   headerView.setBigUint64(40, BigInt(length), true);
@@ -78,8 +78,8 @@ export interface Passed {
 
 /** The next waiting message; undefined if there is none. */
 export function receiveDescriptors(step: string, socket: number): Passed | undefined {
-  place ??= open();
-  const { native, header, headerView, iov, text, control } = place;
+  buffers ??= open();
+  const { native, header, headerView, iov, text, control } = buffers;
   for (;;) {
     iov.setBigUint64(8, BigInt(maxTextBytes), true);
     headerView.setBigUint64(40, BigInt(controlBytes), true);
@@ -108,8 +108,8 @@ function descriptorsIn(control: DataView, written: number): readonly number[] {
  * @throws {KernelError} ESRCH if it is gone, EBADF if it has no such descriptor.
  */
 export function copyDescriptors(step: string, pid: number, descriptors: readonly number[]): readonly number[] {
-  place ??= open();
-  const { native } = place;
+  buffers ??= open();
+  const { native } = buffers;
   const process = Number(native.syscall(systemCall.pidfdOpen, pid, 0, 0));
   if (process < 0) throw failed(step);
   const copies: number[] = [];
@@ -138,7 +138,7 @@ function failed(step: string) {
  *
  * struct iovec:  0 base   8 u64 length
  */
-function open(): Place {
+function open(): Buffers {
   const libc = koffi.load("libc.so.6");
   const native: Native = {
     socketpair: libc.func(

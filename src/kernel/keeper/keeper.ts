@@ -70,7 +70,7 @@ export async function openSocketKeeper(
   }
 }
 
-interface StoreParts {
+interface KeeperDependencies {
   readonly file: string;
   readonly holder: Holder;
   readonly sender: number;
@@ -79,13 +79,13 @@ interface StoreParts {
 }
 
 class Store implements SocketKeeper {
-  readonly #parts: StoreParts;
+  readonly #deps: KeeperDependencies;
   readonly #entries = new Map<string, Entry>();
   #emptied = 0;
   #closed = false;
 
-  constructor(parts: StoreParts) {
-    this.#parts = parts;
+  constructor(deps: KeeperDependencies) {
+    this.#deps = deps;
     for (const { text, descriptors } of this.#drain()) {
       const [bundle] = descriptors;
       if (bundle === undefined) continue;
@@ -125,11 +125,11 @@ class Store implements SocketKeeper {
     if (this.#closed) return;
     this.#closed = true;
     for (const { bundle, untaken } of this.#entries.values()) for (const fd of [bundle, ...untaken]) closeFd(fd);
-    closeFd(this.#parts.sender);
-    closeFd(this.#parts.receiver);
+    closeFd(this.#deps.sender);
+    closeFd(this.#deps.receiver);
     if (this.#entries.size > 0) return;
-    await rm(this.#parts.file, { force: true });
-    endHolder(this.#parts.holder);
+    await rm(this.#deps.file, { force: true });
+    endHolder(this.#deps.holder);
   }
 
   #handle(entry: Entry, sockets: readonly number[]): KeptSockets {
@@ -143,7 +143,7 @@ class Store implements SocketKeeper {
       const bundle = raiseDescriptor(receiver);
       try {
         sendDescriptors("keep sockets", sender, "sockets", sockets);
-        sendDescriptors("keep sockets", this.#parts.sender, label, [bundle]);
+        sendDescriptors("keep sockets", this.#deps.sender, label, [bundle]);
       } catch (error) {
         closeFd(bundle);
         throw error;
@@ -154,7 +154,7 @@ class Store implements SocketKeeper {
       this.#entries.set(label, entry);
       return entry;
     } catch (error) {
-      this.#parts.log.debug("sockets are not kept", { label, reason: messageOf(error) });
+      this.#deps.log.debug("sockets are not kept", { label, reason: messageOf(error) });
       return undefined;
     }
   }
@@ -176,7 +176,7 @@ class Store implements SocketKeeper {
     for (const { descriptors } of this.#drain()) for (const fd of descriptors) closeFd(fd);
     this.#emptied = 0;
     for (const { label, bundle } of this.#entries.values()) {
-      sendDescriptors("keep sockets", this.#parts.sender, label, [bundle]);
+      sendDescriptors("keep sockets", this.#deps.sender, label, [bundle]);
     }
   }
 
@@ -184,7 +184,7 @@ class Store implements SocketKeeper {
   #drain() {
     const all = [];
     for (;;) {
-      const passed = receiveDescriptors("read the socket store", this.#parts.receiver);
+      const passed = receiveDescriptors("read the socket store", this.#deps.receiver);
       if (passed === undefined) return all;
       all.push(passed);
     }

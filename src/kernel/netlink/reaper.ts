@@ -22,7 +22,7 @@ interface Slot {
  * while all calls are busy are deleted together by the next one.
  */
 export class LinkReaper implements AsyncDisposable {
-  readonly #ask: NetlinkSocket;
+  readonly #query: NetlinkSocket;
   readonly #open: () => NetlinkSocket;
   readonly #idle: Slot[] = [];
   readonly #flights = new Set<Promise<void>>();
@@ -31,8 +31,8 @@ export class LinkReaper implements AsyncDisposable {
   #slots = 0;
 
   /** @param sockets `ask` is for questions; `open` opens more sockets in the same namespace. */
-  constructor(sockets: { readonly ask: NetlinkSocket; open(): NetlinkSocket }) {
-    this.#ask = sockets.ask;
+  constructor(sockets: { readonly query: NetlinkSocket; open(): NetlinkSocket }) {
+    this.#query = sockets.query;
     this.#open = () => sockets.open();
   }
 
@@ -87,7 +87,7 @@ export class LinkReaper implements AsyncDisposable {
     if (indexes.size === 1 && first !== undefined) return socket.requestAside(step, deleteLink(first));
     for (const index of indexes) {
       try {
-        this.#ask.request(step, changeLink(index, { group }));
+        this.#query.request(step, changeLink(index, { group }));
       } catch (error) {
         if (!isNotFound(error)) throw error;
       }
@@ -98,7 +98,7 @@ export class LinkReaper implements AsyncDisposable {
   #isListed(index: number): boolean {
     operations.waits += 1;
     try {
-      this.#ask.get("look for a link", getLinkByIndex(index));
+      this.#query.get("look for a link", getLinkByIndex(index));
       return true;
     } catch (error) {
       if (isNotFound(error)) return false;

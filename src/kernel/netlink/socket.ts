@@ -83,7 +83,7 @@ export class NetlinkSocket implements Disposable {
     if (last?.acknowledged !== true)
       throw new TypeError("the last message of a batch has to ask for an acknowledgement");
     sendBytes(step, this.#fd, Buffer.concat(all.map((message) => message.finish(this.#sequence, this.port))));
-    this.#answer(step, last);
+    this.#response(step, last);
   }
 
   /**
@@ -94,7 +94,7 @@ export class NetlinkSocket implements Disposable {
     this.#sequence = (this.#sequence + 1) >>> 0;
     operations.netlinkRequests += 1;
     await sendBytesAside(step, this.#fd, message.finish(this.#sequence, this.port));
-    this.#answer(step, message);
+    this.#response(step, message);
   }
 
   /** Reads one object. @throws {KernelError} ENOENT, ENODEV, … when there is none. */
@@ -116,8 +116,8 @@ export class NetlinkSocket implements Disposable {
    * Reads about `most` objects. The socket cannot be used for anything else after this, because the rest of the answer
    * still waits.
    */
-  dumpSome(step: string, message: MessageBuilder, most: number): readonly NetlinkMessage[] {
-    return this.#exchange(step, message, most).messages;
+  dumpSome(step: string, message: MessageBuilder, max: number): readonly NetlinkMessage[] {
+    return this.#exchange(step, message, max).messages;
   }
 
   /** The port that identifies this socket in notifications. xfrm uses the one in the request's header. */
@@ -133,23 +133,23 @@ export class NetlinkSocket implements Disposable {
   #exchange(
     step: string,
     message: MessageBuilder,
-    most = Number.POSITIVE_INFINITY,
+    max = Number.POSITIVE_INFINITY,
   ): { messages: NetlinkMessage[]; interrupted: boolean } {
     this.#sequence = (this.#sequence + 1) >>> 0;
     operations.netlinkRequests += 1;
     sendBytes(step, this.#fd, message.finish(this.#sequence, this.port));
-    return this.#answer(step, message, most);
+    return this.#response(step, message, max);
   }
 
-  #answer(
+  #response(
     step: string,
     message: MessageBuilder,
-    most = Number.POSITIVE_INFINITY,
+    max = Number.POSITIVE_INFINITY,
   ): { messages: NetlinkMessage[]; interrupted: boolean } {
     const messages: NetlinkMessage[] = [];
     let interrupted = false;
     for (;;) {
-      if (messages.length >= most) return { messages, interrupted };
+      if (messages.length >= max) return { messages, interrupted };
       const got = receive(this.#fd, buffer, "block");
       if (got < 0) throw systemError(step, -got);
       // The next receive overwrites the buffer, so this returns a copy.
@@ -159,9 +159,9 @@ export class NetlinkSocket implements Disposable {
         if (reply.sequence !== this.#sequence) continue;
         if ((reply.flags & NLM_F_DUMP_INTR) !== 0) interrupted = true;
         if (reply.type === NLMSG_ERROR) {
-          const answer = decodeAcknowledgement(reply);
-          if (answer.errno === 0) return { messages, interrupted };
-          throw requestError(step, answer.errno, answer.text);
+          const response = decodeAcknowledgement(reply);
+          if (response.errno === 0) return { messages, interrupted };
+          throw requestError(step, response.errno, response.text);
         }
         if (reply.type === NLMSG_DONE) {
           const failed = doneErrno(reply);

@@ -79,7 +79,7 @@ export function putSoftPackets(bytes: Uint8Array, at: number, packets: bigint): 
 /** Whether there are no limits, except for the given soft limit of packets. */
 export function isUnlimited(view: DataView, at: number, softPackets = unlimited): boolean {
   const expected = [unlimited, unlimited, softPackets, unlimited, 0n, 0n, 0n, 0n];
-  return expected.every((limit, place) => view.getBigUint64(at + place * 8, true) === limit);
+  return expected.every((limit, index) => view.getBigUint64(at + index * 8, true) === limit);
 }
 
 /** struct xfrm_mark: u32 value, u32 mask. */

@@ -191,7 +191,7 @@ class CachedNamespace implements OpenNamespace {
 
   reaper(): LinkReaper {
     const { fd } = this;
-    this.#reaper ??= new LinkReaper({ ask: this.route(), open: () => inNamespace(fd, () => openNetlink("route")) });
+    this.#reaper ??= new LinkReaper({ query: this.route(), open: () => inNamespace(fd, () => openNetlink("route")) });
     return this.#reaper;
   }
 

@@ -120,7 +120,7 @@ function isNetfilterSocket(fd: number): boolean {
 }
 
 /** libnftables reports the errno only as text. */
-const errnoInWords: readonly (readonly [words: string, number: number])[] = [
+const errnoByMessage: readonly (readonly [words: string, number: number])[] = [
   ["No such file or directory", errno.ENOENT],
   ["File exists", errno.EEXIST],
   ["Interrupted system call", errno.EINTR],
@@ -134,6 +134,6 @@ const errnoInWords: readonly (readonly [words: string, number: number])[] = [
 
 export function nftError(step: string, complaint: string): KernelError {
   const lines = complaint.trim().split("\n");
-  const number = errnoInWords.find(([words]) => complaint.includes(words))?.[1] ?? errno.EINVAL;
+  const number = errnoByMessage.find(([words]) => complaint.includes(words))?.[1] ?? errno.EINVAL;
   return new KernelError(step, number, lines.slice(0, 3).join(" | ").slice(0, 600) || "libnftables failed");
 }

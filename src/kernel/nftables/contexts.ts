@@ -9,11 +9,11 @@ const maxKept = 8;
 /** How many ports of closed contexts to remember. */
 const maxClosedPorts = 256;
 /** How many contexts of other namespaces may be in use at a time. */
-const seats = 8;
+const poolSize = 8;
 /** Low descriptors for all these contexts and the host's, plus some that others may take. */
 export const lowDescriptorsNeeded = 24;
 
-interface Kept {
+interface SelfHealingReconciler {
   readonly context: NftContext;
   /** The namespace when it was opened. The path may lead to another one now. */
   readonly namespace: OpenNamespace;
@@ -30,10 +30,10 @@ export class NftContexts implements AsyncDisposable {
   readonly #namespaces: Namespaces;
   readonly #low: LowDescriptors;
   readonly #mutex = new KeyedMutex();
-  readonly #seats = new KeyedMutex();
-  #nextSeat = 0;
+  readonly #slots = new KeyedMutex();
+  #nextSlot = 0;
   /** Least recently used first. */
-  readonly #kept = new Map<string, Kept>();
+  readonly #kept = new Map<string, SelfHealingReconciler>();
   readonly #closing = new Set<Promise<void>>();
   readonly #open = new Set<NftContext>();
   /** Notifications of a context's changes may arrive after it was closed. */
@@ -47,13 +47,13 @@ export class NftContexts implements AsyncDisposable {
   /** Runs `body` with the namespace's context; nobody else uses it meanwhile. */
   use<T>(ns: Netns, body: (nft: NftContext) => Promise<T>): Promise<T> {
     return this.#mutex.run(nsKey(ns), () => {
-      if (ns === "host") return this.#useSeated(ns, body);
-      const seat = this.#nextSeat++ % seats;
-      return this.#seats.run(`${seat}`, () => this.#useSeated(ns, body));
+      if (ns === "host") return this.#useSlot(ns, body);
+      const slot = this.#nextSlot++ % poolSize;
+      return this.#slots.run(`${slot}`, () => this.#useSlot(ns, body));
     });
   }
 
-  async #useSeated<T>(ns: Netns, body: (nft: NftContext) => Promise<T>): Promise<T> {
+  async #useSlot<T>(ns: Netns, body: (nft: NftContext) => Promise<T>): Promise<T> {
     const key = nsKey(ns);
     const namespace = this.#namespaces.get(ns);
     const context = this.#take(ns, namespace);
@@ -108,7 +108,7 @@ export class NftContexts implements AsyncDisposable {
     return this.open(ns);
   }
 
-  #keep(key: string, kept: Kept): void {
+  #keep(key: string, kept: SelfHealingReconciler): void {
     this.#kept.set(key, kept);
     if (this.#kept.size <= maxKept) return;
     for (const [oldest, { context }] of this.#kept) {

@@ -31,7 +31,7 @@ export class GuardCopies implements AsyncDisposable {
   readonly #copies = new Map<string, Copy>();
   readonly #mutex = new KeyedMutex();
   #context: NftContext | undefined;
-  #isTold = false;
+  #isLogged = false;
 
   constructor(contexts: NftContexts, log: Log) {
     this.#contexts = contexts;
@@ -83,8 +83,9 @@ export class GuardCopies implements AsyncDisposable {
       this.#copies.clear();
       // Linux before 5.12 has no owners, and another daemon in the namespace may have the name. The tables themselves
       // exist.
-      if (!this.#isTold) this.#log.warn("guards of encrypted networks will not outlive a flush of nftables", { error });
-      this.#isTold = true;
+      if (!this.#isLogged)
+        this.#log.warn("guards of encrypted networks will not outlive a flush of nftables", { error });
+      this.#isLogged = true;
     }
   }
 }

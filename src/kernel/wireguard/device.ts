@@ -4,7 +4,7 @@ import { findProgram } from "../../base/programs.ts";
 import type { Kernel } from "../kernel.ts";
 import { isWithout } from "../without.ts";
 import { controlInKernel, isInKernel } from "./in-kernel.ts";
-import { controlInProgram, isProgramRunning, type ProgramPlace, startProgram } from "./in-program.ts";
+import { controlInProgram, isProgramRunning, type ProgramLocation, startProgram } from "./in-program.ts";
 import { type DeviceControl, type DeviceState, planDevice } from "./model.ts";
 
 type DeviceWanted = Parameters<typeof planDevice>[1];
@@ -18,7 +18,7 @@ export interface WireGuard extends Disposable {
   ensure(found: DeviceState, wanted: DeviceWanted): Promise<boolean>;
 }
 
-interface DeviceOptions extends ProgramPlace {
+interface DeviceOptions extends ProgramLocation {
   readonly kernel: Pick<Kernel, "reconcile">;
   /** The unit that gets the link. It must have nothing else. */
   readonly unit: string;

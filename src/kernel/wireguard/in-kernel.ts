@@ -51,8 +51,8 @@ export function isInKernel(): boolean {
 }
 
 function familyIn(socket: NetlinkSocket): number {
-  const asking = generic(controller.ID, 0, controller.GETFAMILY).string(controller.FAMILY_NAME, "wireguard");
-  return attributesOf(socket.get("look for WireGuard", asking)).u16(controller.FAMILY_ID) ?? 0;
+  const request = generic(controller.ID, 0, controller.GETFAMILY).string(controller.FAMILY_NAME, "wireguard");
+  return attributesOf(socket.get("look for WireGuard", request)).u16(controller.FAMILY_ID) ?? 0;
 }
 
 /** struct genlmsghdr: u8 command, u8 version, u16 reserved. */

@@ -10,25 +10,25 @@ import type { DeviceChange, DeviceControl, DeviceState, PeerChange, PeerState } 
 
 // wireguard-go is configured by lines of `key=value` on a unix socket (wireguard.com/xplatform).
 
-export interface ProgramPlace {
+export interface ProgramLocation {
   readonly name: string;
   /** The directory for the program's socket. */
   readonly directory: string;
 }
 
-const answerMs = 10_000;
-const lookMs = 10;
+const responseTimeoutMs = 10_000;
+const pollMs = 10;
 
-export function controlInProgram(place: ProgramPlace): DeviceControl {
+export function controlInProgram(location: ProgramLocation): DeviceControl {
   return {
-    read: async () => decodeDevice(await ask(place, ["get=1"])),
-    apply: async (change) => void (await ask(place, ["set=1", ...encodeChange(change)])),
+    read: async () => decodeDevice(await request(location, ["get=1"])),
+    apply: async (change) => void (await request(location, ["set=1", ...encodeChange(change)])),
     [Symbol.dispose]: () => {},
   };
 }
 
-export function isProgramRunning(place: ProgramPlace): Promise<boolean> {
-  return ask(place, ["set=1"]).then(
+export function isProgramRunning(location: ProgramLocation): Promise<boolean> {
+  return request(location, ["set=1"]).then(
     () => true,
     () => false,
   );
@@ -40,11 +40,11 @@ export function isProgramRunning(place: ProgramPlace): Promise<boolean> {
  */
 export async function startProgram(
   program: string,
-  place: ProgramPlace,
+  location: ProgramLocation,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  const { name, directory } = place;
+  const { name, directory } = location;
   await mkdir(directory, { recursive: true, mode: 0o700 });
   // It is started by a path in our directory, so that lists of processes show whose it is.
   const own = join(directory, "wireguard-go");
@@ -52,35 +52,37 @@ export async function startProgram(
   await symlink(program, own);
   // The program has no option for the place of its socket, and several weftd may share /run.
   const script = 'mkdir -p /run/wireguard && mount --bind "$0" /run/wireguard && exec "$@"';
-  const words = ["--mount", "--propagation", "slave", "sh", "-c", script, directory, own, "--foreground", name];
-  const child = spawn("unshare", words, { detached: true, stdio: "ignore", cwd: "/" });
+  const args = ["--mount", "--propagation", "slave", "sh", "-c", script, directory, own, "--foreground", name];
+  const child = spawn("unshare", args, { detached: true, stdio: "ignore", cwd: "/" });
   child.unref();
   let end: string | undefined;
   child.once("error", ({ message }) => (end = message));
   child.once("exit", (code) => (end = `it ended with status ${code}`));
-  while (!(await isProgramRunning(place))) {
+  while (!(await isProgramRunning(location))) {
     if (end !== undefined) {
       const hint = `Does this host have /dev/net/tun, and no other link named ${name}?`;
       throw new EngineError("unavailable", `cannot start ${program}: ${end}. ${hint}`);
     }
-    await clock.sleep(lookMs, signal);
+    await clock.sleep(pollMs, signal);
   }
 }
 
 /** Sends a request. Returns the lines of the answer, without the last one, which says that it has worked. */
-function ask({ name, directory }: ProgramPlace, lines: readonly string[]): Promise<readonly string[]> {
+function request({ name, directory }: ProgramLocation, lines: readonly string[]): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     const socket = connect(join(directory, `${name}.sock`)).setEncoding("utf8");
     let text = "";
-    socket.setTimeout(answerMs, () => socket.destroy(new Error(`wireguard-go does not answer within ${answerMs} ms`)));
+    socket.setTimeout(responseTimeoutMs, () =>
+      socket.destroy(new Error(`wireguard-go does not answer within ${responseTimeoutMs} ms`)),
+    );
     socket.on("error", reject);
     socket.on("close", () => reject(new Error("wireguard-go has closed the connection")));
     socket.on("data", (chunk: string) => {
       text += chunk;
       if (!text.endsWith("\n\n")) return;
-      const answer = text.trimEnd().split("\n");
-      const last = answer.pop();
-      if (last === "errno=0") resolve(answer);
+      const response = text.trimEnd().split("\n");
+      const last = response.pop();
+      if (last === "errno=0") resolve(response);
       else reject(new Error(`wireguard-go refuses the settings of ${name} (${last}). Is its UDP port in use?`));
       socket.destroy();
     });

@@ -56,8 +56,8 @@ export function allocateAddress(view: ClaimsView, network: Network, wanted: stri
   const ip = wanted === "" ? undefined : (tryParseIp(wanted) ?? tryParseCidr(wanted)?.address);
   if (wanted !== "" && ip === undefined) throw new EngineError("invalid", `invalid address ${JSON.stringify(wanted)}`);
   if (ip !== undefined && familyOf(ip) !== 4) {
-    const why = "on a swarm network it follows from the IPv4 address; choose that with --ip";
-    throw named(new EngineError("invalid", `cannot choose the IPv6 address ${ip}: ${why}`), network);
+    const reason = "on a swarm network it follows from the IPv4 address; choose that with --ip";
+    throw named(new EngineError("invalid", `cannot choose the IPv6 address ${ip}: ${reason}`), network);
   }
   const reserved = reservedOf(network);
   const fits = ip === undefined ? configs : configs.filter((config) => isIn(ip, config));
@@ -73,7 +73,7 @@ export function allocateAddress(view: ClaimsView, network: Network, wanted: stri
         view.isHeld(reservedClaim(network.id, address)),
     };
     const last = pointers.last(network.id, config.subnet);
-    const isAvoided = (address: IpAddress) => view.isResting(addressClaim(network.id, address));
+    const isAvoided = (address: IpAddress) => view.isQuarantined(addressClaim(network.id, address));
     try {
       const address = ipam.chooseAddress(use, {
         ...(ip === undefined ? { isAvoided } : { wanted: ip }),

@@ -143,17 +143,17 @@ describe("Allocator", () => {
     for (const id of ["none", "pub"]) await swarm.tasks(id, [1]);
     await swarm.tasks("full", [1, 2, 3, 4, 5]);
     await swarm.settle();
-    const why = (id: string) => [swarm.task(id).status?.state, swarm.task(id).status?.err];
-    assert.deepEqual(why("none.1"), [TaskState.NEW, "network gone not found"]);
-    assert.deepEqual(why("pub.1"), [TaskState.NEW, "ingress network is missing"]);
+    const reason = (id: string) => [swarm.task(id).status?.state, swarm.task(id).status?.err];
+    assert.deepEqual(reason("none.1"), [TaskState.NEW, "network gone not found"]);
+    assert.deepEqual(reason("pub.1"), [TaskState.NEW, "ingress network is missing"]);
     const text = "no available IPv4 addresses on this network's address pools: small (small)";
-    assert.deepEqual(why("full.5"), [TaskState.NEW, text]);
+    assert.deepEqual(reason("full.5"), [TaskState.NEW, text]);
     await swarm.objects.write((draft) => draft.delete("task", "full.2"));
     await swarm.network("ingress", { ingress: true });
     await swarm.network("gone");
     await swarm.settle();
     for (const id of ["none.1", "pub.1", "full.5"]) {
-      assert.deepEqual(why(id), [TaskState.PENDING, "no suitable node"], id);
+      assert.deepEqual(reason(id), [TaskState.PENDING, "no suitable node"], id);
     }
   });
 

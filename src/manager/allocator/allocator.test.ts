@@ -3,12 +3,12 @@ import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { parseCidr } from "../../base/ip.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
+import { quarantineMs } from "../../swarm/state/address-quarantine.ts";
 import { vnisOf } from "../../swarm/state/network-facts.ts";
 import { type Draft, ObjectStore } from "../../swarm/state/objects.ts";
-import { restMs } from "../../swarm/state/resting-addresses.ts";
 import { type Network, NetworkSchema, NodeSchema, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { NetworkAttachmentConfigSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { HandClock } from "../orchestrator/testing.ts";
+import { ManualTestClock } from "../orchestrator/testing.ts";
 import { AddressPointers } from "./addresses.ts";
 import { allocateNodes, attachTask, networksOn } from "./attachments.ts";
 import { allocateNetwork } from "./networks.ts";
@@ -61,8 +61,8 @@ describe("allocateNetwork()", () => {
     assert.equal(chosen("10.0.0.0/23", "192.0.2.0/24"), "10.0.2.0/24");
     assert.equal(chosen("10.0.0.0/8"), "10.0.0.0/24");
     assert.equal(chosen("0.0.0.0/1", "10.0.0.0/23"), "10.0.2.0/24", "a VPN's route to everything hides no other");
-    const asked = plain("b", { ipam: { configs: [{ subnet: "10.0.0.0/24" }] } });
-    const network = allocateNetwork(asked, { others: [], pools, avoid: [parseCidr("10.0.0.0/23")] });
+    const requested = plain("b", { ipam: { configs: [{ subnet: "10.0.0.0/24" }] } });
+    const network = allocateNetwork(requested, { others: [], pools, avoid: [parseCidr("10.0.0.0/23")] });
     assert.equal(network.ipam?.configs[0]?.subnet, "10.0.0.0/24", "what is asked for is given");
   });
 
@@ -74,9 +74,9 @@ describe("allocateNetwork()", () => {
 });
 
 describe("addresses", () => {
-  const open = (store: MemoryStore, clock = new HandClock()) =>
+  const open = (store: MemoryStore, clock = new ManualTestClock()) =>
     ObjectStore.load({ store, seal: aesSeal(new Uint8Array(32)), clock });
-  async function cluster(store = new MemoryStore(), clock = new HandClock()) {
+  async function cluster(store = new MemoryStore(), clock = new ManualTestClock()) {
     const objects = await open(store, clock);
     const [ingress, net] = several(plain("ingress", { ingress: true }), plain("net"));
     await objects.write((draft) => {
@@ -140,7 +140,7 @@ describe("addresses", () => {
   });
 
   it("that have rested are forgotten with the next write, unless that releases them again", async () => {
-    const [store, clock] = [new MemoryStore(), new HandClock()];
+    const [store, clock] = [new MemoryStore(), new ManualTestClock()];
     const objects = await cluster(store, clock);
     const resting = async () => (await store.list("swarm/resting/")).map(({ key }) => key.split("/").at(-1));
     const pointers = new AddressPointers();
@@ -149,7 +149,7 @@ describe("addresses", () => {
     await attach(objects, pointers, "t3", ["10.0.1.2"]);
     assert.deepEqual(await resting(), ["10.0.1.2", "10.0.1.4"]);
 
-    clock.moveTo(restMs);
+    clock.moveTo(quarantineMs);
     await objects.write((draft) => draft.delete("task", "t3"));
 
     assert.deepEqual(await resting(), ["10.0.1.2"]);
@@ -166,13 +166,13 @@ describe("addresses", () => {
   });
 
   it("are not reused until the search wraps and they have rested; static ones are honoured or refused", async () => {
-    const clock = new HandClock();
+    const clock = new ManualTestClock();
     const objects = await cluster(new MemoryStore(), clock);
     const pointers = new AddressPointers();
     assert.equal(await attach(objects, pointers, "t1"), "10.0.1.2/24");
     await objects.write((draft) => draft.delete("task", "t1"));
     assert.equal(await attach(objects, new AddressPointers(), "early"), "10.0.1.4/24");
-    clock.moveTo(restMs);
+    clock.moveTo(quarantineMs);
     assert.equal(await attach(objects, pointers, "t2"), "10.0.1.5/24");
     assert.equal(await attach(objects, new AddressPointers(), "t3"), "10.0.1.2/24");
     assert.equal(await attach(objects, pointers, "t4", ["10.0.1.77"]), "10.0.1.77/24");

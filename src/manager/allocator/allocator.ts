@@ -3,13 +3,13 @@ import { EngineError } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { claimsOf } from "../../swarm/state/claims.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
-import { Rounds } from "../../swarm/state/rounds.ts";
+import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import type { Network, Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { auditAddresses } from "./addresses.ts";
 import { type Arrivals, allocateNodes, networksOn, nodesTouched } from "./attachments.ts";
 import { allocateService, type Pointers } from "./services.ts";
-import { isOnItsWay, successorsIn } from "./successors.ts";
+import { mayNeedAddresses, successorsIn } from "./successors.ts";
 import { allocateTask, isUnallocated, unallocatable } from "./tasks.ts";
 
 interface AllocatorOptions {
@@ -29,7 +29,7 @@ const maxTasksPerRound = 500;
  */
 export class Allocator implements Disposable {
   readonly #options: AllocatorOptions;
-  readonly #rounds: Rounds;
+  readonly #rounds: ReconcileLoop;
   #listening: Disposable | undefined;
   #services = new Set<string>();
   #tasks = new Set<string>();
@@ -46,7 +46,7 @@ export class Allocator implements Disposable {
 
   constructor(options: AllocatorOptions) {
     this.#options = options;
-    this.#rounds = new Rounds(() => this.#round(), { ...options, name: "allocator" });
+    this.#rounds = new ReconcileLoop(() => this.#round(), { ...options, name: "allocator" });
   }
 
   /** Looks at everything once, then at changes. */
@@ -57,7 +57,7 @@ export class Allocator implements Disposable {
     for (const { id } of objects.list("node")) this.#noteNode(id, networksOn(objects, id));
     for (const task of objects.list("task")) if (isUnallocated(task)) this.#tasks.add(task.id);
     this.#listening = objects.changes.listen((changes) => this.#note(changes));
-    this.#rounds.ring();
+    this.#rounds.trigger();
   }
 
   [Symbol.dispose](): void {
@@ -74,11 +74,11 @@ export class Allocator implements Disposable {
       if (change.kind === "service") this.#services.add(change.id);
       if (change.kind === "task") {
         if (change.after !== undefined && isUnallocated(change.after)) this.#tasks.add(change.id);
-        if (!isOnItsWay(change.after) && this.#successors.delete(change.id)) isReleased = true;
+        if (!mayNeedAddresses(change.after) && this.#successors.delete(change.id)) isReleased = true;
       }
     }
     if (isReleased) this.#retryWaiting();
-    if (this.#services.size + this.#tasks.size + this.#nodes.size > 0) this.#rounds.ring();
+    if (this.#services.size + this.#tasks.size + this.#nodes.size > 0) this.#rounds.trigger();
   }
 
   #retryWaiting(): void {
@@ -117,7 +117,7 @@ export class Allocator implements Disposable {
       for (const [id, networks] of nodes) this.#noteNode(id, networks);
       throw error;
     }
-    if (this.#services.size + this.#tasks.size > 0) this.#rounds.ring();
+    if (this.#services.size + this.#tasks.size > 0) this.#rounds.trigger();
   }
 
   #allocateService(draft: Draft, id: string): void {
@@ -161,8 +161,8 @@ export class Allocator implements Disposable {
     if (failure === undefined) return;
     this.#waiting.tasks.add(id);
     if (this.#successors.delete(id)) this.#retryWaiting();
-    const told = unallocatable(task, failure, now);
-    if (told !== undefined) draft.put("task", told);
+    const status = unallocatable(task, failure, now);
+    if (status !== undefined) draft.put("task", status);
   }
 
   #allocateNodes(draft: Draft, nodes: Arrivals): void {

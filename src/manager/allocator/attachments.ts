@@ -125,7 +125,7 @@ export function nodesTouched(view: View, changes: readonly ObjectChange[]): Arri
     if (change.kind === "node") at(change.id);
     else if (change.kind === "task") {
       const { before, after } = change;
-      if (placeOf(before) === placeOf(after)) continue;
+      if (placementOf(before) === placementOf(after)) continue;
       if (before !== undefined && before.nodeId !== "") at(before.nodeId);
       if (after !== undefined && after.nodeId !== "" && isLive(after)) addNetworks(at(after.nodeId), after);
     } else if (change.kind === "network") {
@@ -140,7 +140,7 @@ export function nodesTouched(view: View, changes: readonly ObjectChange[]): Arri
 }
 
 /** The parts of a task that matter for its node's attachments. */
-function placeOf(task: Task | undefined): string {
+function placementOf(task: Task | undefined): string {
   if (task === undefined || task.nodeId === "" || !isLive(task)) return "";
   return [task.nodeId, ...task.networks.map(({ network }) => network?.id ?? "")].join(" ");
 }

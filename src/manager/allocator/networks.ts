@@ -73,7 +73,7 @@ export function allocateNetwork(network: Network, context: NetworkContext): Netw
     configs.push(withGateway(wanted, subnet));
   }
   // The network's id makes the prefix, so that networks of different swarms differ too (RFC 4193 s3.2).
-  if (lacksIpv6(network)) {
+  if (isMissingIpv6(network)) {
     configs.push(withGateway(create(IPAMConfigSchema), ipam.choosePool([ulaPool(network.id)], 6, taken, [])));
   }
   const ipv4Count = configs.filter((config) => config.family === IPAMConfig_AddressFamily.IPV4).length;
@@ -99,20 +99,20 @@ function wantedConfigs(network: Network): readonly IPAMConfig[] {
   return configs.some((config) => !config.subnet.includes(":")) ? configs : [any, ...configs];
 }
 
-function lacksIpv6(network: Network): boolean {
+function isMissingIpv6(network: Network): boolean {
   const { ipv6Enabled = false, ipam: wanted } = network.spec ?? {};
   return ipv6Enabled && !isIngress(network) && wanted?.configs.some(({ subnet }) => subnet.includes(":")) !== true;
 }
 
 function chooseSubnet(wanted: IPAMConfig, taken: readonly Cidr[], { pools, avoid = [] }: NetworkContext): Cidr {
-  const asked = tryParseCidr(wanted.subnet);
-  if (asked === undefined) return ipam.choosePool(pools, 4, taken, avoid);
+  const requested = tryParseCidr(wanted.subnet);
+  if (requested === undefined) return ipam.choosePool(pools, 4, taken, avoid);
   // A request such as `0.0.0.0/26` asks for a subnet of this size.
-  if (isUnspecified(asked.address) && asked.prefix > 0) {
-    const sized = pools.map(({ base }) => ({ base, size: asked.prefix }));
-    return ipam.choosePool(sized, familyOf(asked.address), taken, avoid);
+  if (isUnspecified(requested.address) && requested.prefix > 0) {
+    const sized = pools.map(({ base }) => ({ base, size: requested.prefix }));
+    return ipam.choosePool(sized, familyOf(requested.address), taken, avoid);
   }
-  const subnet = networkOf(asked);
+  const subnet = networkOf(requested);
   if (taken.some((other) => overlaps(other, subnet))) {
     throw new EngineError("forbidden", "invalid pool request: Pool overlaps with other one on this address space"); // compat:
   }
@@ -127,8 +127,8 @@ function withGateway(wanted: IPAMConfig, subnet: Cidr): IPAMConfig {
     range: wanted.range === "" ? undefined : tryParseCidr(wanted.range),
     isTaken: (ip: string) => reserved.has(ip),
   };
-  const asked = tryParseIp(wanted.gateway);
-  const gateway = ipam.chooseAddress(use, asked === undefined ? {} : { wanted: asked });
+  const requested = tryParseIp(wanted.gateway);
+  const gateway = ipam.chooseAddress(use, requested === undefined ? {} : { wanted: requested });
   return { ...wanted, family, subnet: formatCidr(subnet), gateway };
 }
 

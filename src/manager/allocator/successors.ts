@@ -22,7 +22,7 @@ export function successorsIn(change: ObjectChange, view: View, waiting: Readonly
  * Whether a successor may need more addresses. Its node gives up its own address on a network with its last task
  * there, and gets one again when the scheduler assigns the successor.
  */
-export function isOnItsWay(task: Task | undefined): boolean {
+export function mayNeedAddresses(task: Task | undefined): boolean {
   if (task === undefined || task.desiredState > TaskState.COMPLETE) return false;
   return stateOf(task) === TaskState.NEW || (stateOf(task) === TaskState.PENDING && task.status?.err === "");
 }

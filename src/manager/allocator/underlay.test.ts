@@ -6,7 +6,7 @@ import { newPrivateKey, publicKeyOf } from "../../underlay/mod.ts";
 import { type Node, NodeSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeRole, NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { UnderlayOfferSchema, UnderlaySettingsSchema } from "../../wire/gen/underlay_pb.ts";
-import { earlierTries, membersOf, placeFor, planRelays } from "./underlay.ts";
+import { abandonedJoins, membersOf, planRelays, underlayAddressFor } from "./underlay.ts";
 
 const random = seededRandom(1);
 const newKey = () => publicKeyOf(newPrivateKey(random));
@@ -28,7 +28,7 @@ function publicNode(number: number, more: MessageInitShape<typeof NodeSchema> = 
 
 function joins(address: string, seenFrom: string, others: readonly Node[], publicKey = newKey()) {
   const offer = create(UnderlayOfferSchema, { publicKey, addresses: [address], endpoints: [address], isJoining: true });
-  return placeFor(offer, { node: create(NodeSchema, { id: "new" }), others, settings, seenFrom });
+  return underlayAddressFor(offer, { node: create(NodeSchema, { id: "new" }), others, settings, seenFrom });
 }
 
 test("a node keeps its address only if it is seen there, and the address is IPv4", () => {
@@ -53,7 +53,7 @@ test("a host that joins again takes its address from its former node", () => {
   const weftUnderlay = joins("203.0.113.1", "203.0.113.1", [former]);
   const members = membersOf([former, create(NodeSchema, { id: "new", weftUnderlay })], new Map());
   assert.deepEqual(
-    members.map(({ place }) => place?.addresses),
+    members.map(({ place: assignment }) => assignment?.addresses),
     [[], ["203.0.113.1"]],
   );
 });
@@ -63,7 +63,10 @@ test("a node that is down keeps its address against a host that is seen elsewher
   for (const addresses of [[theirs], [own, theirs]]) {
     const offer = create(UnderlayOfferSchema, { publicKey: newKey(), addresses, endpoints: [own], isJoining: true });
     const node = create(NodeSchema, { id: "new" });
-    assert.deepEqual(placeFor(offer, { node, others: [publicNode(1, down)], settings, seenFrom: own }).addresses, []);
+    assert.deepEqual(
+      underlayAddressFor(offer, { node, others: [publicNode(1, down)], settings, seenFrom: own }).addresses,
+      [],
+    );
   }
 });
 
@@ -73,10 +76,10 @@ test("a join takes the place of the same host's interrupted join, and not that o
   const nodes = [tried("same", "192.168.1.10"), tried("neighbour", "192.168.1.11")];
   const offer = create(UnderlayOfferSchema, { endpoints: ["192.168.1.10"] });
   assert.deepEqual(
-    earlierTries(nodes, offer, router).map(({ id }) => id),
+    abandonedJoins(nodes, offer, router).map(({ id }) => id),
     ["same"],
   );
-  assert.deepEqual(earlierTries(nodes, offer, "203.0.113.8"), []);
+  assert.deepEqual(abandonedJoins(nodes, offer, "203.0.113.8"), []);
 });
 
 test("relays keep their blocks, unless a node that is wanted more has none", () => {

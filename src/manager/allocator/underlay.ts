@@ -34,11 +34,15 @@ export function hiddenNodes(nodes: readonly Node[]): readonly Node[] {
 }
 
 /** The nodes that a host's interrupted joins have left. They never had a session, but would keep their places. */
-export function earlierTries(nodes: readonly Node[], { endpoints }: UnderlayOffer, seenFrom: string): readonly Node[] {
-  return nodes.filter(({ description, weftUnderlay: place }) => {
-    if (description !== undefined || place?.seenAt !== seenFrom) return false;
+export function abandonedJoins(
+  nodes: readonly Node[],
+  { endpoints }: UnderlayOffer,
+  seenFrom: string,
+): readonly Node[] {
+  return nodes.filter(({ description, weftUnderlay: assignment }) => {
+    if (description !== undefined || assignment?.seenAt !== seenFrom) return false;
     // Hosts behind one router are seen at the same address, and differ in their own.
-    return place.addresses.length > 0 || place.endpoints.every((address) => endpoints.includes(address));
+    return assignment.addresses.length > 0 || assignment.endpoints.every((address) => endpoints.includes(address));
   });
 }
 
@@ -49,8 +53,8 @@ export function checkPlainJoiner(nodes: readonly Node[], { allowsPartial }: Unde
   throw partialRefusal("this host's engine has no WireGuard tunnels, and only they reach some nodes", hidden);
 }
 
-function partialRefusal(why: string, others: readonly Node[]): ConnectError {
-  const text = `${why}, so its containers and those on ${namesOf(others)} would not reach each other by overlay networks, virtual IPs or the routing mesh. To accept that, run 'weft underlay enable --allow-partial' on a manager, and join again`;
+function partialRefusal(reason: string, others: readonly Node[]): ConnectError {
+  const text = `${reason}, so its containers and those on ${namesOf(others)} would not reach each other by overlay networks, virtual IPs or the routing mesh. To accept that, run 'weft underlay enable --allow-partial' on a manager, and join again`;
   return new ConnectError(text, Code.FailedPrecondition);
 }
 
@@ -61,7 +65,7 @@ function partialRefusal(why: string, others: readonly Node[]): ConnectError {
  * @param seenFrom the source address of the node's call.
  * @throws {ConnectError} with what a person can do.
  */
-export function placeFor(
+export function underlayAddressFor(
   offer: UnderlayOffer,
   {
     node,
@@ -76,8 +80,11 @@ export function placeFor(
   },
 ): UnderlayPlace {
   const { publicKey, isJoining } = offer;
-  const places = others.flatMap(({ weftUnderlay }) => weftUnderlay ?? []);
-  if (!isPublicKey(publicKey) || places.some((place) => Buffer.from(place.publicKey).equals(publicKey))) {
+  const assignments = others.flatMap(({ weftUnderlay }) => weftUnderlay ?? []);
+  if (
+    !isPublicKey(publicKey) ||
+    assignments.some((assignment) => Buffer.from(assignment.publicKey).equals(publicKey))
+  ) {
     throw new ConnectError("this is no WireGuard key, or another node has it", Code.InvalidArgument);
   }
   const subnet = parseCidr(settings.subnet);
@@ -95,7 +102,7 @@ export function placeFor(
   const source = tryParseIp(seenFrom);
   return create(UnderlayPlaceSchema, {
     ...{ publicKey, endpoints, addresses: keeps ? wanted : [], relay: before?.relay ?? 0 },
-    number: before?.number ?? freeNumber(places),
+    number: before?.number ?? freeNumber(assignments),
     seenAt: source === undefined || contains(subnet, source) ? (before?.seenAt ?? "") : source,
   });
 }
@@ -111,8 +118,8 @@ function isIpv4(text: string): boolean {
   return address !== undefined && familyOf(address) === 4;
 }
 
-function addressesOf({ weftUnderlay: place, status }: Node): readonly string[] {
-  return place === undefined ? [status?.addr ?? ""] : [...place.addresses, ...place.endpoints];
+function addressesOf({ weftUnderlay: assignment, status }: Node): readonly string[] {
+  return assignment === undefined ? [status?.addr ?? ""] : [...assignment.addresses, ...assignment.endpoints];
 }
 
 function checkHidden(endpoints: readonly string[], living: readonly Node[], { allowsPartial }: UnderlaySettings): void {
@@ -128,8 +135,8 @@ function checkHidden(endpoints: readonly string[], living: readonly Node[], { al
   }
 }
 
-function freeNumber(places: readonly UnderlayPlace[]): number {
-  const taken = new Set(places.map(({ number }) => number));
+function freeNumber(assignments: readonly UnderlayPlace[]): number {
+  const taken = new Set(assignments.map(({ number }) => number));
   for (let number = 1; number <= maxNumber; number++) if (!taken.has(number)) return number;
   const text = `the tunnels have addresses for ${maxNumber} nodes: remove lost nodes with docker node rm`;
   throw new ConnectError(text, Code.FailedPrecondition);
@@ -137,10 +144,10 @@ function freeNumber(places: readonly UnderlayPlace[]): number {
 
 /** How much a node is wanted as a relay; 0 if it is not. */
 function meritOf(node: Node): number {
-  const { weftUnderlay: place, spec, role } = node;
+  const { weftUnderlay: assignment, spec, role } = node;
   const label = spec?.annotations?.labels[relayLabel];
-  if (place === undefined || label === "false") return 0;
-  const isOpen = place.endpoints.includes(place.seenAt);
+  if (assignment === undefined || label === "false") return 0;
+  const isOpen = assignment.endpoints.includes(assignment.seenAt);
   const merit = label === "true" ? 4 : role === NodeRole.MANAGER ? 3 : isOpen ? 2 : 0;
   return isDown(node) ? Math.min(merit, 1) : merit;
 }
@@ -156,8 +163,10 @@ export function planRelays(nodes: readonly Node[]): readonly Node[] {
   const free = Array.from({ length: maxRelays }, (_, at) => at + 1).filter((relay) => !taken.has(relay));
   return nodes.flatMap((node) => {
     const relay = chosen.includes(node) ? relayOf(node) || (free.shift() ?? 0) : 0;
-    const place = node.weftUnderlay;
-    return place === undefined || relay === place.relay ? [] : { ...node, weftUnderlay: { ...place, relay } };
+    const assignment = node.weftUnderlay;
+    return assignment === undefined || relay === assignment.relay
+      ? []
+      : { ...node, weftUnderlay: { ...assignment, relay } };
   });
 }
 
@@ -169,12 +178,12 @@ export function membersOf(nodes: readonly Node[], managers: ReadonlyMap<string, 
     for (const address of claimsOf(node)) if (!owners.has(address)) owners.set(address, node.id);
   }
   return nodes.flatMap((node) => {
-    const { id, weftUnderlay: place } = node;
-    if (place === undefined) return [];
-    const addresses = place.addresses.filter((address) => owners.get(address) === id);
+    const { id, weftUnderlay: assignment } = node;
+    if (assignment === undefined) return [];
+    const addresses = assignment.addresses.filter((address) => owners.get(address) === id);
     return create(UnderlayMemberSchema, {
       ...{ nodeId: id, name: namesOf([node]), isDown: isDown(node), managerAddress: managers.get(id) ?? "" },
-      place: { ...place, addresses },
+      place: { ...assignment, addresses },
     });
   });
 }

@@ -71,8 +71,8 @@ export function authorize(method: string, caller: Caller, { cluster, isDemoted }
   const units = roles.map((role) => unitOf[role]).join(" ");
   const { identity, refused } = caller;
   if (identity === undefined || !roles.includes(identity.role)) {
-    const why = refused === undefined ? "" : `: the certificate shown is not accepted: ${refused}`;
-    throw denied(`remote certificate not part of OUs: [${units}]${why}`);
+    const reason = refused === undefined ? "" : `: the certificate shown is not accepted: ${refused}`;
+    throw denied(`remote certificate not part of OUs: [${units}]${reason}`);
   }
   if (identity.clusterId !== cluster.id) {
     throw denied(`remote certificate not part of organization: ${cluster.id}`);
@@ -127,8 +127,8 @@ export function encodeCaller(caller: Caller): string {
 }
 
 /** The node that made the call: if another manager passes a call on, that is the node in the header. */
-export function callerOf(shown: Caller, told: string | null, records: CallerRecords): Caller {
-  if (told === null || shown.identity?.role !== "manager") return shown;
+export function callerOf(shown: Caller, header: string | null, records: CallerRecords): Caller {
+  if (header === null || shown.identity?.role !== "manager") return shown;
   authorize("weft.Managers/Ask", shown, records);
-  return callerMessage.parse(JSON.parse(Buffer.from(told, "base64url").toString()));
+  return callerMessage.parse(JSON.parse(Buffer.from(header, "base64url").toString()));
 }

@@ -46,7 +46,7 @@ export interface CertificatesOptions extends Sources {
 interface JoinerFacts {
   /** Whether the node runs Weft. */
   readonly isOurs: boolean;
-  readonly managerFault?: string;
+  readonly managerProblem?: string;
   /** The version of the node's etcd; empty if it did not tell. */
   readonly etcd?: string;
 }
@@ -128,14 +128,17 @@ export class Certificates {
 
   async #admit(
     request: IssueNodeCertificateRequest,
-    { cluster, isOurs, managerFault = "", etcd = "" }: JoinerFacts & { readonly cluster: Cluster },
+    { cluster, isOurs, managerProblem = "", etcd = "" }: JoinerFacts & { readonly cluster: Cluster },
     signal: AbortSignal,
   ): Promise<string> {
     const role = roleByToken(request.token, cluster);
     if (role === NodeRole.MANAGER) {
       if (!isOurs) throw foreignManager();
-      if (managerFault !== "") {
-        throw new ConnectError(`this node cannot be one of several managers: ${managerFault}`, Code.FailedPrecondition);
+      if (managerProblem !== "") {
+        throw new ConnectError(
+          `this node cannot be one of several managers: ${managerProblem}`,
+          Code.FailedPrecondition,
+        );
       }
       await this.#options.checkNewManager(etcd);
     }

@@ -9,10 +9,10 @@ import type { Random } from "../../base/random.ts";
 import { networkClaim } from "../../swarm/state/claims.ts";
 import { formerManagers } from "../../swarm/state/former-managers.ts";
 import { fullDiskText, hasFullDisk } from "../../swarm/state/full-disk.ts";
+import { wrapKeysFor } from "../../swarm/state/key-bundle.ts";
 import { driverOf } from "../../swarm/state/network-facts.ts";
 import { checkVersion, type Draft, type View } from "../../swarm/state/objects.ts";
 import { needsIngress } from "../../swarm/state/ports.ts";
-import { giftsFor } from "../../swarm/state/ring-gift.ts";
 import type { Sealing } from "../../swarm/state/swarm-keys.ts";
 import { isIngress, isLive, isPredefined, isProxyAttachment } from "../../swarm/state/tasks.ts";
 import type { UnderlayRequest } from "../../swarm/swarm.ts";
@@ -130,9 +130,9 @@ export class Control {
       const node = draft.get("node", id);
       if (node === undefined) throw new ConnectError(`node ${id} not found`, Code.NotFound);
       if (node.role === NodeRole.MANAGER || node.spec?.desiredRole === NodeRole.MANAGER) {
-        const why =
+        const reason =
           "is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal";
-        throw new ConnectError(`node ${id} ${why}`, Code.FailedPrecondition); // compat:
+        throw new ConnectError(`node ${id} ${reason}`, Code.FailedPrecondition); // compat:
       }
       if (!force && node.status?.state === NodeStatus_State.READY) {
         throw new ConnectError(`node ${id} is not down and can't be removed`, Code.FailedPrecondition); // compat:
@@ -244,25 +244,25 @@ export class Control {
 
   #write<T>(act: (draft: Draft) => T, sealing?: Sealing): Promise<T> {
     const { term, objects, peer } = this.#manager;
-    const gifts = sealing === undefined ? [] : giftsFor(objects.list("node"), peer.nodeId, sealing);
+    const wrappedKeys = sealing === undefined ? [] : wrapKeysFor(objects.list("node"), peer.nodeId, sealing);
     return objects.write(
       (draft) => {
         const result = act(draft);
         term.reallocate(draft);
         return result;
       },
-      sealing && { ...sealing, changes: [...sealing.changes, ...gifts] },
+      sealing && { ...sealing, changes: [...sealing.changes, ...wrappedKeys] },
     );
   }
 }
 
 /** @throws {ConnectError} if the node cannot be one of several managers, and says what to do. */
 function checkPromotion({ id, description }: Node, isOurs: boolean): void {
-  const fault = isOurs
+  const problem = isOurs
     ? description?.weftManagerFault
     : "only nodes that run Weft and are connected can be managers here";
-  if (fault === undefined || fault === "") return;
-  throw new ConnectError(`node ${id} stays a worker: ${fault}`, Code.FailedPrecondition);
+  if (problem === undefined || problem === "") return;
+  throw new ConnectError(`node ${id} stays a worker: ${problem}`, Code.FailedPrecondition);
 }
 
 /** @throws {ConnectError} naming the service or task that uses the network. */
@@ -333,9 +333,9 @@ function checkPool(config: IPAMConfig): void {
     if (config.range !== "" || config.gateway !== "") throw refuse("invalid subnet ");
     return;
   }
-  const asked = tryParseCidr(config.subnet);
-  if (asked === undefined) throw refuse(`invalid subnet ${config.subnet}`);
-  const subnet = networkOf(asked);
+  const requested = tryParseCidr(config.subnet);
+  if (requested === undefined) throw refuse(`invalid subnet ${config.subnet}`);
+  const subnet = networkOf(requested);
   if (config.range !== "") {
     const range = tryParseCidr(config.range);
     if (range === undefined) throw refuse(`invalid range ${config.range}`);

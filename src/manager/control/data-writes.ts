@@ -10,7 +10,7 @@ import { invalid } from "./validation/refusals.ts";
 
 /** The size of a secret or config must be below these limits. */
 const sizeLimitBytes: Readonly<Record<DataKind, number>> = { secret: 500 * 1024, config: 1000 * 1024 };
-const longestName = 64;
+const maxNameLength = 64;
 
 /** @throws {ConnectError} in swarmkit's words, like the other functions here. */
 export function createSecret(draft: Draft, id: string, spec: SecretSpec): void {
@@ -71,7 +71,7 @@ export function withoutData(secret: Secret): Secret {
 
 export function checkName(name: string): void {
   if (name === "") throw invalid("name must be provided"); // compat:
-  if (name.length <= longestName && /^[a-zA-Z0-9]+(?:[a-zA-Z0-9\-_.]*[a-zA-Z0-9])?$/.test(name)) return;
+  if (name.length <= maxNameLength && /^[a-zA-Z0-9]+(?:[a-zA-Z0-9\-_.]*[a-zA-Z0-9])?$/.test(name)) return;
   const rule = "only 64 [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]";
   throw invalid(`invalid name, ${rule}`); // compat:
 }

@@ -6,7 +6,7 @@ import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
  * How long a manager that was made a worker keeps its rights. In this time it hears of the change and gets a worker's
  * certificate.
  */
-const farewellMs = 30_000;
+const closeGraceMs = 30_000;
 
 /**
  * Finds nodes whose certificates may still say that they are managers, although the records say that they are workers.
@@ -14,7 +14,7 @@ const farewellMs = 30_000;
  */
 export class Demotions implements Disposable {
   readonly #objects: Pick<ObjectStore, "get">;
-  readonly #farewells = new Map<string, Disposable>();
+  readonly #graceTimers = new Map<string, Disposable>();
   readonly #listening: Disposable;
 
   /** @param onEnd called when a former manager has lost its rights. */
@@ -28,23 +28,23 @@ export class Demotions implements Disposable {
         if (change.kind !== "node" || change.before?.role !== NodeRole.MANAGER) continue;
         if (change.after?.role !== NodeRole.WORKER) continue;
         const { id } = change;
-        this.#farewells.get(id)?.[Symbol.dispose]();
+        this.#graceTimers.get(id)?.[Symbol.dispose]();
         const end = () => {
-          this.#farewells.delete(id);
+          this.#graceTimers.delete(id);
           onEnd();
         };
-        this.#farewells.set(id, clock.after(farewellMs, end));
+        this.#graceTimers.set(id, clock.after(closeGraceMs, end));
       }
     });
   }
 
   /** Whether the node has no rights of a manager, even if its certificate says that it is one. */
   has(nodeId: string): boolean {
-    return this.#objects.get("node", nodeId)?.role === NodeRole.WORKER && !this.#farewells.has(nodeId);
+    return this.#objects.get("node", nodeId)?.role === NodeRole.WORKER && !this.#graceTimers.has(nodeId);
   }
 
   [Symbol.dispose](): void {
     this.#listening[Symbol.dispose]();
-    for (const farewell of this.#farewells.values()) farewell[Symbol.dispose]();
+    for (const graceTimer of this.#graceTimers.values()) graceTimer[Symbol.dispose]();
   }
 }

@@ -92,13 +92,13 @@ function checkHasVirtualIp(label: string, { endpoint }: ServiceSpec): void {
 
 function checkHasSlots(label: string, { mode, update, rollback }: ServiceSpec): void {
   if (mode.case !== "replicated") throw refusal(label, "only the tasks of replicated services have numbers");
-  for (const [config, word] of [
+  for (const [config, noun] of [
     [update, "update"],
     [rollback, "rollback"],
   ] as const) {
     if (config?.order !== UpdateConfig_UpdateOrder.START_FIRST) continue;
-    const why = "a task gets its fixed address only after the old task has stopped";
-    throw refusal(label, `${why}, so the ${word} order must be stop-first`);
+    const reason = "a task gets its fixed address only after the old task has stopped";
+    throw refusal(label, `${reason}, so the ${noun} order must be stop-first`);
   }
 }
 
@@ -130,8 +130,8 @@ function checkAddresses(
     const other = taken.find((holder) => !isOwn(view, holder, { serviceId, kind, slot: BigInt(at + 1) }));
     const aside = reserved.find(({ id }) => id !== serviceId);
     const by = other === undefined ? undefined : `in use by ${described(view, other)}`;
-    const why = by ?? (aside === undefined ? undefined : `set aside for ${described(view, aside)}`);
-    if (why !== undefined) throw refusal(label, `address ${address} is ${why}`);
+    const reason = by ?? (aside === undefined ? undefined : `set aside for ${described(view, aside)}`);
+    if (reason !== undefined) throw refusal(label, `address ${address} is ${reason}`);
   }
 }
 
@@ -163,6 +163,6 @@ function described(view: ClaimsView, { kind, id }: Holder): string {
   return task.serviceId === "" ? "a container" : `task ${taskName(task)}`;
 }
 
-function refusal(label: string, why: string) {
-  return invalid(`label ${label}: ${why}`);
+function refusal(label: string, reason: string) {
+  return invalid(`label ${label}: ${reason}`);
 }

@@ -10,7 +10,7 @@ import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { ObjectStore } from "../../swarm/state/objects.ts";
 import { ClusterSchema, NodeSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import { KeySteps } from "../dispatcher/key-steps.ts";
+import { KeyDelivery } from "../dispatcher/key-delivery.ts";
 import { KeyRotation } from "./key-rotation.ts";
 import { firstKeys } from "./network-keys.ts";
 
@@ -57,10 +57,10 @@ async function setUp() {
   /** Starts another manager's rotation on the same store. */
   const open = async () => {
     const loaded = await ObjectStore.load(stored);
-    const told = new KeySteps();
+    const told = new KeyDelivery();
     told.set(loaded.cluster().networkBootstrapKeys);
     loaded.changes.listen(() => told.set(loaded.cluster().networkBootstrapKeys));
-    const rotation = new KeyRotation({ objects: loaded, told, clock, random, log: silentLog });
+    const rotation = new KeyRotation({ objects: loaded, keyDelivery: told, clock, random, log: silentLog });
     rotation.start();
     const times = () => loaded.cluster().networkBootstrapKeys.map(({ lamportTime }) => lamportTime - lamport);
     const node = (id: string, state: NodeStatus_State) =>
@@ -68,7 +68,7 @@ async function setUp() {
         const description = { hostname: `host-${id}` };
         draft.put("node", create(NodeSchema, { id, status: { state }, description }));
       });
-    const tell = (id: string) => told.told(id, loaded.cluster().networkBootstrapKeys);
+    const tell = (id: string) => told.markSent(id, loaded.cluster().networkBootstrapKeys);
     return { rotation, times, node, tell, objects: loaded };
   };
   const sleep = (ms: number) => {

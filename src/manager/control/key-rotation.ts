@@ -10,12 +10,12 @@ import type { ObjectStore } from "../../swarm/state/objects.ts";
 import type { KeyRotationReport } from "../../swarm/swarm.ts";
 import type { Cluster } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import type { KeySteps } from "../dispatcher/key-steps.ts";
+import type { KeyDelivery } from "../dispatcher/key-delivery.ts";
 import { rotateKeys, tagsOf } from "./network-keys.ts";
 
 const rotationMs = 12 * 3_600_000;
 /** How often to check the clock. Timers stop while the host sleeps and ignore changes of the clock. */
-const lookMs = 3_600_000;
+const checkIntervalMs = 3_600_000;
 /** Pause after a rotation could not be stored, for example on a full disk. */
 const retryMs = 60_000;
 /** How long a rotation waits for nodes without the previous keys. Lost nodes are found earlier. */
@@ -27,7 +27,7 @@ const thisTurnMs = 5000;
 
 interface KeyRotationOptions {
   readonly objects: ObjectStore;
-  readonly told: KeySteps;
+  readonly keyDelivery: KeyDelivery;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -46,14 +46,14 @@ export class KeyRotation implements Disposable {
   readonly #turns = new KeyedMutex();
   readonly #closed = new AbortController();
   #timer: Disposable | undefined;
-  #lastTold = Number.NEGATIVE_INFINITY;
+  #lastSentAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: KeyRotationOptions) {
     this.#options = options;
   }
 
   start(): void {
-    this.#look();
+    this.#reconcile();
   }
 
   [Symbol.dispose](): void {
@@ -64,26 +64,26 @@ export class KeyRotation implements Disposable {
   /** @throws {EngineError} `unavailable` if a running node does not have the last keys. */
   rotate(): Promise<KeyRotationReport> {
     return this.#turns.run("", async () => {
-      const late = await this.#untilTold(lastTurnMs);
+      const late = await this.#untilDelivered(lastTurnMs);
       if (late.length > 0) {
         const names = late.map((id) => this.#nameOf(id)).join(", ");
-        const why = "these nodes still lack the keys of the last rotation";
+        const reason = "these nodes still lack the keys of the last rotation";
         const remedy = "try again when they answer, or when docker node ls shows them as down";
-        throw new EngineError("unavailable", `Cannot rotate the network keys: ${why}: ${names}; ${remedy}`);
+        throw new EngineError("unavailable", `Cannot rotate the network keys: ${reason}: ${names}; ${remedy}`);
       }
-      const restMs = this.#lastTold + settleMs - this.#options.clock.now();
-      if (restMs > 0) await this.#options.clock.sleep(restMs, this.#closed.signal);
+      const remainingMs = this.#lastSentAt + settleMs - this.#options.clock.now();
+      if (remainingMs > 0) await this.#options.clock.sleep(remainingMs, this.#closed.signal);
       await this.#write();
-      return this.#report(await this.#untilTold(thisTurnMs));
+      return this.#report(await this.#untilDelivered(thisTurnMs));
     });
   }
 
-  /** @param atLeastMs minimum pause before the next attempt. */
-  #look(atLeastMs = 0): void {
+  /** @param minDelayMs minimum pause before the next attempt. */
+  #reconcile(minDelayMs = 0): void {
     const { clock, objects, log } = this.#options;
     const dueMs = untilDueMs(objects.cluster(), clock.wall());
-    this.#timer = clock.after(Math.max(atLeastMs, Math.min(dueMs, lookMs)), () => {
-      if (untilDueMs(objects.cluster(), clock.wall()) > 0) return this.#look();
+    this.#timer = clock.after(Math.max(minDelayMs, Math.min(dueMs, checkIntervalMs)), () => {
+      if (untilDueMs(objects.cluster(), clock.wall()) > 0) return this.#reconcile();
       this.#turns
         .run("", async () => {
           // Somebody may have requested a rotation in the meantime.
@@ -96,8 +96,8 @@ export class KeyRotation implements Disposable {
             return retryMs;
           },
         )
-        .then((atLeastMs) => {
-          if (!this.#closed.signal.aborted) this.#look(atLeastMs);
+        .then((minDelayMs) => {
+          if (!this.#closed.signal.aborted) this.#reconcile(minDelayMs);
         })
         .catch((error: unknown) => log.error("cannot look after the network keys", { error }));
     });
@@ -118,7 +118,7 @@ export class KeyRotation implements Disposable {
       });
       return { gossip: tagsOf(next.keys, gossipSubsystem), encryption: tagsOf(next.keys, ipsecSubsystem) };
     });
-    this.#lastTold = clock.now();
+    this.#lastSentAt = clock.now();
     crashPoint("swarm.keys-rotated");
     log.info("the network keys were rotated", tags);
   }
@@ -127,14 +127,14 @@ export class KeyRotation implements Disposable {
    * Waits until every node that is not down has the current keys. @returns nodes that do not have them after
    * `waitMs`.
    */
-  async #untilTold(waitMs: number): Promise<readonly string[]> {
-    const { objects, told, clock } = this.#options;
+  async #untilDelivered(waitMs: number): Promise<readonly string[]> {
+    const { objects, keyDelivery, clock } = this.#options;
     if (this.#untold().length === 0) return [];
     const done = Promise.withResolvers<void>();
     const look = () => {
       if (this.#untold().length === 0) done.resolve();
     };
-    using _told = told.changed.listen(look);
+    using _told = keyDelivery.changed.listen(look);
     using _nodes = objects.changes.listen(look);
     using _timer = clock.after(waitMs, () => done.resolve());
     const onClose = () => done.reject(this.#closed.signal.reason);
@@ -144,13 +144,13 @@ export class KeyRotation implements Disposable {
     } finally {
       this.#closed.signal.removeEventListener("abort", onClose);
     }
-    this.#lastTold = clock.now();
+    this.#lastSentAt = clock.now();
     return this.#untold();
   }
 
   #untold(): readonly string[] {
     return this.#nodes()
-      .filter(({ isUp, id }) => isUp && !this.#options.told.isTold(id))
+      .filter(({ isUp, id }) => isUp && !this.#options.keyDelivery.hasCurrentKeys(id))
       .map(({ id }) => id);
   }
 

@@ -40,11 +40,11 @@ async function setUp(nodes: readonly string[]) {
   /** Acts as a node's agent. The requests that it gets go into `asked`. */
   const listen = (nodeId: string) => {
     const stop = new AbortController();
-    const asked: SubscriptionMessage[] = [];
+    const requested: SubscriptionMessage[] = [];
     const done = (async () => {
-      for await (const message of broker.listen(nodeId, nodeId !== "docker", stop.signal)) asked.push(message);
+      for await (const message of broker.listen(nodeId, nodeId !== "docker", stop.signal)) requested.push(message);
     })();
-    return { asked, done, stop: () => stop.abort(new Error("gone")) };
+    return { requested, done, stop: () => stop.abort(new Error("gone")) };
   };
   return { objects, broker, putTask, listen };
 }
@@ -85,12 +85,12 @@ describe("NodeLogBroker", () => {
     const agents = [listen("a"), listen("b"), listen("c")] as const;
     const read = reading(broker.subscribe(selector, { ...everything, tail: 3 }, new AbortController().signal));
     await sleepMs(1);
-    const [message] = agents[0].asked;
+    const [message] = agents[0].requested;
     assert.ok(message !== undefined);
     assert.deepEqual(message.selector?.serviceIds, ["s"]);
     assert.equal(message.options?.tail, -4n);
     assert.deepEqual(message.options?.streams, [LogStream.STDOUT, LogStream.STDERR]);
-    assert.equal(agents[2].asked.length, 0, "it has not run yet");
+    assert.equal(agents[2].requested.length, 0, "it has not run yet");
     await broker.publish("a", sending(lines("a", message.id, [1, "one\n"]), end(message.id)));
     await broker.publish("b", sending(lines("b", message.id, [2, "two\n"], [3, "three\n"]), end(message.id)));
     await read.done;
@@ -101,7 +101,7 @@ describe("NodeLogBroker", () => {
     assert.deepEqual(first?.attributes, { k: "v" });
     await sleepMs(1);
     assert.deepEqual(
-      agents[1].asked.map(({ close }) => close),
+      agents[1].requested.map(({ close }) => close),
       [false, true],
     );
   });
@@ -113,16 +113,16 @@ describe("NodeLogBroker", () => {
     const dying = listen("dying");
     const read = reading(broker.subscribe(selector, everything, new AbortController().signal));
     await sleepMs(1);
-    const id = a.asked[0]?.id ?? "";
+    const id = a.requested[0]?.id ?? "";
     await broker.publish("a", sending(lines("a", id, [1, "one\n"]), end(id)));
     dying.stop();
     await read.done;
-    const why = "warning: incomplete log stream. some logs could not be retrieved: node";
+    const reason = "warning: incomplete log stream. some logs could not be retrieved: node";
     assert.deepEqual(read.texts(), [
-      `t-dead: ${why} dead (host-dead) is not available`,
-      `t-second: ${why} dead (host-dead) is not available`,
+      `t-dead: ${reason} dead (host-dead) is not available`,
+      `t-second: ${reason} dead (host-dead) is not available`,
       "t-a: one",
-      `t-dying: ${why} dying (host-dying) disconnected unexpectedly`,
+      `t-dying: ${reason} dying (host-dying) disconnected unexpectedly`,
     ]);
   });
 
@@ -133,7 +133,7 @@ describe("NodeLogBroker", () => {
     const stop = new AbortController();
     const read = reading(broker.subscribe(selector, { ...everything, follow: true }, stop.signal));
     await sleepMs(1);
-    const id = first.asked[0]?.id ?? "";
+    const id = first.requested[0]?.id ?? "";
     await assert.rejects(
       broker.publish(
         "a",
@@ -147,11 +147,11 @@ describe("NodeLogBroker", () => {
     await first.done;
     const again = listen("a");
     await sleepMs(1);
-    assert.equal(again.asked[0]?.options?.since?.seconds, 2n);
+    assert.equal(again.requested[0]?.options?.since?.seconds, 2n);
     const publishing = broker.publish("a", sending(lines("a", id, [2, "two\n"], [3, "three\n"])));
     await putTask("t-b", "b", TaskState.ASSIGNED);
     await sleepMs(1);
-    assert.equal(b.asked[0]?.id, id);
+    assert.equal(b.requested[0]?.id, id);
     await broker.publish("b", sending(lines("b", id, [4, "four\n"]), end(id)));
     await publishing;
     await sleepMs(1);
@@ -170,7 +170,7 @@ describe("NodeLogBroker", () => {
     const a = listen("a");
     const read = reading(broker.subscribe(selector, everything, new AbortController().signal));
     await sleepMs(1);
-    const id = a.asked[0]?.id ?? "";
+    const id = a.requested[0]?.id ?? "";
     await assert.rejects(
       broker.publish("a", sending(lines("b", id, [1, "forged"]))),
       (error: ConnectError) => error.code === Code.PermissionDenied,
@@ -184,7 +184,7 @@ describe("NodeLogBroker", () => {
     const stream = broker.subscribe(selector, everything, new AbortController().signal)[Symbol.asyncIterator]();
     const first = stream.next();
     await sleepMs(1);
-    const id = a.asked[0]?.id ?? "";
+    const id = a.requested[0]?.id ?? "";
     let sent = 0;
     const many = async function* () {
       for (; sent < 100_000; sent += 10) {
@@ -230,8 +230,8 @@ describe("encodeLogOptions()", () => {
     );
     const nodes = [listen("n1"), listen("n2")];
     const read = reading(broker.subscribe(selector, everything, new AbortController().signal));
-    while (nodes.some(({ asked }) => asked.length === 0)) await sleepMs(1);
-    const id = nodes[0]?.asked[0]?.id ?? "";
+    while (nodes.some(({ requested }) => requested.length === 0)) await sleepMs(1);
+    const id = nodes[0]?.requested[0]?.id ?? "";
     const text = (nodeId: string, taskId: string, serviceId: string, data: string) => ({
       context: { nodeId, taskId, serviceId },
       data: new TextEncoder().encode(data),
@@ -259,9 +259,9 @@ describe("encodeLogOptions()", () => {
     await sleepMs(1);
     const late = listen("b");
     await sleepMs(1);
-    assert.equal(agents[1].asked.length, 0);
-    const [{ id = "" } = {}] = late.asked;
-    assert.deepEqual([agents[0].asked[0]?.id, late.asked[0]?.selector?.serviceIds], [id, [trafficId]]);
+    assert.equal(agents[1].requested.length, 0);
+    const [{ id = "" } = {}] = late.requested;
+    assert.deepEqual([agents[0].requested[0]?.id, late.requested[0]?.selector?.serviceIds], [id, [trafficId]]);
 
     const rows = [{ owner: "web", network: "net", received: 5, sent: 0 }];
     const tell = (nodeId: string, data: Uint8Array) =>
@@ -273,7 +273,7 @@ describe("encodeLogOptions()", () => {
     stop.abort();
     assert.equal((await reader.next()).done, true);
     await sleepMs(1);
-    assert.equal(agents[0].asked.at(-1)?.close, true);
+    assert.equal(agents[0].requested.at(-1)?.close, true);
     await assert.rejects(broker.publish("a", sending(tell("a", encodeTraffic(rows)))), /not found/);
     for (const agent of [...agents, late]) agent.stop();
   });

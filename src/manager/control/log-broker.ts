@@ -52,7 +52,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
         if (change.kind !== "task" || change.after === undefined || change.after.nodeId === "") continue;
         for (const subscription of this.#subscriptions.values()) {
           const isNew = subscription.follows(change.after);
-          if (isNew) this.#ask(subscription, change.after.nodeId);
+          if (isNew) this.#requestLogs(subscription, change.after.nodeId);
         }
       }
     });
@@ -73,13 +73,13 @@ export class NodeLogBroker implements LogBroker, Disposable {
     const subscription = new LogSubscription({ objects, clock, message });
     this.#subscriptions.set(id, subscription);
     try {
-      for (const nodeId of subscription.start()) this.#ask(subscription, nodeId);
+      for (const nodeId of subscription.start()) this.#requestLogs(subscription, nodeId);
       yield* subscription.lines(signal);
     } finally {
       this.#subscriptions.delete(id);
       subscription.close();
       const end = create(SubscriptionMessageSchema, { id, close: true });
-      for (const nodeId of subscription.asked) this.#send(nodeId, end);
+      for (const nodeId of subscription.requested) this.#send(nodeId, end);
     }
   }
 
@@ -93,7 +93,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
       this.#traffic.delete(subscription.id);
       subscription.close();
       const end = create(SubscriptionMessageSchema, { id: subscription.id, close: true });
-      for (const nodeId of subscription.asked) this.#send(nodeId, end);
+      for (const nodeId of subscription.requested) this.#send(nodeId, end);
     }
   }
 
@@ -163,7 +163,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
   }
 
   /** Asks a node for logs. Nodes that do not listen now are not waited for. */
-  #ask(subscription: LogSubscription, nodeId: string): void {
+  #requestLogs(subscription: LogSubscription, nodeId: string): void {
     if (this.#listeners.has(nodeId)) this.#send(nodeId, subscription.request(nodeId));
     else subscription.unavailable(nodeId, "is not available");
   }
@@ -180,7 +180,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
     this.#listeners.delete(nodeId);
     this.#measuring.delete(nodeId);
     for (const subscription of this.#subscriptions.values()) {
-      if (subscription.asked.has(nodeId)) subscription.unavailable(nodeId, "disconnected unexpectedly");
+      if (subscription.requested.has(nodeId)) subscription.unavailable(nodeId, "disconnected unexpectedly");
     }
   }
 }

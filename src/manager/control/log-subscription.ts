@@ -33,7 +33,7 @@ interface Source {
   /** Time of the last line from each task. */
   readonly lastNanos: Map<string, bigint>;
   /** After the node's return: skips lines that it had already sent. */
-  toldNanos: ReadonlyMap<string, bigint>;
+  sentNanos: ReadonlyMap<string, bigint>;
 }
 
 /** One reader of logs, with the nodes that send them. */
@@ -44,7 +44,7 @@ export class LogSubscription {
   readonly #tasks: ReadonlySet<string>;
   #held: ServiceLogLine[] = [];
   #arrived = deferred<void>();
-  #room = deferred<void>();
+  #capacity = deferred<void>();
   #isClosed = false;
 
   constructor(options: LogSubscriptionOptions) {
@@ -58,7 +58,7 @@ export class LogSubscription {
   }
 
   /** Nodes that have this subscription or should get it. */
-  get asked(): ReadonlySet<string> {
+  get requested(): ReadonlySet<string> {
     return new Set(this.#sources.keys());
   }
 
@@ -85,8 +85,8 @@ export class LogSubscription {
     const { message } = this.#options;
     const source = this.#sourceOf(nodeId);
     if (source.lastNanos.size === 0 || message.options === undefined) return message;
-    source.toldNanos = new Map(source.lastNanos);
-    const first = [...source.toldNanos.values()].reduce((a, b) => (a < b ? a : b));
+    source.sentNanos = new Map(source.lastNanos);
+    const first = [...source.sentNanos.values()].reduce((a, b) => (a < b ? a : b));
     return create(SubscriptionMessageSchema, {
       ...message,
       options: { ...message.options, since: encodeTime(first), tail: 0n },
@@ -102,15 +102,15 @@ export class LogSubscription {
     const source = this.#sourceOf(nodeId);
     for (const message of messages) {
       const line = decodeLogLine(message);
-      if (line === undefined || !this.#mayTell(nodeId, line)) continue;
+      if (line === undefined || !this.#maySend(nodeId, line)) continue;
       const nanos = message.timestamp === undefined ? 0n : nanosOfTimestamp(message.timestamp);
-      const told = source.toldNanos.get(line.taskId);
-      if (told !== undefined && nanos <= told) continue;
+      const sentUpTo = source.sentNanos.get(line.taskId);
+      if (sentUpTo !== undefined && nanos <= sentUpTo) continue;
       source.lastNanos.set(line.taskId, nanos);
       source.gaps.delete(line.taskId);
       this.#push(line);
     }
-    while (this.#held.length >= maxHeldLines && !this.#isClosed) await this.#room.promise;
+    while (this.#held.length >= maxHeldLines && !this.#isClosed) await this.#capacity.promise;
     return !this.#isClosed;
   }
 
@@ -124,13 +124,13 @@ export class LogSubscription {
   }
 
   /** Tells the reader that a node cannot send logs: once for each of the node's tasks, until it sends lines again. */
-  unavailable(nodeId: string, why: string): void {
+  unavailable(nodeId: string, reason: string): void {
     const source = this.#sourceOf(nodeId);
     if (this.#isClosed || source.state === "done") return;
     if (!this.#isFollowing) source.state = "done";
     const hostname = this.#options.objects.get("node", nodeId)?.description?.hostname ?? "";
     const name = hostname === "" ? nodeId : `${nodeId} (${hostname})`;
-    const text = `warning: incomplete log stream. some logs could not be retrieved: node ${name} ${why}\n`;
+    const text = `warning: incomplete log stream. some logs could not be retrieved: node ${name} ${reason}\n`;
     const time = formatNanoTime(timestampFromDate(this.#options.clock.wall()));
     for (const { id: taskId, serviceId } of this.#matching().filter((task) => task.nodeId === nodeId)) {
       if (source.gaps.has(taskId)) continue;
@@ -145,8 +145,8 @@ export class LogSubscription {
     for (;;) {
       const held = this.#held;
       this.#held = [];
-      this.#room.resolve();
-      this.#room = deferred();
+      this.#capacity.resolve();
+      this.#capacity = deferred();
       yield* held;
       if (this.#held.length > 0) continue;
       if (this.#isClosed || (!this.#isFollowing && this.#isComplete())) return;
@@ -158,7 +158,7 @@ export class LogSubscription {
   close(): void {
     this.#isClosed = true;
     this.#arrived.resolve();
-    this.#room.resolve();
+    this.#capacity.resolve();
   }
 
   get #isFollowing(): boolean {
@@ -178,7 +178,7 @@ export class LogSubscription {
    * Whether the node may send this line: it must be of a task of this node that was requested. For deleted tasks the
    * node is trusted.
    */
-  #mayTell(nodeId: string, { taskId, serviceId }: ServiceLogLine): boolean {
+  #maySend(nodeId: string, { taskId, serviceId }: ServiceLogLine): boolean {
     const task = this.#options.objects.get("task", taskId);
     if (task === undefined) return this.#selects({ id: taskId, serviceId });
     return task.nodeId === nodeId && this.#selects(task);
@@ -200,7 +200,7 @@ export class LogSubscription {
   #sourceOf(nodeId: string): Source {
     const known = this.#sources.get(nodeId);
     if (known !== undefined) return known;
-    const source: Source = { state: "asked", gaps: new Set(), lastNanos: new Map(), toldNanos: new Map() };
+    const source: Source = { state: "asked", gaps: new Set(), lastNanos: new Map(), sentNanos: new Map() };
     this.#sources.set(nodeId, source);
     return source;
   }

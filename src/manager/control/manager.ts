@@ -30,10 +30,10 @@ import {
 import { authorizing, type CallerRecords, callerKey } from "./authorization.ts";
 import type { CertificatesOptions } from "./certificates.ts";
 import { Demotions } from "./demotions.ts";
-import { Lead, type Leader, notLeading } from "./leader-calls.ts";
-import { type Reign, type Standing, standingAlone } from "./leadership.ts";
+import { type Leader, LeaderRouter, notLeading } from "./leader-router.ts";
+import { type Leadership, type LeaderTerm, soleLeadership } from "./leadership.ts";
 import { ManagerServer, type ServerOptions } from "./server.ts";
-import { type ManagerParts, registerServices } from "./services.ts";
+import { type LeaderDependencies, registerServices } from "./services.ts";
 import { Term } from "./term.ts";
 
 /**
@@ -52,9 +52,9 @@ interface ManagerOptions {
   /** `host:port` where nodes reach us. Must be routable; its host is also used for gossip (T9). */
   readonly advertise: string;
   /** Who leads the managers; undefined if this is the swarm's only manager. */
-  readonly standing?: Standing;
+  readonly leadership?: Leadership;
   /** Adds the services that managers offer each other. */
-  readonly routes?: (router: ConnectRouter, lead: Lead<ManagerParts>) => void;
+  readonly routes?: (router: ConnectRouter, lead: LeaderRouter<LeaderDependencies>) => void;
   readonly onManagerSocket?: ServerOptions["onManagerSocket"];
   readonly checkNewManager?: CertificatesOptions["checkNewManager"];
   readonly clock: Clock;
@@ -72,8 +72,8 @@ export class Manager implements AsyncDisposable {
   readonly transport: Transport;
   readonly peer: Peer;
   readonly #options: ManagerOptions;
-  readonly #standing: Standing;
-  readonly #lead: Lead<Term>;
+  readonly #leadership: Leadership;
+  readonly #lead: LeaderRouter<Term>;
   readonly #turns = new KeyedMutex();
   readonly #closed = new AbortController();
   #credentials: NodeCredentials;
@@ -82,7 +82,7 @@ export class Manager implements AsyncDisposable {
   #server: ManagerServer | undefined;
   readonly #listening = new DisposableStack();
   readonly #demotions: Demotions;
-  #reign: Reign | undefined;
+  #leader: LeaderTerm | undefined;
   /** Aborts when `#reign` is over. */
   #over = new AbortController();
 
@@ -91,8 +91,8 @@ export class Manager implements AsyncDisposable {
     this.objects = options.objects;
     this.peer = create(PeerSchema, { nodeId: options.nodeId, addr: options.advertise });
     this.#credentials = options.credentials;
-    this.#standing = options.standing ?? standingAlone(options.nodeId, options.advertise);
-    this.#lead = new Lead(options.clock);
+    this.#leadership = options.leadership ?? soleLeadership(options.nodeId, options.advertise);
+    this.#lead = new LeaderRouter(options.clock);
     this.#demotions = this.#listening.use(new Demotions(options, () => this.#server?.endLostRights()));
     this.transport = this.#ownTransport();
   }
@@ -107,7 +107,7 @@ export class Manager implements AsyncDisposable {
       await manager[Symbol.asyncDispose]();
       throw error;
     }
-    manager.#listening.use(manager.#standing.changes.listen(() => void manager.#settle())); // logs its failures
+    manager.#listening.use(manager.#leadership.changes.listen(() => void manager.#settle())); // logs its failures
     manager.#listening.use(
       manager.objects.changes.listen((changes) => {
         if (changes.some(concernsManager)) manager.#otherManagers = undefined;
@@ -131,18 +131,18 @@ export class Manager implements AsyncDisposable {
   }
 
   /** Leads to the manager that makes changes; see `Lead.find`. */
-  get lead(): Pick<Lead<Term>, "find" | "untilHere"> {
+  get lead(): Pick<LeaderRouter<Term>, "find" | "untilHere"> {
     return this.#lead;
   }
 
   /** How this manager sees another one, or itself; undefined for workers. */
   statusOf({ id, role, managerStatus }: Node): ManagerStatus | undefined {
     if (role !== NodeRole.MANAGER) return undefined;
-    const { alive, reign } = this.#standing;
+    const { alive, leader } = this.#leadership;
     const { REACHABLE, UNREACHABLE } = RaftMemberStatus_Reachability;
     const addr = alive.get(id) ?? managerStatus?.addr ?? "";
     const reachability = alive.has(id) || id === this.#options.nodeId ? REACHABLE : UNREACHABLE;
-    return create(ManagerStatusSchema, { raftId: 1n, addr, leader: reign?.nodeId === id, reachability });
+    return create(ManagerStatusSchema, { raftId: 1n, addr, leader: leader?.nodeId === id, reachability });
   }
 
   /**
@@ -167,8 +167,8 @@ export class Manager implements AsyncDisposable {
     this.#server?.setCredentials(credentials);
     // Connections to the leader keep the certificate that they began with, and a rotation of the root ends such
     // connections.
-    const reign = this.#reign;
-    if (reign !== undefined && reign.nodeId !== this.#options.nodeId) this.#lead.renew(this.#connect(reign));
+    const leader = this.#leader;
+    if (leader !== undefined && leader.nodeId !== this.#options.nodeId) this.#lead.renew(this.#connect(leader));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -214,23 +214,23 @@ export class Manager implements AsyncDisposable {
    */
   async #settle(): Promise<void> {
     // This aborts at once, because everything that the former leader still does here must end.
-    if (this.#standing.reign !== this.#reign) this.#over.abort(new Error("another reign has begun"));
+    if (this.#leadership.leader !== this.#leader) this.#over.abort(new Error("another reign has begun"));
     await this.#turns.run("", async () => {
-      const { reign } = this.#standing;
-      if (reign === this.#reign || this.#closed.signal.aborted) return;
-      this.#reign = reign;
+      const { leader } = this.#leadership;
+      if (leader === this.#leader || this.#closed.signal.aborted) return;
+      this.#leader = leader;
       this.#over = new AbortController();
       this.#stopLeading();
-      if (reign === undefined) return this.#lead.set({ kind: "nobody" });
-      if (reign.nodeId !== this.#options.nodeId) return this.#lead.set(this.#connect(reign));
+      if (leader === undefined) return this.#lead.set({ kind: "nobody" });
+      if (leader.nodeId !== this.#options.nodeId) return this.#lead.set(this.#connect(leader));
       await this.#begin();
     });
   }
 
   /** Connects to another manager, which leads. */
-  #connect({ nodeId }: Reign): Extract<Leader<Term>, { kind: "elsewhere" }> {
+  #connect({ nodeId }: LeaderTerm): Extract<Leader<Term>, { kind: "elsewhere" }> {
     const { rootPem } = this.#credentials;
-    const address = this.#standing.alive.get(nodeId) ?? this.objects.get("node", nodeId)?.managerStatus?.addr ?? "";
+    const address = this.#leadership.alive.get(nodeId) ?? this.objects.get("node", nodeId)?.managerStatus?.addr ?? "";
     const trust = { kind: "root", rootPem, serverName: managerServerName, own: this.#credentials } as const;
     this.#options.log.info("another manager leads the swarm", { node: nodeId, address });
     return { kind: "elsewhere", ...dialManager(address, trust) };
@@ -245,15 +245,15 @@ export class Manager implements AsyncDisposable {
       checkNewManager: this.#options.checkNewManager ?? refuseManagers,
     });
     try {
-      await this.#standing.takeOver(signal);
+      await this.#leadership.becomeLeader(signal);
       signal.throwIfAborted();
       await term.start();
       signal.throwIfAborted();
-      this.#lead.set({ kind: "here", parts: term });
+      this.#lead.set({ kind: "here", local: term });
     } catch (error) {
       term[Symbol.dispose]();
       if (this.#server === undefined) throw error;
-      this.#reign = undefined;
+      this.#leader = undefined;
       if (this.#closed.signal.aborted) return;
       this.#options.log.warn("cannot lead the swarm now", { error });
       this.#options.clock.after(againMs, () => void this.#settle()); // logs its failures

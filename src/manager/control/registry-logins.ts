@@ -55,12 +55,12 @@ function loginFor(view: ClaimsView, registry: string): SecretObject | undefined 
 /** The name of the login's secret, as `docker secret ls` shows it. The registry itself is in a label. */
 function nameFor(view: View, registry: string): string {
   const name = `weft-registry-${registry.replace(/[^a-z0-9.-]+/g, "-").replace(/^[^a-z0-9]+|[^a-z0-9]+$/g, "")}`;
-  if (name.length <= longestName && !isNameTaken(view, "secret", name)) return name;
+  if (name.length <= maxNameLength && !isNameTaken(view, "secret", name)) return name;
   const digest = createHash("sha256").update(registry).digest("hex").slice(0, 12);
-  return `${name.slice(0, longestName - digest.length - 1)}-${digest}`;
+  return `${name.slice(0, maxNameLength - digest.length - 1)}-${digest}`;
 }
 
-const longestName = 64;
+const maxNameLength = 64;
 
 function usernameIn(data: Uint8Array): string {
   try {

@@ -12,8 +12,8 @@ import {
   isKeyOfRoot,
   isSamePem,
   normalizePem,
-} from "../../swarm/ca/given-root.ts";
-import { verifyCrossSigned } from "../../swarm/ca/signed-elsewhere.ts";
+} from "../../swarm/ca/external-root.ts";
+import { verifyCrossSigned } from "../../swarm/ca/verify-external.ts";
 import type { ClusterSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import {
   type CAConfig,
@@ -171,19 +171,19 @@ async function requireReachable(
   means: RootCaMeans,
   signal: AbortSignal,
 ): Promise<void> {
-  let why = "none is configured for it";
+  let reason = "none is configured for it";
   for (const url of externalUrlsOf(wanted.externalCas, wanted.rootPem, wanted.currentPem)) {
     try {
       await means.externalCas.check(url, wanted.rootPem, signal);
       return;
     } catch (error) {
       if (!hasCode(error, "unavailable")) throw error;
-      why = error.message;
+      reason = error.message;
       means.log.warn("an external CA cannot be used", { url: shownUrl(url), error });
     }
   }
   const text = `there must be at least one valid, reachable external CA corresponding to the ${wanted.which} CA certificate`; // compat:
-  throw invalid(`${text}: ${why}`);
+  throw invalid(`${text}: ${reason}`);
 }
 
 function withoutRotation(root: RootCA): RootCA {

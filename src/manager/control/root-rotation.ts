@@ -40,7 +40,7 @@ export class RootRotation implements Disposable {
   /** Nodes with a newly signed certificate that they may not have begun to use. */
   readonly #fetching = new Set<string>();
   /** Nodes that were told outside of a rotation. Telling them once is enough. */
-  readonly #told = new Set<string>();
+  readonly #notified = new Set<string>();
   #listening: Disposable | undefined;
   #turn: Disposable | undefined;
   #root: RootCA | undefined;
@@ -71,8 +71,8 @@ export class RootRotation implements Disposable {
       else this.#judge(change.after);
     }
     // A complete rotation ends at once. Otherwise the remaining nodes are told in groups.
-    if (this.#isComplete()) this.#look();
-    else if (this.#pending.size > 0) this.#lookLater(turnMs);
+    if (this.#isComplete()) this.#reconcile();
+    else if (this.#pending.size > 0) this.#scheduleReconcile(turnMs);
   }
 
   #setRoot({ rootCa }: Cluster): void {
@@ -84,7 +84,7 @@ export class RootRotation implements Disposable {
     this.#wanted = issuerOfRoot(wantedRootOf(rootCa));
     this.#pending.clear();
     this.#fetching.clear();
-    this.#told.clear();
+    this.#notified.clear();
     for (const node of objects.list("node")) this.#judge(node);
     if (rootCa.rootRotation !== undefined) {
       log.info("the root CA is being rotated", {
@@ -93,7 +93,7 @@ export class RootRotation implements Disposable {
       });
     } else if (before?.rootRotation !== undefined)
       log.info("the root CA is settled", { root: digestOfRoot(rootCa.caCert) });
-    this.#lookLater(0);
+    this.#scheduleReconcile(0);
   }
 
   #judge(node: Node): void {
@@ -111,16 +111,16 @@ export class RootRotation implements Disposable {
     return this.#root?.rootRotation !== undefined && this.#pending.size === 0;
   }
 
-  #lookLater(delayMs: number): void {
+  #scheduleReconcile(delayMs: number): void {
     if (this.#turn !== undefined || this.#listening === undefined) return;
     this.#turn = this.#options.clock.after(delayMs, () => {
       this.#turn = undefined;
-      this.#look();
+      this.#reconcile();
     });
   }
 
   /** One write at a time. Changes during it are handled in the next round. */
-  #look(): void {
+  #reconcile(): void {
     if (this.#isBusy || this.#listening === undefined) return;
     const chosen = this.#isComplete() ? [] : this.#choose();
     if (chosen.length === 0 && !this.#isComplete()) return;
@@ -134,7 +134,7 @@ export class RootRotation implements Disposable {
       )
       .finally(() => {
         this.#isBusy = false;
-        if (this.#isComplete() || this.#pending.size > 0) this.#lookLater(turnMs);
+        if (this.#isComplete() || this.#pending.size > 0) this.#scheduleReconcile(turnMs);
       })
       .catch(() => {}); // nothing above throws
   }
@@ -148,17 +148,17 @@ export class RootRotation implements Disposable {
       const node = objects.get("node", id);
       const state = node?.certificate?.status?.state;
       if (node === undefined || state === IssuanceStatus_State.RENEW || state === IssuanceStatus_State.ROTATE) continue;
-      if (!isRotating && this.#told.has(id)) continue;
+      if (!isRotating && this.#notified.has(id)) continue;
       if (this.#isSigned(node) && !this.#fetching.has(id)) {
         this.#fetching.add(id);
         continue;
       }
-      if (!isRotating) this.#told.add(id);
+      if (!isRotating) this.#notified.add(id);
       this.#fetching.delete(id);
       chosen.push(id);
       if (chosen.length === nodesPerTurn) break;
     }
-    if (this.#fetching.size > 0) this.#lookLater(turnMs);
+    if (this.#fetching.size > 0) this.#scheduleReconcile(turnMs);
     return chosen;
   }
 

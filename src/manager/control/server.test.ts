@@ -14,7 +14,7 @@ import { CA } from "../../wire/gen/swarm_ca_pb.ts";
 import { Dispatcher } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import { LogBroker } from "../../wire/gen/swarm_logbroker_pb.ts";
 import { ClusterSchema } from "../../wire/gen/swarm_objects_pb.ts";
-import { HandClock } from "../orchestrator/testing.ts";
+import { ManualTestClock } from "../orchestrator/testing.ts";
 import type { CallerRecords } from "./authorization.ts";
 import { ManagerServer, type ServerOptions } from "./server.ts";
 
@@ -191,7 +191,7 @@ it("ends what a removed or demoted manager has open, and no others", async () =>
 
 it("ends a call whose request does not end within a minute, but no streams", { timeout: 60_000 }, async () => {
   const authority = await createAuthority(sources);
-  const time = new HandClock();
+  const time = new ManualTestClock();
   const clock = { ...systemClock, after: time.after.bind(time) };
   const started: string[] = [];
   const routes: ServerOptions["routes"] = (router) =>

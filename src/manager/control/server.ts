@@ -18,15 +18,15 @@ import { identityOf, isIssuedBy, parseBundle } from "../../swarm/ca/chain.ts";
 import type { Identity, NodeCredentials } from "../../swarm/ca/model.ts";
 import { type GrpcHandler, grpcHandler } from "../../wire/http/grpc.ts";
 import { authorize, authorizing, type Caller, type CallerRecords, callerKey, hasLostRights } from "./authorization.ts";
-import { Strangers } from "./strangers.ts";
+import { UnauthenticatedConnections } from "./unauthenticated-connections.ts";
 
 /** The largest message from nodes (reference: swarm-control-plane 5). */
 const maxMessageBytes = 4 * 1024 * 1024;
 /** The largest message without a certificate, which is a certificate request. */
-const maxStrangerMessageBytes = 64 * 1024;
+const maxUnauthenticatedMessageBytes = 64 * 1024;
 /** Parallel calls on one connection. */
 const maxStreams = 256;
-const maxStrangerStreams = 8;
+const maxUnauthenticatedStreams = 8;
 
 /** How long a node may take to send a request. Its message is in memory until then. */
 const requestMs = 60_000;
@@ -36,7 +36,7 @@ const handshakeMs = 10_000;
 /** Time for the last answers when the server closes. */
 const goodbyeMs = 250;
 /** The longest timer. The clock may be set while a timer runs, so the time is checked again after this. */
-const longestTimerMs = 3_600_000;
+const maxTimerMs = 3_600_000;
 
 export interface ServerOptions {
   readonly address: string;
@@ -74,7 +74,7 @@ export class ManagerServer implements AsyncDisposable {
   readonly #clock: Clock;
   readonly #callers: Callers;
   readonly #records: ServerOptions["records"];
-  readonly #strangers: Strangers;
+  readonly #unauthenticated: UnauthenticatedConnections;
   #rootPem: Uint8Array;
   #ipv6: Server | undefined;
 
@@ -85,15 +85,15 @@ export class ManagerServer implements AsyncDisposable {
     this.#callers = callers;
     this.#records = options.records;
     this.#rootPem = credentials.rootPem;
-    this.#strangers = new Strangers(clock);
+    this.#unauthenticated = new UnauthenticatedConnections(clock);
     server.on("connection", (socket: Socket) => {
       // A client that lost its power leaves its connection open.
       socket.setKeepAlive(true, keepAliveMs);
       const id = idOf(socket);
-      this.#strangers.add(id, addressOf(socket), socket);
+      this.#unauthenticated.add(id, addressOf(socket), socket);
       this.#sockets.add(socket);
       socket.once("close", () => {
-        this.#strangers.remove(id);
+        this.#unauthenticated.remove(id);
         this.#sockets.delete(socket);
       });
     });
@@ -115,7 +115,7 @@ export class ManagerServer implements AsyncDisposable {
       if (protocol === undefined || identity === undefined || refusal !== undefined || onManagerSocket === undefined) {
         return void socket.destroy();
       }
-      this.#strangers.remove(idOf(socket));
+      this.#unauthenticated.remove(idOf(socket));
       this.#passed.set(socket, caller);
       const expiry = this.#endWhenExpired(socket, caller);
       socket.once("close", () => {
@@ -131,7 +131,7 @@ export class ManagerServer implements AsyncDisposable {
       session.on("error", () => {});
       const { socket } = session;
       if (socket === undefined || callers.on(socket as TLSSocket).identity === undefined) return;
-      this.#strangers.remove(idOf(socket));
+      this.#unauthenticated.remove(idOf(socket));
       session.settings({ maxConcurrentStreams: maxStreams });
     });
   }
@@ -150,11 +150,11 @@ export class ManagerServer implements AsyncDisposable {
       handshakeTimeout: handshakeMs,
       ALPNCallback: ({ protocols }) => ["h2", ...managerProtocols].find((known) => protocols.includes(known)),
       allowHTTP1: false,
-      settings: { maxConcurrentStreams: maxStrangerStreams },
+      settings: { maxConcurrentStreams: maxUnauthenticatedStreams },
     });
     const handlers = {
       node: handlerFor(options, callers, maxMessageBytes),
-      stranger: handlerFor(options, callers, maxStrangerMessageBytes),
+      stranger: handlerFor(options, callers, maxUnauthenticatedMessageBytes),
     };
     const streamed = streamedMethods(options.routes);
     server.on("request", (request, response) => {
@@ -236,12 +236,12 @@ export class ManagerServer implements AsyncDisposable {
    */
   #endWhenExpired(socket: TLSSocket, { validTo }: Caller): Disposable {
     let timer: Disposable | undefined;
-    const look = () => {
+    const check = () => {
       const leftMs = validTo === undefined ? 0 : validTo.getTime() - this.#clock.wall().getTime();
       if (leftMs <= 0) socket.destroy();
-      else timer = this.#clock.after(Math.min(leftMs, longestTimerMs), look);
+      else timer = this.#clock.after(Math.min(leftMs, maxTimerMs), check);
     };
-    look();
+    check();
     return { [Symbol.dispose]: () => timer?.[Symbol.dispose]() };
   }
 
@@ -251,7 +251,7 @@ export class ManagerServer implements AsyncDisposable {
       this.#server.close(() => resolve());
     });
     for (const session of this.#sessions) session.destroy();
-    this.#strangers[Symbol.dispose]();
+    this.#unauthenticated[Symbol.dispose]();
     // A closing session waits for the other side, which may have lost its power. The kernel would try for a quarter
     // of an hour.
     using _cut = this.#clock.after(goodbyeMs, () => {

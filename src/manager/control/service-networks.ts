@@ -53,8 +53,8 @@ function findNetwork(view: View, term: string, local: LocalNetwork) {
     const predefined = view.list("network").find((network) => isPredefined(network) && nameOf(network) === own);
     if (predefined !== undefined) return predefined;
     if (own !== undefined && predefinedNames.has(own)) {
-      const why = `network ${own} not found`;
-      throw new EngineError("not-found", `could not find the corresponding predefined swarm network: ${why}`); // compat:
+      const reason = `network ${own} not found`;
+      throw new EngineError("not-found", `could not find the corresponding predefined swarm network: ${reason}`); // compat:
     }
     if (own !== undefined) {
       const which = "Only networks scoped to the swarm can be used, such as those created with the overlay driver.";

@@ -12,7 +12,7 @@ import {
   routesHeader,
   sharedHeader,
 } from "../../swarm/headers.ts";
-import { etcdHeader, managerFaultHeader } from "../../swarm/state/manager-ability.ts";
+import { etcdHeader, managerProblemHeader } from "../../swarm/state/manager-support.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { unlockKeyOf } from "../../swarm/state/unlock-key.ts";
 import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
@@ -36,25 +36,25 @@ import type { Dispatcher } from "../dispatcher/dispatcher.ts";
 import type { Attachments } from "./attachments.ts";
 import { callerKey } from "./authorization.ts";
 import type { Certificates } from "./certificates.ts";
-import type { Lead } from "./leader-calls.ts";
+import type { LeaderRouter } from "./leader-router.ts";
 import type { NodeLogBroker } from "./log-broker.ts";
-import type { NodeQuestions } from "./node-questions.ts";
+import type { NodeQueries } from "./node-queries.ts";
 import type { UnderlayRegistry } from "./underlay.ts";
 
 /** The parts of the leader that answer nodes. */
-export interface ManagerParts {
+export interface LeaderDependencies {
   readonly certificates: Certificates;
   readonly dispatcher: Dispatcher;
   readonly attachments: Attachments;
   readonly logs: NodeLogBroker;
-  readonly questions: NodeQuestions;
+  readonly queries: NodeQueries;
   readonly underlay: UnderlayRegistry;
 }
 
 /** Registers the services for nodes on port 2377. authorization.ts checks the caller's rights before. */
 export function registerServices(
   router: ConnectRouter,
-  { objects, lead }: { readonly objects: ObjectStore; readonly lead: Lead<ManagerParts> },
+  { objects, lead }: { readonly objects: ObjectStore; readonly lead: LeaderRouter<LeaderDependencies> },
 ): void {
   router.service(CA, {
     // The trust bundle is returned byte for byte, because the join tokens contain its digest (T4, T26).
@@ -80,24 +80,24 @@ export function registerServices(
   router.service(Heartbeats, lead.serving(Heartbeats, heartbeatServices));
   router.service(ResourceAllocator, lead.serving(ResourceAllocator, attachmentServices));
   router.service(LogBroker, lead.serving(LogBroker, logServices));
-  router.service(Questions, lead.serving(Questions, questionServices));
+  router.service(Questions, lead.serving(Questions, queryServices));
   router.service(Underlay, lead.serving(Underlay, underlayServices));
 }
 
-function certificateServices({ certificates }: ManagerParts): Partial<ServiceImpl<typeof NodeCA>> {
+function certificateServices({ certificates }: LeaderDependencies): Partial<ServiceImpl<typeof NodeCA>> {
   return {
     issueNodeCertificate: (request, context) => {
       const isOurs = context.requestHeader.has(agentHeader);
-      const managerFault = context.requestHeader.get(managerFaultHeader) ?? "";
+      const managerProblem = context.requestHeader.get(managerProblemHeader) ?? "";
       const etcd = context.requestHeader.get(etcdHeader) ?? "";
-      const joiner = { ...context.values.get(callerKey), isOurs, managerFault, etcd };
+      const joiner = { ...context.values.get(callerKey), isOurs, managerProblem, etcd };
       return certificates.issue(request, joiner, context.signal);
     },
     nodeCertificateStatus: (request, context) => certificates.status(request.nodeId, context.signal),
   };
 }
 
-function dispatcherServices({ dispatcher, underlay }: ManagerParts): Partial<ServiceImpl<typeof DispatcherRpc>> {
+function dispatcherServices({ dispatcher, underlay }: LeaderDependencies): Partial<ServiceImpl<typeof DispatcherRpc>> {
   return {
     session: (request, context) => {
       const { nodeId } = callerOf(context);
@@ -132,7 +132,7 @@ function dispatcherServices({ dispatcher, underlay }: ManagerParts): Partial<Ser
   };
 }
 
-function heartbeatServices({ dispatcher }: ManagerParts): Partial<ServiceImpl<typeof Heartbeats>> {
+function heartbeatServices({ dispatcher }: LeaderDependencies): Partial<ServiceImpl<typeof Heartbeats>> {
   return {
     async *exchange(requests, context) {
       const { nodeId } = callerOf(context);
@@ -141,7 +141,7 @@ function heartbeatServices({ dispatcher }: ManagerParts): Partial<ServiceImpl<ty
   };
 }
 
-function attachmentServices({ attachments }: ManagerParts): Partial<ServiceImpl<typeof ResourceAllocator>> {
+function attachmentServices({ attachments }: LeaderDependencies): Partial<ServiceImpl<typeof ResourceAllocator>> {
   return {
     attachNetwork: async (request, context) => ({
       attachmentId: await attachments.attach(callerOf(context).nodeId, request),
@@ -153,7 +153,7 @@ function attachmentServices({ attachments }: ManagerParts): Partial<ServiceImpl<
   };
 }
 
-function logServices({ logs, dispatcher }: ManagerParts): Partial<ServiceImpl<typeof LogBroker>> {
+function logServices({ logs, dispatcher }: LeaderDependencies): Partial<ServiceImpl<typeof LogBroker>> {
   return {
     listenSubscriptions: (_request, context) => {
       const { nodeId } = callerOf(context);
@@ -167,20 +167,20 @@ function logServices({ logs, dispatcher }: ManagerParts): Partial<ServiceImpl<ty
   };
 }
 
-function questionServices({ questions, dispatcher }: ManagerParts): Partial<ServiceImpl<typeof Questions>> {
+function queryServices({ queries, dispatcher }: LeaderDependencies): Partial<ServiceImpl<typeof Questions>> {
   return {
     listen: (_request, context) => {
       const { nodeId } = callerOf(context);
-      return questions.listen(nodeId, anySignal(context.signal, dispatcher.sessionEnd(nodeId)));
+      return queries.listen(nodeId, anySignal(context.signal, dispatcher.sessionEnd(nodeId)));
     },
     answer: (request, context) => {
-      questions.answer(callerOf(context).nodeId, request);
+      queries.resolve(callerOf(context).nodeId, request);
       return {};
     },
   };
 }
 
-function underlayServices({ underlay }: ManagerParts): Partial<ServiceImpl<typeof Underlay>> {
+function underlayServices({ underlay }: LeaderDependencies): Partial<ServiceImpl<typeof Underlay>> {
   return {
     enter: (offer, context) => {
       return underlay.enter(

@@ -3,9 +3,9 @@ import { Secret } from "../../base/secret.ts";
 import { type Sources, sanNames, signNodeCertificate, verifyCertificateRequest } from "../../swarm/ca/authority.ts";
 import { type Issuer, issuerOfRoot } from "../../swarm/ca/chain.ts";
 import type { ExternalCas } from "../../swarm/ca/external-cas.ts";
-import { isSamePem } from "../../swarm/ca/given-root.ts";
+import { isSamePem } from "../../swarm/ca/external-root.ts";
 import { type Identity, unitOf } from "../../swarm/ca/model.ts";
-import { verifySignedNode } from "../../swarm/ca/signed-elsewhere.ts";
+import { verifySignedNode } from "../../swarm/ca/verify-external.ts";
 import type { Cluster } from "../../wire/gen/swarm_objects_pb.ts";
 import { type ExternalCA, ExternalCA_CAProtocol, type RootCA } from "../../wire/gen/swarm_types_pb.ts";
 

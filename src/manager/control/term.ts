@@ -22,10 +22,10 @@ import { Attachments } from "./attachments.ts";
 import { Certificates, type CertificatesOptions } from "./certificates.ts";
 import { KeyRotation } from "./key-rotation.ts";
 import { NodeLogBroker } from "./log-broker.ts";
-import { NodeQuestions } from "./node-questions.ts";
+import { NodeQueries } from "./node-queries.ts";
 import { planRootCa } from "./root-ca.ts";
 import { RootRotation } from "./root-rotation.ts";
-import type { ManagerParts } from "./services.ts";
+import type { LeaderDependencies } from "./services.ts";
 import { UnderlayRegistry } from "./underlay.ts";
 
 interface TermOptions {
@@ -41,20 +41,20 @@ interface TermOptions {
 }
 
 /** The work of a manager while it leads: it answers nodes, decides and writes. A new leader begins as after a restart. */
-export class Term implements ManagerParts, Disposable {
+export class Term implements LeaderDependencies, Disposable {
   readonly pointers = new AddressPointers();
   readonly certificates: Certificates;
   readonly attachments: Attachments;
   readonly dispatcher: Dispatcher;
   readonly logs: NodeLogBroker;
-  readonly questions: NodeQuestions;
+  readonly queries: NodeQueries;
   readonly underlay: UnderlayRegistry;
   readonly orchestrator: Orchestrator;
   readonly networkKeys: KeyRotation;
   readonly #options: TermOptions;
   readonly #externalCas: ExternalCas;
   readonly #closed = new AbortController();
-  readonly #parts = new DisposableStack();
+  readonly #resources = new DisposableStack();
 
   constructor(options: TermOptions) {
     this.#options = options;
@@ -63,11 +63,11 @@ export class Term implements ManagerParts, Disposable {
     this.#externalCas = new ExternalCas({ clock, credentials });
     this.certificates = new Certificates({ ...options, externalCas: this.#externalCas });
     this.attachments = new Attachments({ ...options, pointers: this.pointers, reallocate });
-    this.logs = this.#parts.use(new NodeLogBroker(options));
-    this.questions = this.#parts.use(new NodeQuestions(options));
-    this.underlay = this.#parts.use(new UnderlayRegistry(options));
+    this.logs = this.#resources.use(new NodeLogBroker(options));
+    this.queries = this.#resources.use(new NodeQueries(options));
+    this.underlay = this.#resources.use(new UnderlayRegistry(options));
     const { underlay } = this;
-    this.dispatcher = this.#parts.use(
+    this.dispatcher = this.#resources.use(
       new Dispatcher({
         ...options,
         reallocate,
@@ -78,8 +78,8 @@ export class Term implements ManagerParts, Disposable {
         onReturn: keepReturnedTasks,
       }),
     );
-    this.orchestrator = this.#parts.use(new Orchestrator(options));
-    this.networkKeys = this.#parts.use(new KeyRotation({ ...options, told: this.dispatcher.keys }));
+    this.orchestrator = this.#resources.use(new Orchestrator(options));
+    this.networkKeys = this.#resources.use(new KeyRotation({ ...options, keyDelivery: this.dispatcher.keys }));
   }
 
   async start(): Promise<void> {
@@ -89,9 +89,9 @@ export class Term implements ManagerParts, Disposable {
     this.underlay.start();
     this.orchestrator.start();
     const pointers = { addresses: this.pointers, ports: new PortPointers() };
-    this.#parts.use(new Allocator({ ...options, pointers })).start();
-    this.#parts.use(new Scheduler({ ...options, reallocate: (draft) => this.reallocate(draft) })).start();
-    this.#parts.use(new RootRotation(options)).start();
+    this.#resources.use(new Allocator({ ...options, pointers })).start();
+    this.#resources.use(new Scheduler({ ...options, reallocate: (draft) => this.reallocate(draft) })).start();
+    this.#resources.use(new RootRotation(options)).start();
     this.networkKeys.start();
   }
 
@@ -110,6 +110,6 @@ export class Term implements ManagerParts, Disposable {
 
   [Symbol.dispose](): void {
     this.#closed.abort(new Error("closed"));
-    this.#parts.dispose();
+    this.#resources.dispose();
   }
 }

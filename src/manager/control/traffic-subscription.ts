@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { AsyncQueue } from "../../base/async.ts";
-import type { NodeTraffic, Talk, TrafficRow } from "../../swarm/swarm.ts";
+import type { NodeTraffic, TrafficFlow, TrafficRow } from "../../swarm/swarm.ts";
 import {
   type LogMessage,
   LogSelectorSchema,
@@ -19,12 +19,12 @@ const maximumHeld = 1000;
 /** The most rows of one host. No host has so many services and networks. */
 const maximumRows = 20_000;
 /** The most connections of one owner on one network. Agents send fewer. */
-const maximumTalks = 1000;
+const maxFlows = 1000;
 
 /** One reader of all nodes' traffic. It costs a node something only while it is open. */
 export class TrafficSubscription {
   readonly id: string;
-  readonly #asked = new Set<string>();
+  readonly #requested = new Set<string>();
   readonly #held = new AsyncQueue<NodeTraffic>();
   #isClosed = false;
 
@@ -32,12 +32,12 @@ export class TrafficSubscription {
     this.id = id;
   }
 
-  get asked(): ReadonlySet<string> {
-    return this.#asked;
+  get requested(): ReadonlySet<string> {
+    return this.#requested;
   }
 
   request(nodeId: string): SubscriptionMessage {
-    this.#asked.add(nodeId);
+    this.#requested.add(nodeId);
     return create(SubscriptionMessageSchema, {
       id: this.id,
       selector: create(LogSelectorSchema, { serviceIds: [trafficId] }),
@@ -76,28 +76,37 @@ export class TrafficSubscription {
 
 // Rows are short lists, because each node sends them every two seconds. Later releases may send longer ones.
 const amount = z.number().min(0);
-const talkRow = z.tuple([z.string(), portField, z.boolean(), amount, amount, amount, amount, amount], z.unknown());
-const talkRows = z.array(z.unknown()).catch([]);
-const trafficRow = z.tuple([z.string(), z.string(), amount, amount, talkRows.optional()], z.unknown());
+const flowRow = z.tuple([z.string(), portField, z.boolean(), amount, amount, amount, amount, amount], z.unknown());
+const flowRows = z.array(z.unknown()).catch([]);
+const trafficRow = z.tuple([z.string(), z.string(), amount, amount, flowRows.optional()], z.unknown());
 const trafficMessage = z.array(trafficRow).max(maximumRows);
 
 export function encodeTraffic(rows: readonly TrafficRow[]): Uint8Array {
   const encoded = rows.map(({ owner, network, received, sent, talks = [] }) => [
     ...[owner, network, received, sent],
-    ...(talks.length === 0 ? [] : [talks.map(encodeTalk)]),
+    ...(talks.length === 0 ? [] : [talks.map(encodeFlow)]),
   ]);
   return new TextEncoder().encode(JSON.stringify(encoded));
 }
 
-function encodeTalk({ peer, port, isServed, open, ended, silent, received, sent }: Talk): z.input<typeof talkRow> {
+function encodeFlow({
+  peer,
+  port,
+  isServed,
+  open,
+  ended,
+  silent,
+  received,
+  sent,
+}: TrafficFlow): z.input<typeof flowRow> {
   return [peer, port, isServed, open, ended, silent, received, sent];
 }
 
 /** Undefined if our agents do not send such a value. */
-function decodeTalk(row: unknown): Talk | undefined {
-  const told = talkRow.safeParse(row);
-  if (!told.success) return undefined;
-  const [peer, port, isServed, open, ended, silent, received, sent] = told.data;
+function decodeFlow(row: unknown): TrafficFlow | undefined {
+  const parsed = flowRow.safeParse(row);
+  if (!parsed.success) return undefined;
+  const [peer, port, isServed, open, ended, silent, received, sent] = parsed.data;
   return { peer, port, isServed, open, ended, silent, received, sent };
 }
 
@@ -109,8 +118,8 @@ export function decodeTraffic(data: Uint8Array): readonly TrafficRow[] | undefin
   } catch {
     return undefined;
   }
-  return trafficMessage.safeParse(found).data?.map(([owner, network, received, sent, told = []]) => {
-    const talks = told.slice(0, maximumTalks).flatMap((talk) => decodeTalk(talk) ?? []);
+  return trafficMessage.safeParse(found).data?.map(([owner, network, received, sent, parsed = []]) => {
+    const talks = parsed.slice(0, maxFlows).flatMap((flow) => decodeFlow(flow) ?? []);
     return { owner, network, received, sent, ...(talks.length > 0 && { talks }) };
   });
 }

@@ -7,7 +7,7 @@ import { type Cidr, formatCidr, parseCidr } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { defaultDataPathPort } from "../../swarm/defaults.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
-import { Rounds } from "../../swarm/state/rounds.ts";
+import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import type { UnderlayRequest } from "../../swarm/swarm.ts";
 import { tunnelAddress } from "../../underlay/mod.ts";
 import type { WeightedPeer } from "../../wire/gen/swarm_types_pb.ts";
@@ -18,13 +18,13 @@ import {
   UnderlayPlaceSchema,
 } from "../../wire/gen/underlay_pb.ts";
 import {
-  earlierTries,
+  abandonedJoins,
   hiddenNodes,
   membersOf,
   namesOf,
-  placeFor,
   plainNodes,
   planRelays,
+  underlayAddressFor,
 } from "../allocator/underlay.ts";
 import { deleteNode } from "./certificates.ts";
 import { settingsFor } from "./validation/underlay-settings.ts";
@@ -40,20 +40,20 @@ interface UnderlayOptions {
 export class UnderlayRegistry implements Disposable {
   readonly changed = new Hub<void>();
   readonly #options: UnderlayOptions;
-  readonly #parts = new DisposableStack();
-  readonly #relays: Rounds;
+  readonly #resources = new DisposableStack();
+  readonly #relays: ReconcileLoop;
   #directory = create(UnderlayDirectorySchema);
 
   constructor(options: UnderlayOptions) {
     this.#options = options;
-    this.#relays = this.#parts.use(new Rounds(() => this.#chooseRelays(), { ...options, name: "relays" }));
+    this.#relays = this.#resources.use(new ReconcileLoop(() => this.#chooseRelays(), { ...options, name: "relays" }));
   }
 
   start(): void {
     const listening = this.#options.objects.changes.listen((changes) => {
       if (changes.some(({ kind }) => kind === "node" || kind === "cluster")) this.#refresh();
     });
-    this.#parts.use(listening);
+    this.#resources.use(listening);
     this.#refresh();
   }
 
@@ -64,9 +64,9 @@ export class UnderlayRegistry implements Disposable {
   /** The tunnel address of a node that has no other. Its connections may come from its router's address. */
   hiddenAddress(nodeId: string): string | undefined {
     const { settings } = this.#directory;
-    const place = this.#options.objects.get("node", nodeId)?.weftUnderlay;
-    if (settings === undefined || place?.addresses.length !== 0) return undefined;
-    return tunnelAddress(parseCidr(settings.subnet), place.number);
+    const assignment = this.#options.objects.get("node", nodeId)?.weftUnderlay;
+    if (settings === undefined || assignment?.addresses.length !== 0) return undefined;
+    return tunnelAddress(parseCidr(settings.subnet), assignment.number);
   }
 
   /** Switches the tunnels on, or changes their settings. @throws {EngineError} and changes nothing. */
@@ -91,7 +91,7 @@ export class UnderlayRegistry implements Disposable {
       }
       const { weftUnderlay: settings, ...cluster } = clusterOf(draft);
       if (settings !== undefined) draft.put("cluster", cluster);
-      for (const { weftUnderlay: place, ...node } of nodes) if (place !== undefined) draft.put("node", node);
+      for (const { weftUnderlay: assignment, ...node } of nodes) if (assignment !== undefined) draft.put("node", node);
     });
   }
 
@@ -112,11 +112,11 @@ export class UnderlayRegistry implements Disposable {
       try {
         if (offer.fault !== "") throw new ConnectError(offer.fault, Code.FailedPrecondition);
         const others = () => draft.list("node").filter(({ id }) => id !== node.id);
-        const stale = offer.isJoining ? earlierTries(others(), offer, caller.address) : [];
+        const stale = offer.isJoining ? abandonedJoins(others(), offer, caller.address) : [];
         for (const { weftUnderlay: _, ...earlier } of stale) draft.put("node", earlier);
-        const place = placeFor(offer, { node, others: others(), settings, seenFrom: caller.address });
-        const isSame = node.weftUnderlay !== undefined && equals(UnderlayPlaceSchema, node.weftUnderlay, place);
-        if (!isSame) draft.put("node", { ...node, weftUnderlay: place });
+        const assignment = underlayAddressFor(offer, { node, others: others(), settings, seenFrom: caller.address });
+        const isSame = node.weftUnderlay !== undefined && equals(UnderlayPlaceSchema, node.weftUnderlay, assignment);
+        if (!isSame) draft.put("node", { ...node, weftUnderlay: assignment });
         for (const changed of planRelays(draft.list("node"))) draft.put("node", changed);
         return undefined;
       } catch (error) {
@@ -130,7 +130,7 @@ export class UnderlayRegistry implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#parts.dispose();
+    this.#resources.dispose();
   }
 
   #refresh(): void {
@@ -149,7 +149,7 @@ export class UnderlayRegistry implements Disposable {
         members: membersOf(nodes, addresses),
       },
     );
-    if (planRelays(nodes).length > 0) this.#relays.ring();
+    if (planRelays(nodes).length > 0) this.#relays.trigger();
     if (equals(UnderlayDirectorySchema, next, this.#directory)) return;
     this.#directory = next;
     this.changed.emit();

@@ -5,11 +5,11 @@ import { create } from "@bufbuild/protobuf";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { ObjectStore } from "../../swarm/state/objects.ts";
 import { ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
-import { HandClock } from "../orchestrator/testing.ts";
+import { ManualTestClock } from "../orchestrator/testing.ts";
 import { AssignmentStreams } from "./assignment-streams.ts";
 
 test("in a large swarm, the settings of services that are created in a row share a message", async ({ signal }) => {
-  const clock = new HandClock();
+  const clock = new ManualTestClock();
   const objects = await ObjectStore.load({ store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)), clock });
   const streams = new AssignmentStreams(objects, clock);
   objects.changes.listen((changes) => {

@@ -68,16 +68,16 @@ export class AssignmentStreams {
     const stream: OpenStream = { shared, dirty: new Set(), touched: new Set(), wakeup: new Wakeup() };
     this.#add(nodeId, stream);
     try {
-      const told = new WorkerAssignments(nodeId);
+      const sent = new WorkerAssignments(nodeId);
       let sequence = 0;
       const all = this.#objects.tasksOf("node", nodeId).map(({ id }) => id);
       const first = takesShared ? allSharedAssignments(this.#objects) : [];
-      yield message(sequence++, [...first, ...told.changes(this.#objects, all)]);
+      yield message(sequence++, [...first, ...sent.changes(this.#objects, all)]);
       for (;;) {
         await stream.wakeup.wait(until);
         if (!isOurs) await this.#clock.sleep(foreignBatchMs, until);
         // A service's settings come before its tasks.
-        const changes = [...(shared?.values() ?? []), ...told.changes(this.#objects, stream.dirty, stream.touched)];
+        const changes = [...(shared?.values() ?? []), ...sent.changes(this.#objects, stream.dirty, stream.touched)];
         shared?.clear();
         stream.dirty.clear();
         stream.touched.clear();

@@ -203,7 +203,7 @@ describe("AssignmentStreams", () => {
       tasksOf: objects.tasksOf.bind(objects),
       holdersOf: objects.holdersOf.bind(objects),
       isHeld: objects.isHeld.bind(objects),
-      isResting: objects.isResting.bind(objects),
+      isQuarantined: objects.isQuarantined.bind(objects),
     };
     const streams = new AssignmentStreams(counting, systemClock);
     objects.changes.listen((changes) => {

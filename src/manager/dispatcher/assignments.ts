@@ -1,5 +1,11 @@
 import { create, equals } from "@bufbuild/protobuf";
-import { isProxyTask, type RouteChange, type SwarmObjects, ToldRoutes, type Touched } from "../../http-routing/mod.ts";
+import {
+  isProxyTask,
+  type RouteChange,
+  RoutePublisher,
+  type SwarmObjects,
+  type Touched,
+} from "../../http-routing/mod.ts";
 import { driverOf } from "../../swarm/state/network-facts.ts";
 import type { ClaimsView, View } from "../../swarm/state/objects.ts";
 import { isLive, stateOf } from "../../swarm/state/tasks.ts";
@@ -33,7 +39,7 @@ export class WorkerAssignments {
   readonly #tasks = new Map<string, Task>();
   /** The tasks on this node that need each secret or config. */
   readonly #users = new Map<DependencyKey, Set<string>>();
-  readonly #routes = new ToldRoutes();
+  readonly #routes = new RoutePublisher();
   /** The HTTP proxies on this node, which need the routes of all services. */
   readonly #proxies = new Map<string, Task>();
 
@@ -62,7 +68,8 @@ export class WorkerAssignments {
         continue;
       }
       this.#tasks.set(id, task);
-      if (before === undefined || isNews(before, task)) tasks.push(taskChange(UPDATE, withRegistryAuth(view, task)));
+      if (before === undefined || hasChanged(before, task))
+        tasks.push(taskChange(UPDATE, withRegistryAuth(view, task)));
     }
     const added: AssignmentChange[] = [];
     const removed: AssignmentChange[] = [];
@@ -186,7 +193,7 @@ function split(key: DependencyKey): readonly ["secret" | "config", string] {
 }
 
 /** Whether the task must be sent again: anything except the status changed, or it is ASSIGNED. */
-function isNews(before: Task, task: Task): boolean {
+function hasChanged(before: Task, task: Task): boolean {
   if (before === task) return false;
   if (stateOf(task) === TaskState.ASSIGNED) return true;
   return !equals(TaskSchema, withoutStatus(before), withoutStatus(task));

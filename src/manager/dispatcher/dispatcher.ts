@@ -29,7 +29,7 @@ import { AssignmentStreams, type StreamReceiver } from "./assignment-streams.ts"
 import { acceptedDescription } from "./description.ts";
 import { FailureDetector, type FailureDetectorOptions } from "./failure-detector.ts";
 import { type Period, periodOf, unknownWatch } from "./heartbeat-periods.ts";
-import { KeySteps } from "./key-steps.ts";
+import { KeyDelivery } from "./key-delivery.ts";
 import type { LockedManagersOptions } from "./locked-managers.ts";
 import { LostNodes } from "./lost-nodes.ts";
 import { TaskStatuses } from "./task-statuses.ts";
@@ -90,7 +90,7 @@ interface DispatcherOptions extends LockedManagersOptions {
 /** Sessions, heartbeats, assignments and task statuses of all nodes (reference: swarm-control-plane 7). */
 export class Dispatcher implements Disposable {
   /** Which nodes have received which network keys. */
-  readonly keys = new KeySteps();
+  readonly keys = new KeyDelivery();
   readonly #options: DispatcherOptions;
   readonly #sessions = new Map<string, NodeSession>();
   readonly #registrations = new Map<string, { readonly count: number; readonly atMs: number }>();
@@ -156,7 +156,7 @@ export class Dispatcher implements Disposable {
           if (last === undefined || !equals(SessionMessageSchema, last, message)) yield message;
           last = message;
           // Kept for the next message, because this one is already written.
-          this.keys.told(nodeId, keys);
+          this.keys.markSent(nodeId, keys);
         }
         await wakeup.wait(until);
       }
@@ -169,7 +169,7 @@ export class Dispatcher implements Disposable {
   heartbeat(nodeId: string, sessionId: string): HeartbeatResponse {
     const session = this.#find(nodeId, sessionId);
     const { ms, watch } = this.#periodOf(session.caller);
-    this.#detector.heard(nodeId, watch);
+    this.#detector.heartbeat(nodeId, watch);
     return create(HeartbeatResponseSchema, { period: durationFromMs(Math.round(ms)) });
   }
 
@@ -273,13 +273,13 @@ export class Dispatcher implements Disposable {
     this.#detector.watch(nodeId, address, this.#periodOf(caller).watch);
     this.#refreshUnreachable();
     const status = create(NodeStatusSchema, { state: NodeStatus_State.READY, addr: address });
-    const told = request.description === undefined ? {} : { description: acceptedDescription(request.description) };
+    const reported = request.description === undefined ? {} : { description: acceptedDescription(request.description) };
     // A session that only goes on in a new stream must not wait for the disk.
-    if (isKnown && isSameReport(stored, { ...stored, status, ...told })) return session;
+    if (isKnown && isSameReport(stored, { ...stored, status, ...reported })) return session;
     await objects.write((draft) => {
       const node = draft.get("node", nodeId);
       if (node === undefined) throw notRegistered();
-      draft.put("node", { ...node, status, ...told });
+      draft.put("node", { ...node, status, ...reported });
       if (node.status?.state === NodeStatus_State.DOWN) this.#options.onReturn?.(draft, nodeId);
       // The reallocation gives a node its ingress address with its first session.
       this.#options.reallocate(draft);
@@ -356,8 +356,8 @@ export class Dispatcher implements Disposable {
   }
 
   #addressOf(nodeId: string): string {
-    const told = this.#advertised.get(nodeId) ?? this.#sessions.get(nodeId)?.caller.address;
-    return told ?? this.#options.objects.get("node", nodeId)?.status?.addr ?? "";
+    const reported = this.#advertised.get(nodeId) ?? this.#sessions.get(nodeId)?.caller.address;
+    return reported ?? this.#options.objects.get("node", nodeId)?.status?.addr ?? "";
   }
 
   #ringAll(): void {

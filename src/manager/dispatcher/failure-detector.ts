@@ -44,8 +44,8 @@ export class FailureDetector implements Disposable {
     if (this.#intervalMs === 0 || (this.#liveness.isHasty && this.#intervalMs > hastyTickMs)) this.#tickLater();
   }
 
-  heard(nodeId: string, watch: Watch): void {
-    this.#act(nodeId, () => this.#liveness.heard(nodeId, watch));
+  heartbeat(nodeId: string, watch: Watch): void {
+    this.#act(nodeId, () => this.#liveness.heartbeat(nodeId, watch));
   }
 
   closed(nodeId: string): void {

@@ -23,14 +23,14 @@ function setUp(watches: Readonly<Record<string, Watch>>) {
   const run = (
     ms: number,
     options: {
-      readonly heard?: readonly string[];
+      readonly heartbeat?: readonly string[];
       readonly answering?: readonly string[];
       readonly refusing?: readonly string[];
     } = {},
   ) => {
     for (const end = now + ms; now < end; ) {
       now += tickMs;
-      if (now % 500 === 0) for (const id of options.heard ?? []) liveness.heard(id, watches[id] as Watch);
+      if (now % 500 === 0) for (const id of options.heartbeat ?? []) liveness.heartbeat(id, watches[id] as Watch);
       for (const id of options.answering ?? []) liveness.probed(id, "listening");
       for (const id of options.refusing ?? []) liveness.probed(id, "refused");
       look(Object.keys(watches));
@@ -47,60 +47,60 @@ function setUp(watches: Readonly<Record<string, Watch>>) {
 describe("Liveness", () => {
   it("takes a silent host out of traffic after 1.5 s and for lost after Docker's time", () => {
     const { run, events } = setUp({ a: host, b: host, c: host });
-    run(20_000, { heard: ["b", "c"] });
+    run(20_000, { heartbeat: ["b", "c"] });
     assert.deepEqual(events, ["1500 unreachable: a", "15000 lost a", "15000 unreachable: "]);
   });
 
   it("gives a host whose process ended Docker's own time, and never calls it unreachable", () => {
     const { liveness, run, events } = setUp({ a: host, b: host });
-    run(500, { heard: ["b"] });
+    run(500, { heartbeat: ["b"] });
     liveness.closed("a");
-    run(20_000, { heard: ["b"], refusing: ["a"] });
+    run(20_000, { heartbeat: ["b"], refusing: ["a"] });
     assert.deepEqual(events, ["15000 lost a", "15000 unreachable: "]);
   });
 
   it("does not take the end of a connection after a silence for a sign of life", () => {
     const { liveness, run, events } = setUp({ a: host, b: host });
-    run(2000, { heard: ["b"] });
+    run(2000, { heartbeat: ["b"] });
     liveness.closed("a");
-    run(14_000, { heard: ["b"] });
+    run(14_000, { heartbeat: ["b"] });
     assert.deepEqual(events, ["1500 unreachable: a", "15000 lost a", "15000 unreachable: "]);
   });
 
   it("waits for a process that is stuck while its kernel answers", () => {
     const { run, events } = setUp({ a: host, b: host });
-    run(59_000, { heard: ["b"], answering: ["a"] });
+    run(59_000, { heartbeat: ["b"], answering: ["a"] });
     assert.deepEqual(events, []);
-    run(2000, { heard: ["b"], answering: ["a"] });
+    run(2000, { heartbeat: ["b"], answering: ["a"] });
     assert.deepEqual(events, ["60000 lost a", "60000 unreachable: "]);
   });
 
   it("waits as long for a slow process that has closed its session", () => {
     const { liveness, run, events } = setUp({ a: host, b: host });
     liveness.closed("a");
-    run(61_000, { heard: ["b"], answering: ["a"] });
+    run(61_000, { heartbeat: ["b"], answering: ["a"] });
     assert.deepEqual(events, ["60000 lost a", "60000 unreachable: "]);
   });
 
   it("gives a slow host Docker's time from the moment when it is gone", () => {
     const { run, events } = setUp({ a: host, b: host });
-    run(20_000, { heard: ["b"], answering: ["a"] });
-    run(20_000, { heard: ["b"] });
+    run(20_000, { heartbeat: ["b"], answering: ["a"] });
+    run(20_000, { heartbeat: ["b"] });
     assert.deepEqual(events, ["21400 unreachable: a", "34900 lost a", "34900 unreachable: "]);
   });
 
   it("bears a host that is silent for as long as a switch needs to restart", () => {
     const { run, events } = setUp({ a: host, b: host });
-    run(14_000, { heard: ["b"] });
-    run(20_000, { heard: ["a", "b"] });
+    run(14_000, { heartbeat: ["b"] });
+    run(20_000, { heartbeat: ["a", "b"] });
     assert.deepEqual(events, ["1500 unreachable: a"]);
   });
 
   it("has a node back at its first heartbeat, and bears a node that comes and goes", () => {
     const { run, events } = setUp({ a: host, b: host });
     for (let i = 0; i < 3; i++) {
-      run(2400, { heard: ["b"] });
-      run(100, { heard: ["a", "b"] });
+      run(2400, { heartbeat: ["b"] });
+      run(100, { heartbeat: ["a", "b"] });
     }
     assert.deepEqual(
       events.filter((event) => event.includes("lost")),
@@ -112,9 +112,9 @@ describe("Liveness", () => {
   it("bears an agent that is stuck for a second between two heartbeats", () => {
     const { run, events } = setUp({ a: host, b: host });
     for (let i = 0; i < 5; i++) {
-      run(500, { heard: ["a", "b"] });
-      run(1400, { heard: ["b"], answering: ["a"] });
-      run(100, { heard: ["a", "b"] });
+      run(500, { heartbeat: ["a", "b"] });
+      run(1400, { heartbeat: ["b"], answering: ["a"] });
+      run(100, { heartbeat: ["a", "b"] });
     }
     assert.deepEqual(events, []);
   });
@@ -124,24 +124,24 @@ describe("Liveness", () => {
     for (let i = 0; i < 10; i++) {
       run(400);
       block(5000);
-      run(600, { heard: ["a", "b", "c"] });
+      run(600, { heartbeat: ["a", "b", "c"] });
     }
     block(3_600_000);
-    run(500, { heard: ["a", "b", "c"] });
+    run(500, { heartbeat: ["a", "b", "c"] });
     assert.deepEqual(events, []);
   });
 
   it("does not call most of its nodes dead at once: then it is rather cut off itself", () => {
     const { run, events } = setUp({ a: host, b: host, c: host, d: host });
-    run(14_000, { heard: ["d"] });
+    run(14_000, { heartbeat: ["d"] });
     assert.deepEqual(events, []);
-    run(2000, { heard: ["d"] });
+    run(2000, { heartbeat: ["d"] });
     assert.deepEqual(events, ["15000 lost a", "15000 lost b", "15000 lost c", "15000 unreachable: "]);
   });
 
   it("notices half of them, and the only one", () => {
     const half = setUp({ a: host, b: host, c: host, d: host });
-    half.run(4000, { heard: ["c", "d"] });
+    half.run(4000, { heartbeat: ["c", "d"] });
     assert.deepEqual(half.events.slice(0, 1), ["1500 unreachable: a b"]);
     const one = setUp({ a: host });
     one.run(16_000);
@@ -158,12 +158,12 @@ describe("Liveness", () => {
     ] as const)
       liveness.watch(id, `ip-${id}`, watch);
     liveness.closed("d");
-    const asked = [];
+    const requested = [];
     for (let now = 100; now <= 1000; now += 100) {
-      if (now === 500) liveness.heard("b", host);
-      asked.push(...liveness.tick(now, tickMs).probe.map(({ address }) => `${now} ${address}`));
+      if (now === 500) liveness.heartbeat("b", host);
+      requested.push(...liveness.tick(now, tickMs).probe.map(({ address }) => `${now} ${address}`));
     }
-    assert.deepEqual(asked, ["900 ip-a", "900 ip-d", "1000 ip-a", "1000 ip-d"]);
+    assert.deepEqual(requested, ["900 ip-a", "900 ip-d", "1000 ip-a", "1000 ip-d"]);
     liveness.probed("a", "listening");
     liveness.probed("d", "refused");
     assert.deepEqual(liveness.tick(1100, tickMs).probe, [], "a host that has answered is left alone for a while");

@@ -31,7 +31,7 @@ interface Watched {
   readonly watch: Watch;
   readonly address: string;
   /** The listening time when the last heartbeat came. */
-  heardMs: number;
+  lastHeartbeatMs: number;
   /** The listening time at the last sign that the daemon's process exists. */
   existedMs: number;
   /** The listening time at the last sign that the node's host runs. */
@@ -53,7 +53,7 @@ interface Verdicts {
 }
 
 /** If a tick is later than this many intervals, only part of the time counts. */
-const patience = 2;
+const graceFactor = 2;
 /** If at least this many nodes and more than half of all are silent, we are probably cut off ourselves. */
 const fewestForMass = 2;
 
@@ -69,11 +69,11 @@ export class Liveness {
   /** Called when a session begins or continues in a new stream. */
   watch(nodeId: string, address: string, watch: Watch): void {
     const at = this.#listenedMs;
-    const times = { heardMs: at, existedMs: at, seenMs: at };
+    const times = { lastHeartbeatMs: at, existedMs: at, seenMs: at };
     this.#nodes.set(nodeId, { watch, address, ...times, isClosed: false, isUnreachable: false });
   }
 
-  heard(nodeId: string, watch: Watch): void {
+  heartbeat(nodeId: string, watch: Watch): void {
     const node = this.#nodes.get(nodeId);
     if (node !== undefined) this.watch(nodeId, node.address, watch);
   }
@@ -115,7 +115,7 @@ export class Liveness {
   }
 
   tick(now: Instant, intervalMs: number): Verdicts {
-    this.#listenedMs += Math.min(now - this.#lastTick, patience * intervalMs);
+    this.#listenedMs += Math.min(now - this.#lastTick, graceFactor * intervalMs);
     this.#lastTick = now;
     const isMass = this.#isMass();
     const lost: string[] = [];
@@ -159,11 +159,11 @@ export class Liveness {
   }
 }
 
-function isLost({ watch, heardMs, existedMs, seenMs, returnsInMs = 0 }: Watched, nowMs: number): boolean {
+function isLost({ watch, lastHeartbeatMs, existedMs, seenMs, returnsInMs = 0 }: Watched, nowMs: number): boolean {
   const { graceMs, slowGraceMs } = watch.kind === "host" ? watch.policy : { ...watch, slowGraceMs: watch.graceMs };
   return (
     nowMs - seenMs >= graceMs ||
     nowMs - existedMs >= Math.max(graceMs, returnsInMs) ||
-    nowMs - heardMs >= Math.max(slowGraceMs, returnsInMs)
+    nowMs - lastHeartbeatMs >= Math.max(slowGraceMs, returnsInMs)
   );
 }

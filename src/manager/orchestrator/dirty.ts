@@ -12,10 +12,10 @@ export function isDirty(view: Pick<ServiceView, "service" | "node">, task: Task)
   const { service } = view;
   if (service.specVersion !== undefined && service.specVersion.index === task.specVersion?.index) return false;
   const keepsAddresses = keepsFixedAddresses(service.spec?.annotations, task.serviceAnnotations, task.slot);
-  return !keepsAddresses || !hasSameEndpoint(service, task) || !isAsAsked(view, task);
+  return !keepsAddresses || !hasSameEndpoint(service, task) || !matchesSpec(view, task);
 }
 
-function isAsAsked(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {
+function matchesSpec(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {
   const wanted = view.service.spec?.task ?? create(TaskSpecSchema);
   const found = task.spec ?? create(TaskSpecSchema);
   if (wanted === found) return true;

@@ -2,7 +2,7 @@ import { parseGoDuration } from "../../base/go-values.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 
-const longestMs = 24 * 3_600_000;
+const maxMs = 24 * 3_600_000;
 
 /**
  * How long a task of a start-first service waits for its successor before it leaves anyway, in milliseconds. Undefined
@@ -13,7 +13,7 @@ export function drainTimeoutMs(spec: Pick<ServiceSpec, "annotations"> | undefine
   const text = spec?.annotations?.labels[serviceLabels.drainTimeout];
   if (text === undefined) return undefined;
   const ms = parseGoDuration(text) ?? 0;
-  if (ms > 0 && ms <= longestMs) return ms;
+  if (ms > 0 && ms <= maxMs) return ms;
   throw new SyntaxError(
     `label ${serviceLabels.drainTimeout}: ${JSON.stringify(text)} is not a time up to 24h such as 30s or 1m30s`,
   );

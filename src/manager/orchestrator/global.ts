@@ -3,10 +3,10 @@ import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { type Constraint, constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
-import { planEnds } from "./ends.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
 import { planPlacements } from "./placements.ts";
 import { hasFailed, mayRestart, planStarts } from "./restarts.ts";
+import { planShutdowns } from "./shutdowns.ts";
 import { hasEnded, isDown, isOfThisRun, type Slot, slotsOf } from "./slots.ts";
 import { planUpdate } from "./update.ts";
 
@@ -34,10 +34,10 @@ export function planGlobal(view: ServiceView): Plan {
   return firstOf(
     () => ({
       steps: [...unfit.flatMap((slot) => leave(view, slot)), ...paused.flatMap(endOnly)],
-      lookAgainMs: undefined,
+      recheckMs: undefined,
     }),
-    () => planEnds(view, steady),
-    () => ({ steps: missing.map((node) => arrival(slots, node)), lookAgainMs: undefined }),
+    () => planShutdowns(view, steady),
+    () => ({ steps: missing.map((node) => arrival(slots, node)), recheckMs: undefined }),
     () => planPlacements(view, steady),
     () => planUpdate(view, steady),
     () => planStarts(view, [...steady, ...paused]),
@@ -64,9 +64,9 @@ export function planGlobalJob(view: ServiceView): Plan {
   }
   return firstOf(
     () => planEarlierIterations(view),
-    () => ({ steps: [...onNode.values()].flatMap((slot) => leave(view, slot)), lookAgainMs: undefined }),
-    () => planEnds(view, steady),
-    () => ({ steps: missing.map((node) => arrival(slots, node, TaskState.COMPLETE)), lookAgainMs: undefined }),
+    () => ({ steps: [...onNode.values()].flatMap((slot) => leave(view, slot)), recheckMs: undefined }),
+    () => planShutdowns(view, steady),
+    () => ({ steps: missing.map((node) => arrival(slots, node, TaskState.COMPLETE)), recheckMs: undefined }),
     () => planStarts(view, steady),
   );
 }
@@ -80,7 +80,7 @@ export function planEarlierIterations(view: ServiceView): Plan {
   const steps = view.tasks
     .filter((task) => !isOfThisRun(view, task) && !isHistory(task) && task.desiredState < TaskState.REMOVE)
     .map((task): Step => ({ kind: "desire", task, state: TaskState.REMOVE }));
-  return { steps, lookAgainMs: undefined };
+  return { steps, recheckMs: undefined };
 }
 
 function isFit(node: Node, constraints: readonly Constraint[]): boolean {

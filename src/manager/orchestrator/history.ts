@@ -14,7 +14,7 @@ export function planHistory(view: ServiceView): Plan {
   const steps: Step[] = [];
   for (const task of view.tasks) if (isRemovable(view, task)) steps.push({ kind: "delete", task });
   const limit = historyLimit(view.service, view.cluster);
-  if (limit === undefined) return { steps, lookAgainMs: undefined };
+  if (limit === undefined) return { steps, recheckMs: undefined };
   for (const slot of slotsOf(view)) {
     const surplus = slot.tasks.length - limit;
     if (surplus <= 0) continue;
@@ -27,7 +27,7 @@ export function planHistory(view: ServiceView): Plan {
       if (!marks.includes(task)) steps.push({ kind: "delete", task });
     }
   }
-  return { steps, lookAgainMs: undefined };
+  return { steps, recheckMs: undefined };
 }
 
 function isOver(view: ServiceView, task: Task): boolean {

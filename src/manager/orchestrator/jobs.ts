@@ -1,9 +1,9 @@
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { planEnds } from "./ends.ts";
 import { planEarlierIterations } from "./global.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
 import { planStarts } from "./restarts.ts";
+import { planShutdowns } from "./shutdowns.ts";
 import { isOfThisRun, type Slot, slotsOf } from "./slots.ts";
 
 /**
@@ -12,14 +12,14 @@ import { isOfThisRun, type Slot, slotsOf } from "./slots.ts";
  */
 export function planReplicatedJob(view: ServiceView): Plan {
   const { mode } = view.service.spec ?? {};
-  if (mode?.case !== "replicatedJob") return { steps: [], lookAgainMs: undefined };
+  if (mode?.case !== "replicatedJob") return { steps: [], recheckMs: undefined };
   const current = view.tasks.filter((task) => isOfThisRun(view, task));
   const slots = slotsOf(view, current);
   const total = Number(mode.value.totalCompletions);
   const limits = { total, maxConcurrent: Number(mode.value.maxConcurrent) || total };
   return firstOf(
     () => planEarlierIterations(view),
-    () => planEnds(view, slots),
+    () => planShutdowns(view, slots),
     () => planNext(slots, limits),
     () => planStarts(view, slots),
   );
@@ -36,5 +36,5 @@ function planNext(slots: readonly Slot[], limits: { readonly total: number; read
   for (let number = 1n; steps.length < count; number++) {
     if (!taken.has(number)) steps.push({ kind: "create", slot: number, nodeId: "", desiredState: TaskState.COMPLETE });
   }
-  return { steps, lookAgainMs: undefined };
+  return { steps, recheckMs: undefined };
 }

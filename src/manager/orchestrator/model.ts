@@ -53,20 +53,20 @@ export type Step =
 export interface Plan {
   readonly steps: readonly Step[];
   /** When to look again although nothing changed. */
-  readonly lookAgainMs: number | undefined;
+  readonly recheckMs: number | undefined;
 }
 
-export const nothing: Plan = { steps: [], lookAgainMs: undefined };
+export const nothing: Plan = { steps: [], recheckMs: undefined };
 
 /** The first plan with steps. If none has any, the earliest time to look again. */
 export function firstOf(...stages: readonly (() => Plan)[]): Plan {
-  let lookAgainMs: number | undefined;
+  let recheckMs: number | undefined;
   for (const stage of stages) {
     const plan = stage();
     if (plan.steps.length > 0) return plan;
-    lookAgainMs = earlier(lookAgainMs, plan.lookAgainMs);
+    recheckMs = earlier(recheckMs, plan.recheckMs);
   }
-  return { steps: [], lookAgainMs };
+  return { steps: [], recheckMs };
 }
 
 export function earlier(a: number | undefined, b: number | undefined): number | undefined {

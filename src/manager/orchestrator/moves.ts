@@ -1,11 +1,11 @@
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { replacement, startsFirst } from "./ends.ts";
 import { nothing, type Plan, type ServiceView } from "./model.ts";
+import { replacement, startsFirst } from "./shutdowns.ts";
 import { isDrained, isRunning, type Slot } from "./slots.ts";
 
 /**
  * Moves tasks of start-first services away from drained nodes: a task stays until another one runs in its slot
- * elsewhere, as many at a time as in an update. Tasks of other services were ended at once (ends.ts).
+ * elsewhere, as many at a time as in an update. Tasks of other services were ended at once (shutdowns.ts).
  */
 export function planMoves(view: ServiceView, slots: readonly Slot[]): Plan {
   if (!startsFirst(view)) return nothing;
@@ -14,5 +14,5 @@ export function planMoves(view: ServiceView, slots: readonly Slot[]): Plan {
   const parallelism = Number(view.service.spec?.update?.parallelism ?? 1n);
   const free = parallelism === 0 ? waiting.length : parallelism - (leaving.length - waiting.length);
   const chosen = waiting.slice(0, Math.max(0, free));
-  return { steps: chosen.map((slot) => replacement(slot, TaskState.RUNNING)), lookAgainMs: undefined };
+  return { steps: chosen.map((slot) => replacement(slot, TaskState.RUNNING)), recheckMs: undefined };
 }

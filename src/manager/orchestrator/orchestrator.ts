@@ -4,9 +4,9 @@ import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
+import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { registryOf } from "../../swarm/state/registries.ts";
-import { Rounds } from "../../swarm/state/rounds.ts";
-import { obstacleGone, stateOf } from "../../swarm/state/tasks.ts";
+import { stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { RebalanceReport } from "../../swarm/swarm.ts";
 import type { Cluster, Node, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -14,12 +14,12 @@ import { planNode } from "./enforcer.ts";
 import { planGlobal, planGlobalJob } from "./global.ts";
 import { isRemovable, planHistory } from "./history.ts";
 import { planReplicatedJob } from "./jobs.ts";
-import { planRoom } from "./make-room.ts";
 import { firstOf, nothing, type Plan, type ServiceView, type Step } from "./model.ts";
 import { newTask } from "./new-task.ts";
-import { type Everything, Rebalances, reportOf } from "./rebalances.ts";
-import { Recollection } from "./recollection.ts";
+import { type ClusterView, Rebalances, reportOf } from "./rebalances.ts";
 import { planReplicated } from "./replicated.ts";
+import { planResourceRelease } from "./resource-release.ts";
+import { RestartHistory } from "./restart-history.ts";
 import { isJob, isOpen, slotKey } from "./slots.ts";
 import { isFirstHere, reasonOf, stillAwaited } from "./start-order.ts";
 
@@ -44,9 +44,9 @@ export class Orchestrator implements Disposable {
   /** How many objects were read. */
   looked = 0;
   readonly #options: OrchestratorOptions;
-  readonly #memory: Recollection;
+  readonly #memory: RestartHistory;
   readonly #rebalances: Rebalances;
-  readonly #rounds: Rounds;
+  readonly #rounds: ReconcileLoop;
   readonly #dirty = new Set<string>();
   readonly #dirtyNodes = new Set<string>();
   readonly #timers = new Map<string, Disposable>();
@@ -63,15 +63,15 @@ export class Orchestrator implements Disposable {
       for (const id of ids) this.#dirty.add(id);
       this.#wake();
     });
-    this.#memory = new Recollection(options.clock, (taskId) => this.#rebalances.isLeaving(taskId));
-    this.#rounds = new Rounds(() => this.#round(), { ...options, name: "orchestrator" });
+    this.#memory = new RestartHistory(options.clock, (taskId) => this.#rebalances.isLeaving(taskId));
+    this.#rounds = new ReconcileLoop(() => this.#round(), { ...options, name: "orchestrator" });
   }
 
   /** Looks at every service once. */
   start(): void {
     const { objects } = this.#options;
     this.#listening = objects.changes.listen((changes) => {
-      for (const change of changes) this.#hear(change);
+      for (const change of changes) this.#onChange(change);
       this.#wake();
     });
     for (const service of objects.list("service")) this.#noteService(service.id, service);
@@ -110,7 +110,7 @@ export class Orchestrator implements Disposable {
     return report;
   }
 
-  #hear(change: ObjectChange): void {
+  #onChange(change: ObjectChange): void {
     switch (change.kind) {
       case "service":
         this.#noteService(change.id, change.after);
@@ -120,7 +120,7 @@ export class Orchestrator implements Disposable {
         }
         break;
       case "task":
-        this.#memory.hear(change.before, change.after);
+        this.#memory.observe(change.before, change.after);
         this.#noteTask(change.before, change.after);
         break;
       case "node":
@@ -178,7 +178,7 @@ export class Orchestrator implements Disposable {
       task.desiredState === TaskState.READY && serviceLabels.startAfter in (task.serviceAnnotations?.labels ?? {});
     if (!isSteps || mayWait || isRefused) this.#dirty.add(task.serviceId);
     if (!isSteps) this.#wakeWaiting(task.serviceAnnotations?.name);
-    if (after?.status?.message === obstacleGone && before?.status?.message !== obstacleGone) {
+    if (after?.status?.message === unblockedMessage && before?.status?.message !== unblockedMessage) {
       this.#memory.hope(after, task.serviceId);
       this.#dirty.add(task.serviceId);
     }
@@ -203,7 +203,7 @@ export class Orchestrator implements Disposable {
   }
 
   #wake(): void {
-    if (this.#dirty.size + this.#dirtyNodes.size > 0) this.#rounds.ring();
+    if (this.#dirty.size + this.#dirtyNodes.size > 0) this.#rounds.trigger();
   }
 
   async #round(): Promise<void> {
@@ -215,9 +215,9 @@ export class Orchestrator implements Disposable {
       await this.#options.objects.write((draft) => {
         for (const id of nodes) {
           if (draft.isFull) this.#dirtyNodes.add(id);
-          else this.#lookAtNode(draft, id);
+          else this.#reconcileNode(draft, id);
         }
-        for (const id of services) this.#lookApart(draft, id);
+        for (const id of services) this.#reconcileIsolated(draft, id);
       });
     } catch (error) {
       // Nothing was written, so everything must be looked at again.
@@ -231,45 +231,45 @@ export class Orchestrator implements Disposable {
     this.#wake();
   }
 
-  #lookAtNode(draft: Draft, id: string): void {
+  #reconcileNode(draft: Draft, id: string): void {
     const tasks = draft.tasksOf("node", id);
     this.looked += tasks.length + 1;
     for (const task of planNode(draft.get("node", id), tasks, this.#nowMs())) draft.put("task", task);
   }
 
   /** An error in one service must not affect others. It is looked at again later. */
-  #lookApart(draft: Draft, id: string): void {
+  #reconcileIsolated(draft: Draft, id: string): void {
     try {
-      this.#look(draft, id);
+      this.#reconcile(draft, id);
     } catch (error) {
       this.#options.log.error("cannot look after a service, trying again", { service: id, error });
-      this.#lookAt(id, this.#nowMs() + retryMs);
+      this.#scheduleAt(id, this.#nowMs() + retryMs);
     }
   }
 
-  #look(draft: Draft, id: string): void {
+  #reconcile(draft: Draft, id: string): void {
     if (this.#isClosed) return;
-    let lookAgainMs: number | undefined;
+    let recheckMs: number | undefined;
     for (let pass = 0; ; pass++) {
       if (draft.isFull) {
         this.#dirty.add(id);
         return;
       }
       const plan = this.#plan(draft, id);
-      lookAgainMs = plan.lookAgainMs;
+      recheckMs = plan.recheckMs;
       if (plan.steps.length === 0) break;
       if (pass === maxPasses) {
         this.#options.log.error("a service does not come to rest", { service: id });
-        lookAgainMs = this.#nowMs() + retryMs;
+        recheckMs = this.#nowMs() + retryMs;
         break;
       }
       for (const [at, step] of plan.steps.entries()) {
         // All steps for one slot belong into the same write.
-        if (draft.isFull && placeOf(step) !== placeOf(plan.steps[at - 1])) break;
+        if (draft.isFull && slotOf(step) !== slotOf(plan.steps[at - 1])) break;
         this.#apply(draft, id, step);
       }
     }
-    this.#lookAt(id, lookAgainMs);
+    this.#scheduleAt(id, recheckMs);
   }
 
   #plan(draft: Draft, id: string): Plan {
@@ -285,7 +285,7 @@ export class Orchestrator implements Disposable {
       this.looked += all.length;
       return all;
     };
-    const everything = (): Everything => {
+    const everything = (): ClusterView => {
       const all = { nodes: nodes(), tasks: draft.list("task") };
       this.looked += all.tasks.length;
       return all;
@@ -303,7 +303,7 @@ export class Orchestrator implements Disposable {
     };
     return firstOf(
       () => planOf(view),
-      () => (isJob(view) ? nothing : planRoom(view, draft, everything)),
+      () => (isJob(view) ? nothing : planResourceRelease(view, draft, everything)),
       () => planHistory(view),
       () => this.#rebalances.next(view, everything),
     );
@@ -356,7 +356,7 @@ export class Orchestrator implements Disposable {
     return isFirstHere(this.#memory, task, inSlot) && this.#waitsFor(draft, service) !== undefined;
   }
 
-  #lookAt(id: string, atMs: number | undefined): void {
+  #scheduleAt(id: string, atMs: number | undefined): void {
     this.#timers.get(id)?.[Symbol.dispose]();
     this.#timers.delete(id);
     if (atMs === undefined || this.#isClosed) return;
@@ -374,7 +374,7 @@ export class Orchestrator implements Disposable {
 }
 
 /** The slot or node that the step is about. */
-function placeOf(step: Step | undefined): string | undefined {
+function slotOf(step: Step | undefined): string | undefined {
   if (step === undefined || step.kind === "status" || step.kind === "rollback") return undefined;
   return slotKey(step.kind === "create" ? step : step.task);
 }
@@ -403,7 +403,7 @@ function planRemoval(
     if (task.desiredState !== TaskState.REMOVE) return [{ kind: "desire", task, state: TaskState.REMOVE }];
     return isRemovable({ node }, task) ? [{ kind: "delete", task }] : [];
   });
-  return { steps, lookAgainMs: undefined };
+  return { steps, recheckMs: undefined };
 }
 
 /** Whether anything relevant for placing or moving tasks changed. */

@@ -16,7 +16,7 @@ export function planPlacements(view: ServiceView, slots: readonly Slot[]): Plan 
       .filter((task) => !isDirty(view, task))
       .map((task): Step => ({ kind: "place", task, placement })),
   );
-  return { steps, lookAgainMs: undefined };
+  return { steps, recheckMs: undefined };
 }
 
 function isSame(a: Placement, b: Placement): boolean {

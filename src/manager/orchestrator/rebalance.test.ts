@@ -6,7 +6,7 @@ import { type Node, NodeSchema, ServiceSchema, type Task, TaskSchema } from "../
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { Filters } from "../scheduler/filters.ts";
-import { evenness, loadsOf, obstacle, planMovesToBalance } from "./rebalance.ts";
+import { evenness, loadsOf, planMovesToBalance, rebalanceBlocker } from "./rebalance.ts";
 
 interface Want {
   readonly zones?: readonly string[];
@@ -86,14 +86,14 @@ test("what the scheduler would not do today is not done: constraints, preference
 test("a service in an update, a job or one on each node is left alone", () => {
   const replicated = { mode: { case: "replicated", value: {} } } as const;
   const service = create(ServiceSchema, { spec: replicated });
-  assert.equal(obstacle(service), undefined);
+  assert.equal(rebalanceBlocker(service), undefined);
   const updating = create(ServiceSchema, {
     spec: replicated,
     updateStatus: { state: UpdateStatus_UpdateState.UPDATING },
   });
-  assert.equal(obstacle(updating), "it is being updated");
+  assert.equal(rebalanceBlocker(updating), "it is being updated");
   const global = create(ServiceSchema, { spec: { mode: { case: "global", value: {} } } });
-  assert.equal(obstacle(global), "it is not a replicated service");
+  assert.equal(rebalanceBlocker(global), "it is not a replicated service");
 });
 
 test("each move makes the spread more even and goes where the task may run; there is a last one", () => {

@@ -129,7 +129,7 @@ export function hostOf(node: Node): string {
 }
 
 /** Why no task of the service can be moved now; undefined if one can. */
-export function obstacle(service: Service): string | undefined {
+export function rebalanceBlocker(service: Service): string | undefined {
   if (service.pendingDelete) return "it is being removed";
   if (service.spec?.mode.case !== "replicated") return "it is not a replicated service";
   switch (service.updateStatus?.state) {

@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { EndpointSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { EndpointSpecSchema, NodeSpec_Availability, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, PortConfig_PublishMode, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { coolDownMs, patienceMs } from "./rebalances.ts";
+import { coolDownMs, progressTimeoutMs } from "./rebalances.ts";
 import { ServiceWorld } from "./testing.ts";
 import { type ServiceOptions, withImage } from "./testing-specs.ts";
 
@@ -86,7 +86,7 @@ test("one that never gets ready is taken back", async () => {
   const { world, id } = await lopsided();
   world.fate = (task: Task) => (task.nodeId === "n3" ? TaskState.STARTING : TaskState.RUNNING);
   world.orchestrator.rebalance([id], false);
-  await world.run(patienceMs - 1000);
+  await world.run(progressTimeoutMs - 1000);
   assert.equal(
     world.tasks(id).filter(({ nodeId, desiredState }) => nodeId === "n3" && desiredState === TaskState.RUNNING).length,
     1,

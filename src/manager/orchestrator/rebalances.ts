@@ -5,7 +5,6 @@ import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { RebalanceMove, RebalanceReport } from "../../swarm/swarm.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { replacement } from "./ends.ts";
 import { nothing, type Plan, type ServiceView, type Step } from "./model.ts";
 import {
   hostOf,
@@ -14,15 +13,16 @@ import {
   movable,
   movesStartFirst,
   nextMove,
-  obstacle,
   planMovesToBalance,
+  rebalanceBlocker,
 } from "./rebalance.ts";
+import { replacement } from "./shutdowns.ts";
 import { endOfDelayMs, hasEnded, isLost, isOpen, isRunning, type Slot, slotsOf } from "./slots.ts";
 
 /** Pause after a node came, because it may leave again or others may follow. */
 export const coolDownMs = 30_000;
 /** Balancing is given up if it makes no progress for this long. */
-export const patienceMs = 5 * 60_000;
+export const progressTimeoutMs = 5 * 60_000;
 
 interface Job {
   readonly isAutomatic: boolean;
@@ -34,7 +34,7 @@ interface Job {
 }
 
 /** Everything that balancing reads. */
-export interface Everything {
+export interface ClusterView {
   readonly nodes: readonly Node[];
   readonly tasks: readonly Task[];
 }
@@ -94,16 +94,16 @@ export class Rebalances implements Disposable {
   }
 
   /** The next step for the service, when nothing else has to be done. */
-  next(view: ServiceView, everything: () => Everything): Plan {
+  next(view: ServiceView, everything: () => ClusterView): Plan {
     const { id } = view.service;
     const job = this.#jobs.get(id);
     if (job === undefined) return nothing;
-    const why = obstacle(view.service);
-    if (why !== undefined) {
+    const reason = rebalanceBlocker(view.service);
+    if (reason !== undefined) {
       job.move = undefined;
       job.sinceMs = view.nowMs;
       // When the update ends, the service is looked at again.
-      if (!job.isAutomatic) this.#end(view, why);
+      if (!job.isAutomatic) this.#end(view, reason);
       return nothing;
     }
     const slots = slotsOf(view);
@@ -114,11 +114,11 @@ export class Rebalances implements Disposable {
       return nothing;
     }
     if (state === "under way" || !isSettled) {
-      const dueMs = job.sinceMs + patienceMs;
-      if (view.nowMs < dueMs) return { steps: [], lookAgainMs: dueMs };
+      const dueMs = job.sinceMs + progressTimeoutMs;
+      if (view.nowMs < dueMs) return { steps: [], recheckMs: dueMs };
       const steps = job.move === undefined ? [] : taken(slots, job.move);
       this.#end(view, "it took too long for all its tasks to run");
-      return { steps, lookAgainMs: undefined };
+      return { steps, recheckMs: undefined };
     }
     if (job.move !== undefined) {
       job.move = undefined;
@@ -127,7 +127,7 @@ export class Rebalances implements Disposable {
     }
     const delay = view.service.spec?.update?.delay;
     const nextMs = endOfDelayMs(view, job.movedMs, delay === undefined ? 0 : durationMs(delay));
-    if (view.nowMs < nextMs) return { steps: [], lookAgainMs: nextMs };
+    if (view.nowMs < nextMs) return { steps: [], recheckMs: nextMs };
     const { nodes, tasks } = everything();
     const move = nextMove(loadsOf(nodes, tasks), movable(view, slots));
     const slot = slots.find(({ number }) => number === move?.task.slot);
@@ -137,15 +137,15 @@ export class Rebalances implements Disposable {
     }
     job.move = move;
     job.sinceMs = view.nowMs;
-    return { steps: stepsOf(view.service, slot, move), lookAgainMs: undefined };
+    return { steps: stepsOf(view.service, slot, move), recheckMs: undefined };
   }
 
-  #end({ service }: ServiceView, why: string | undefined): void {
+  #end({ service }: ServiceView, reason: string | undefined): void {
     this.#jobs.delete(service.id);
     const { log } = this.#options;
     const name = service.spec?.annotations?.name;
-    if (why === undefined) log.info("a service is balanced", { service: name });
-    else log.warn("balancing a service ended", { service: name, why });
+    if (reason === undefined) log.info("a service is balanced", { service: name });
+    else log.warn("balancing a service ended", { service: name, why: reason });
   }
 
   #nowMs(): number {
@@ -154,7 +154,7 @@ export class Rebalances implements Disposable {
 }
 
 /** The moves that balancing would make now. Pure. */
-export function reportOf(services: readonly Service[], everything: Everything): RebalanceReport {
+export function reportOf(services: readonly Service[], everything: ClusterView): RebalanceReport {
   const loads = loadsOf(everything.nodes, everything.tasks);
   const nodes = new Map(everything.nodes.map((node) => [node.id, node]));
   const node = (id: string) => nodes.get(id);
@@ -162,17 +162,24 @@ export function reportOf(services: readonly Service[], everything: Everything): 
   const skipped: { readonly service: string; readonly why: string }[] = [];
   for (const service of services) {
     const name = service.spec?.annotations?.name ?? service.id;
-    const why = obstacle(service);
-    if (why !== undefined) {
-      skipped.push({ service: name, why });
+    const reason = rebalanceBlocker(service);
+    if (reason !== undefined) {
+      skipped.push({ service: name, why: reason });
       continue;
     }
     const own = everything.tasks.filter(({ serviceId }) => serviceId === service.id);
     const candidates = movable({ service, node }, slotsOf({ tasks: own }));
     const order = movesStartFirst(service) ? "start-first" : "stop-first";
-    for (const { task, from, to, why } of planMovesToBalance(loads, candidates)) {
+    for (const { task, from, to, why: reason } of planMovesToBalance(loads, candidates)) {
       const [fromHost, toHost] = [from, to].map((id) => hostOf(nodes.get(id) as Node)); // of the plan's own nodes
-      moves.push({ service: name, slot: Number(task.slot), from: fromHost ?? "", to: toHost ?? "", order, why });
+      moves.push({
+        service: name,
+        slot: Number(task.slot),
+        from: fromHost ?? "",
+        to: toHost ?? "",
+        order,
+        why: reason,
+      });
     }
   }
   return { moves, skipped };

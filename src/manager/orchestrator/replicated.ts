@@ -1,11 +1,11 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
-import { planEnds } from "./ends.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
 import { planMoves } from "./moves.ts";
 import { planPlacements } from "./placements.ts";
 import { mayRestart, planStarts } from "./restarts.ts";
+import { planShutdowns } from "./shutdowns.ts";
 import { createdMs, isRunning, type Slot, slotsOf } from "./slots.ts";
 import { planUpdate } from "./update.ts";
 
@@ -17,7 +17,7 @@ export function planReplicated(view: ServiceView): Plan {
   const held = slots.filter((slot) => isHeld(view, slot));
   return firstOf(
     () => planScale(view, { slots, held }, replicas),
-    () => planEnds(view, held),
+    () => planShutdowns(view, held),
     () => planPlacements(view, held),
     () => planUpdate(view, held),
     () => planMoves(view, held),
@@ -59,7 +59,7 @@ function planScale(
     if (numbers.has(slot.number)) continue;
     for (const task of slot.tasks) steps.push({ kind: "desire", task, state: TaskState.REMOVE });
   }
-  return { steps, lookAgainMs: undefined };
+  return { steps, recheckMs: undefined };
 }
 
 /**

@@ -311,11 +311,11 @@ test("what could let a task start is tried at once: a login, a node, new credent
   assert.equal(await tries(() => world.updateService(id, withLogin("new"))), 1, "the service's own login");
   const last = () => world.tasks(id).find(({ desiredState }) => desiredState <= TaskState.COMPLETE) as Task;
   assert.equal(
-    await tries(() => world.tell(last(), "what prevented the start is gone")),
+    await tries(() => world.reportMessage(last(), "what prevented the start is gone")),
     1,
     "what was missing is on the node",
   );
   world.prepares = () => true;
-  await tries(() => world.tell(last(), "what prevented the start is gone"));
+  await tries(() => world.reportMessage(last(), "what prevented the start is gone"));
   assert.equal(world.running(id).length, 1);
 });

@@ -23,7 +23,7 @@ import { hasRun, isFirstHere, withoutReason } from "./start-order.ts";
 /** Reference: swarm-control-plane 12.5. */
 /** The longest time that a replacement waits for the task before it. */
 const stopLimitMs = 60_000;
-const longestDelayMs = 300_000;
+const maxDelayMs = 300_000;
 /** A task that ran this long was fine; the next failure counts as the first. */
 export const healthyMs = 60_000;
 
@@ -75,13 +75,13 @@ function isRestart(view: ServiceView, before: Task): boolean {
  */
 export function planStarts(view: ServiceView, slots: readonly Slot[]): Plan {
   const steps: Step[] = [];
-  let lookAgainMs: number | undefined;
+  let recheckMs: number | undefined;
   for (const slot of slots) {
     for (const task of slot.live) {
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       const dueMs = startMs(view, slot, task);
       if (dueMs > view.nowMs) {
-        lookAgainMs = earlier(lookAgainMs, dueMs);
+        recheckMs = earlier(recheckMs, dueMs);
         continue;
       }
       const reason = isFirstHere(view.memory, task, slot.tasks) ? view.waitsFor() : undefined;
@@ -93,7 +93,7 @@ export function planStarts(view: ServiceView, slots: readonly Slot[]): Plan {
       }
     }
   }
-  return { steps, lookAgainMs };
+  return { steps, recheckMs };
 }
 
 function startMs(view: ServiceView, slot: Slot, task: Task): number {
@@ -117,16 +117,16 @@ function wasMoved(view: ServiceView, task: Task): boolean {
  */
 export function restartDelayMs(view: ServiceView, slot: Slot, ended: Task): number {
   const delay = ended.spec?.restart?.delay;
-  const askedMs = delay === undefined ? serviceDefaults.restartDelayMs : durationMs(delay);
+  const requestedMs = delay === undefined ? serviceDefaults.restartDelayMs : durationMs(delay);
   // docker always sends 5 s with any other part of the policy, so this does not count as chosen.
-  if (askedMs !== serviceDefaults.restartDelayMs) return askedMs;
+  if (requestedMs !== serviceDefaults.restartDelayMs) return requestedMs;
   if (hasEndedWithHost(ended)) return 0;
   if (!hasRun(view.memory, ended) && view.memory.hasHope(ended)) return 0;
   return grownDelayMs(view.memory.quickEnds(quickKey(ended)) ?? estimateQuickEnds(slot, ended));
 }
 
 function grownDelayMs(quickEnds: number): number {
-  return Math.min(longestDelayMs, serviceDefaults.restartDelayMs * 2 ** Math.max(0, quickEnds - 1));
+  return Math.min(maxDelayMs, serviceDefaults.restartDelayMs * 2 ** Math.max(0, quickEnds - 1));
 }
 
 /** The key under which early ends are counted. A new version starts at zero. */

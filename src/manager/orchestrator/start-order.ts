@@ -8,7 +8,7 @@ import type { ServiceView } from "./model.ts";
 import { isJob, isRunning, isSameVersion, isWanted } from "./slots.ts";
 
 /** A service to wait for. */
-export interface Awaited {
+export interface AwaitedService {
   /** The name, as it is in the label. */
   readonly term: string;
   /**
@@ -18,7 +18,7 @@ export interface Awaited {
   readonly names: readonly string[];
 }
 
-export function awaitedBy(spec: ServiceSpec | undefined): readonly Awaited[] {
+export function awaitedBy(spec: ServiceSpec | undefined): readonly AwaitedService[] {
   const labels = spec?.annotations?.labels ?? {};
   const terms = (labels[serviceLabels.startAfter] ?? "").split(",").map((term) => term.trim());
   const stack = labels[stackLabel] ?? "";
@@ -27,7 +27,7 @@ export function awaitedBy(spec: ServiceSpec | undefined): readonly Awaited[] {
     .map((term) => ({ term, names: stack === "" ? [term] : [`${stack}_${term}`, term] }));
 }
 
-interface Missing extends Awaited {
+interface Missing extends AwaitedService {
   readonly isThere: boolean;
 }
 

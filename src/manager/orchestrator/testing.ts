@@ -32,9 +32,9 @@ const seal = aesSeal(new Uint8Array(32).fill(3));
 const epochMs = Date.UTC(2026, 0, 1);
 
 /** A clock that only moves when told to. */
-export class HandClock implements Clock {
+export class ManualTestClock implements Clock {
   /** Time that passes whenever somebody reads the clock, as on a very slow machine. */
-  lookMs = 0;
+  tickMs = 0;
   /** How far civil time was set back. */
   backMs = 0;
   #now = 0;
@@ -45,7 +45,7 @@ export class HandClock implements Clock {
   }
 
   wall(): Date {
-    this.#now += this.lookMs;
+    this.#now += this.tickMs;
     return new Date(epochMs + this.#now - this.backMs);
   }
 
@@ -83,7 +83,7 @@ type Fate = (task: Task) => TaskState;
 
 /** The real orchestrator with simple nodes, allocator, scheduler and workers. */
 export class ServiceWorld {
-  readonly clock = new HandClock();
+  readonly clock = new ManualTestClock();
   readonly random: Random;
   objects: ObjectStore;
   orchestrator: Orchestrator;
@@ -96,7 +96,7 @@ export class ServiceWorld {
   /** Called after every commit, to check what must always be true. */
   watch: (changes: readonly ObjectChange[]) => void = () => {};
   readonly #store: MemoryStore;
-  #place: ((world: ServiceWorld) => Disposable) | undefined;
+  #scheduler: ((world: ServiceWorld) => Disposable) | undefined;
   #placing: Disposable | undefined;
 
   private constructor(store: MemoryStore, objects: ObjectStore, random: Random) {
@@ -110,16 +110,16 @@ export class ServiceWorld {
   static async open(options: {
     readonly nodes: number;
     readonly seed?: number;
-    readonly place?: (world: { readonly objects: ObjectStore; readonly clock: Clock }) => Disposable;
+    readonly scheduler?: (world: { readonly objects: ObjectStore; readonly clock: Clock }) => Disposable;
   }): Promise<ServiceWorld> {
     const random = seededRandom(options.seed ?? 1);
     const store = new MemoryStore();
-    const clock: Clock = new HandClock();
+    const clock: Clock = new ManualTestClock();
     const objects = await ObjectStore.load({ store, seal, clock });
     const world = new ServiceWorld(store, objects, random);
     world.objects = await ObjectStore.load({ store, seal, clock: world.clock });
     world.orchestrator = world.#newOrchestrator();
-    world.#place = options.place;
+    world.#scheduler = options.scheduler;
     await world.objects.write((draft) => {
       draft.put(
         "cluster",
@@ -222,7 +222,7 @@ export class ServiceWorld {
   }
 
   /** Makes the task's node report its state again, with another message. */
-  async tell(task: Task, message: string): Promise<void> {
+  async reportMessage(task: Task, message: string): Promise<void> {
     await this.objects.write((draft) => {
       draft.put("task", { ...task, status: { ...(task.status as NonNullable<Task["status"]>), message } });
     });
@@ -302,7 +302,7 @@ export class ServiceWorld {
   #begin(): void {
     this.objects.changes.listen((changes) => this.watch(changes));
     this.orchestrator.start();
-    this.#placing = this.#place?.(this);
+    this.#placing = this.#scheduler?.(this);
   }
 
   #move(draft: Draft): number {
@@ -329,7 +329,7 @@ export class ServiceWorld {
     const state = stateOf(task);
     const now = this.#nowMs();
     if (state < TaskState.ASSIGNED) {
-      if (task.desiredState > TaskState.COMPLETE || this.#place !== undefined) return undefined;
+      if (task.desiredState > TaskState.COMPLETE || this.#scheduler !== undefined) return undefined;
       const fitting = world.nodes.filter(
         (node) =>
           (task.nodeId === "" || task.nodeId === node.id) &&

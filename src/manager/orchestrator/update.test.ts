@@ -48,7 +48,7 @@ test("an update replaces one task after the other, and says so", async () => {
 
 test("an update keeps to one at a time on a machine where every look takes long", async () => {
   const { world, id } = await runningService({});
-  world.clock.lookMs = 7;
+  world.clock.tickMs = 7;
   const down: number[] = [];
   world.watch = () => down.push(4 - world.running(id).length);
   await world.updateService(id, withImage("v2"));

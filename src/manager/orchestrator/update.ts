@@ -14,9 +14,9 @@ import {
   UpdateStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
 import { isDirty } from "./dirty.ts";
-import { replacement } from "./ends.ts";
 import { earlier, nothing, type Plan, type ServiceView, type Step } from "./model.ts";
 import { hasFailed } from "./restarts.ts";
+import { replacement } from "./shutdowns.ts";
 import { createdMs, endOfDelayMs, hasEnded, isRunning, isWanted, madeIn, type Slot, stateSinceMs } from "./slots.ts";
 
 // Reference: swarm-control-plane 12.7.
@@ -54,7 +54,7 @@ export function planUpdate(view: ServiceView, slots: readonly Slot[]): Plan {
   if (state === UpdateStatus_UpdateState.UNKNOWN) return dirty.length === 0 ? nothing : statusPlan(started(view));
   const pace = paceOf(view);
   const progress = slots.flatMap((slot) => progressOf(view, slot, pace) ?? []);
-  if (isUnderWay(state)) {
+  if (isInProgress(state)) {
     const action = failureAction(view, { progress, dirty: dirty.length, pace });
     if (action !== undefined) return action;
     if (dirty.length === 0) return planCompletion(view, progress, pace);
@@ -62,7 +62,7 @@ export function planUpdate(view: ServiceView, slots: readonly Slot[]): Plan {
   return planNext(view, { dirty, progress, pace });
 }
 
-function isUnderWay(state: UpdateStatus_UpdateState | undefined): boolean {
+function isInProgress(state: UpdateStatus_UpdateState | undefined): boolean {
   return state === UpdateStatus_UpdateState.UPDATING || state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
 }
 
@@ -90,7 +90,7 @@ function isRollback(state: UpdateStatus_UpdateState | undefined): boolean {
 
 /** The tasks that show how far the slot's update is. The history keeps them until the update ends. */
 export function updateMarks(view: ServiceView, slot: Slot): readonly Task[] {
-  if (!isUnderWay(view.service.updateStatus?.state)) return [];
+  if (!isInProgress(view.service.updateStatus?.state)) return [];
   const before = slot.tasks.findLast((task) => !isOwn(view, task));
   const first = firstBegun(slot.tasks.filter((task) => isOwn(view, task)));
   return [before, first].flatMap((task) => task ?? []);
@@ -130,18 +130,18 @@ function failureAction(
   const last = failed.at(-1);
   if (last === undefined || failed.length / (at.progress.length + at.dirty) <= at.pace.maxFailureRatio)
     return undefined;
-  const why = `due to failure or early termination of task ${last.id}`;
+  const reason = `due to failure or early termination of task ${last.id}`;
   const isRollback = view.service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
   const rollback = at.pace.failureAction === UpdateConfig_FailureAction.ROLLBACK;
   if (at.pace.failureAction === UpdateConfig_FailureAction.CONTINUE) return undefined;
   if (isRollback) {
-    return statusPlan(changed(view, UpdateStatus_UpdateState.ROLLBACK_PAUSED, `rollback paused ${why}`)); // compat:
+    return statusPlan(changed(view, UpdateStatus_UpdateState.ROLLBACK_PAUSED, `rollback paused ${reason}`)); // compat:
   }
   if (!rollback || view.service.previousSpec === undefined) {
-    return statusPlan(changed(view, UpdateStatus_UpdateState.PAUSED, `update paused ${why}`)); // compat:
+    return statusPlan(changed(view, UpdateStatus_UpdateState.PAUSED, `update paused ${reason}`)); // compat:
   }
-  const status = changed(view, UpdateStatus_UpdateState.ROLLBACK_STARTED, `update rolled back ${why}`); // compat:
-  return { steps: [{ kind: "rollback", status }], lookAgainMs: undefined };
+  const status = changed(view, UpdateStatus_UpdateState.ROLLBACK_STARTED, `update rolled back ${reason}`); // compat:
+  return { steps: [{ kind: "rollback", status }], recheckMs: undefined };
 }
 
 /** Completes the update. The last slots are monitored too, before it counts as complete. */
@@ -152,7 +152,7 @@ function planCompletion(view: ServiceView, progress: readonly Progress[], pace: 
     if (doneMs === undefined) return nothing;
     dueMs = Math.max(dueMs, endOfDelayMs(view, doneMs, watchedMs));
   }
-  if (view.nowMs < dueMs) return { steps: [], lookAgainMs: dueMs };
+  if (view.nowMs < dueMs) return { steps: [], recheckMs: dueMs };
   const isRollback = view.service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
   const status = isRollback
     ? changed(view, UpdateStatus_UpdateState.ROLLBACK_COMPLETED, "rollback completed") // compat:
@@ -166,18 +166,18 @@ function planNext(
   at: { readonly dirty: readonly Slot[]; readonly progress: readonly Progress[]; readonly pace: Pace },
 ): Plan {
   const { pace } = at;
-  let lookAgainMs: number | undefined;
+  let recheckMs: number | undefined;
   let busy = 0;
   for (const { doneMs } of at.progress) {
     const freeMs = doneMs === undefined ? undefined : endOfDelayMs(view, doneMs, pace.delayMs);
     if (freeMs !== undefined && freeMs <= view.nowMs) continue;
     busy += 1;
-    lookAgainMs = earlier(lookAgainMs, freeMs);
+    recheckMs = earlier(recheckMs, freeMs);
   }
   // Slots without a running task first, because they cost nothing.
   const waiting = [...at.dirty].sort((a, b) => Number(a.live.some(isRunning)) - Number(b.live.some(isRunning)));
   const chosen = pace.parallelism === 0 ? waiting : waiting.slice(0, Math.max(0, pace.parallelism - busy));
-  return { steps: chosen.flatMap((slot) => renewal(slot, pace)), lookAgainMs };
+  return { steps: chosen.flatMap((slot) => renewal(slot, pace)), recheckMs };
 }
 
 function renewal(slot: Slot, pace: Pace): readonly Step[] {
@@ -214,5 +214,5 @@ function changed(view: ServiceView, state: UpdateStatus_UpdateState, message: st
 }
 
 function statusPlan(status: UpdateStatus): Plan {
-  return { steps: [{ kind: "status", status }], lookAgainMs: undefined };
+  return { steps: [{ kind: "status", status }], recheckMs: undefined };
 }

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Heard, judge } from "./epochs.ts";
+import { type AssessedReport, decideEpoch } from "./epochs.ts";
 
-const told = (nodeId: string, epoch: bigint, by = "", isRemoved = false): Heard => ({
+const told = (nodeId: string, epoch: bigint, by = "", isRemoved = false): AssessedReport => ({
   ...{ epoch, by, isRemoved, demotedIndex: 0n, isDemoted: false, aloneMs: 0, isDoubtful: false },
   manager: { nodeId, address: `${nodeId}:2377` },
 });
 const own = { epoch: 1n, by: "one" };
 
 /** A short text that says where the swarm goes on. */
-function verdict(...answers: readonly Heard[]): string {
-  const result = judge(own, answers);
+function verdict(...answers: readonly AssessedReport[]): string {
+  const result = decideEpoch(own, answers);
   if (result.kind === "here") return "here";
   return result.kind === "elsewhere" ? result.manager.nodeId : result.managers.map(({ nodeId }) => nodeId).join("?");
 }
@@ -36,15 +36,15 @@ test("judge() believes that this node was demoted, but not those that were left 
 
 test("judge() leaves it to a person when two managers were chosen", () => {
   assert.equal(verdict(told("two", 1n, "two")), "two");
-  assert.equal(judge(own, [told("two", 1n, "two")]).kind, "undecided");
+  assert.equal(decideEpoch(own, [told("two", 1n, "two")]).kind, "undecided");
   assert.equal(verdict(told("two", 2n, "two"), told("three", 2n, "three")), "two?three");
   assert.equal(verdict(told("two", 1n)), "here", "an older Weft does not tell who was chosen");
 });
 
 test("judge() gives way to nobody who is doubtful, but tells of it", () => {
   const doubtful = (...words: Parameters<typeof told>) => ({ ...told(...words), isDoubtful: true });
-  assert.equal(judge(own, [doubtful("two", 9n, "two")]).kind, "undecided");
-  assert.equal(judge(own, [doubtful("two", 9n, "two", true)]).kind, "undecided");
-  assert.equal(judge(own, [doubtful("two", 0n)]).kind, "here");
+  assert.equal(decideEpoch(own, [doubtful("two", 9n, "two")]).kind, "undecided");
+  assert.equal(decideEpoch(own, [doubtful("two", 9n, "two", true)]).kind, "undecided");
+  assert.equal(decideEpoch(own, [doubtful("two", 0n)]).kind, "here");
   assert.equal(verdict(doubtful("two", 9n, "two"), told("three", 2n, "three")), "three");
 });

@@ -14,8 +14,8 @@ export interface Epoch {
   readonly by: string;
 }
 
-/** Another manager's answer to `askEpoch`. */
-export interface Told extends Epoch {
+/** Another manager's answer to `queryEpoch`. */
+export interface EpochReport extends Epoch {
   /** The node that the manager's certificate names. */
   readonly manager: ManagerPeer;
   /** Whether the asking node was removed from that manager's swarm. */
@@ -29,7 +29,7 @@ export interface Told extends Epoch {
 }
 
 /** An answer, with what this manager concludes from it. */
-export interface Heard extends Told {
+export interface AssessedReport extends EpochReport {
   /** Whether the asking node was made a worker by a later record than its own. */
   readonly isDemoted: boolean;
   /**
@@ -40,7 +40,7 @@ export interface Heard extends Told {
   readonly isDoubtful: boolean;
 }
 
-export type Verdict =
+export type EpochDecision =
   | { readonly kind: "here" }
   /** The swarm goes on with that manager, and without this one. */
   | { readonly kind: "elsewhere"; readonly manager: ManagerPeer }
@@ -51,19 +51,19 @@ export type Verdict =
  * Decides where the swarm goes on, from the answers of managers that do not work together with this one. Doubtful
  * answers end nothing: that is left to a person. Pure.
  */
-export function judge(own: Epoch, heard: readonly Heard[]): Verdict {
-  const verdict = verdictOf(
+export function decideEpoch(own: Epoch, reports: readonly AssessedReport[]): EpochDecision {
+  const decision = decisionOf(
     own,
-    heard.filter(({ isDoubtful }) => !isDoubtful),
+    reports.filter(({ isDoubtful }) => !isDoubtful),
   );
-  if (verdict.kind !== "here") return verdict;
-  const doubtful = verdictOf(own, heard);
+  if (decision.kind !== "here") return decision;
+  const doubtful = decisionOf(own, reports);
   return doubtful.kind === "elsewhere" ? { kind: "undecided", managers: [doubtful.manager] } : doubtful;
 }
 
-function verdictOf(own: Epoch, told: readonly Heard[]): Verdict {
-  const last = told.reduce((latest, { epoch }) => (epoch > latest ? epoch : latest), own.epoch);
-  const latest = told.filter(({ epoch }) => epoch === last);
+function decisionOf(own: Epoch, report: readonly AssessedReport[]): EpochDecision {
+  const last = report.reduce((latest, { epoch }) => (epoch > latest ? epoch : latest), own.epoch);
+  const latest = report.filter(({ epoch }) => epoch === last);
   const chosen = new Set(
     [...latest, ...(own.epoch === last ? [own] : [])].map(({ by }) => by).filter((by) => by !== ""),
   );
@@ -80,11 +80,11 @@ function verdictOf(own: Epoch, told: readonly Heard[]): Verdict {
  * Asks a manager for its epoch. It must prove with its certificate that it belongs to this swarm.
  * @param address where the asking manager can be asked too; empty if nobody needs to.
  */
-export async function askEpoch(
+export async function queryEpoch(
   manager: ManagerPeer,
   own: { readonly address: string; readonly credentials: NodeCredentials },
   signal: AbortSignal,
-): Promise<Told> {
+): Promise<EpochReport> {
   const { address, credentials } = own;
   const { rootPem } = credentials;
   let { nodeId } = manager;
@@ -94,10 +94,10 @@ export async function askEpoch(
   const trust = { kind: "root", rootPem, serverName: managerServerName, own: credentials, onIdentity } as const;
   const connection = dialManager(manager.address, trust);
   try {
-    const answer = await createClient(Managers, connection.transport).tellEpoch({ address }, { signal });
-    const { epoch, by, isRemoved, aloneMs, demotedIndex } = answer;
-    const told = { manager: { nodeId, address: manager.address }, epoch, by, isRemoved, demotedIndex };
-    return { ...told, aloneMs: Number(aloneMs) };
+    const response = await createClient(Managers, connection.transport).tellEpoch({ address }, { signal });
+    const { epoch, by, isRemoved, aloneMs, demotedIndex } = response;
+    const report = { manager: { nodeId, address: manager.address }, epoch, by, isRemoved, demotedIndex };
+    return { ...report, aloneMs: Number(aloneMs) };
   } finally {
     connection.close();
   }

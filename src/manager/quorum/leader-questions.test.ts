@@ -26,8 +26,10 @@ test("a question of a later release may have more fields, and one of an earlier 
 
 test("what is out of bounds is refused, and the message names it", () => {
   const pools = [{ subnet: { address: "10.0.0.0", prefix: 300 }, auxiliary: {} }];
-  const asked = encodeValue([{ name: "cloth", driver: "overlay", ipam: { driver: "default", options: {}, pools } }]);
+  const requested = encodeValue([
+    { name: "cloth", driver: "overlay", ipam: { driver: "default", options: {}, pools } },
+  ]);
   const refusal = { code: "unsupported", message: /^cannot understand the question networks\.create: .*prefix/s };
-  assert.throws(() => decodeAsked("networks.create", asked), refusal);
+  assert.throws(() => decodeAsked("networks.create", requested), refusal);
   assert.throws(() => decodeTold("services.createService", '"no service"'), { code: "unsupported" });
 });

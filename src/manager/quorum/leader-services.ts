@@ -1,7 +1,7 @@
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import type { NodeStreams, NodeTraffic, ServiceChanges, ServiceControl, ServiceLogLine } from "../../swarm/swarm.ts";
 import { CopiedRecords } from "../control/service-records.ts";
-import type { Asking } from "./ask-leader.ts";
+import type { LeaderClient } from "./leader-client.ts";
 import type { Asked, Told } from "./leader-questions.ts";
 
 /** Changes of services that only the leader makes. */
@@ -15,12 +15,12 @@ type Change =
 /** The services as any manager offers them: reads are answered here, changes are made by the leader. */
 export class LeaderServices extends CopiedRecords implements ServiceControl {
   readonly #here: ServiceChanges & NodeStreams;
-  readonly #asking: Asking;
+  readonly #leaderClient: LeaderClient;
 
-  constructor(objects: ObjectStore, here: ServiceChanges & NodeStreams, asking: Asking) {
+  constructor(objects: ObjectStore, here: ServiceChanges & NodeStreams, leaderClient: LeaderClient) {
     super(objects);
     this.#here = here;
-    this.#asking = asking;
+    this.#leaderClient = leaderClient;
   }
 
   createService = this.#change("createService");
@@ -41,19 +41,23 @@ export class LeaderServices extends CopiedRecords implements ServiceControl {
   serviceLogs(...request: Parameters<ServiceControl["serviceLogs"]>): AsyncIterable<ServiceLogLine> {
     const [selector, options, signal] = request;
     const question = { name: "services.serviceLogs", values: [selector, options] } as const;
-    return this.#asking.stream(question, () => this.#here.serviceLogs(...request), signal);
+    return this.#leaderClient.stream(question, () => this.#here.serviceLogs(...request), signal);
   }
 
   /** Nodes send their traffic to the leader as well. */
   traffic(signal: AbortSignal): AsyncIterable<NodeTraffic> {
-    return this.#asking.stream({ name: "services.traffic", values: [] }, () => this.#here.traffic(signal), signal);
+    return this.#leaderClient.stream(
+      { name: "services.traffic", values: [] },
+      () => this.#here.traffic(signal),
+      signal,
+    );
   }
 
   #change<K extends Change>(name: K) {
     type Result = Promise<Told<`services.${K}`>>;
     return (...values: Asked<`services.${K}`>): Result => {
       const method = this.#here[name] as (...values: readonly unknown[]) => Result;
-      return this.#asking.change(`services.${name}`, values, () => method.apply(this.#here, [...values]));
+      return this.#leaderClient.change(`services.${name}`, values, () => method.apply(this.#here, [...values]));
     };
   }
 }

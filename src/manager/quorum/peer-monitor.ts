@@ -43,7 +43,7 @@ export async function monitorPeers(options: PeerMonitorOptions, signal: AbortSig
     const known = [...managers().map((peer) => [peer.nodeId, peer.address] as const), ...election.alive];
     addresses = new Map(known.filter(([id]) => id !== nodeId));
     watch.retain(new Set(addresses.keys()));
-    for (const id of addresses.keys()) if (!before.has(id)) watch.heard(id, 0);
+    for (const id of addresses.keys()) if (!before.has(id)) watch.markAlive(id, 0);
     const { gone } = watch;
     const leased = gone.filter((id) => election.alive.has(id));
     const isOutnumbered = 2 * gone.length > addresses.size;

@@ -14,15 +14,15 @@ import {
   Election,
   EtcdClient,
   EtcdMember,
-  keepSpace,
   mayFollow,
   mayJoin,
+  monitorQuota,
   type SharedStore,
 } from "../../store/etcd/mod.ts";
 import { Collection, type Store } from "../../store/mod.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
 import type { ManagerPeer } from "../../swarm/remotes.ts";
-import type { Reign, Standing } from "../control/leadership.ts";
+import type { Leadership, LeaderTerm } from "../control/leadership.ts";
 import type { ManagerProtocol } from "../control/server.ts";
 import { alignEtcdLeader, monitorPeers } from "./peer-monitor.ts";
 import { Tunnel, voterSocket } from "./tunnel.ts";
@@ -32,8 +32,8 @@ const shareMs = 60_000;
 const electionMs = 60_000;
 /** How long a leader may take to hand over before it leaves, even to a manager that has to get a vote first. */
 const handOverMs = 10_000;
-const seatLookMs = 300;
-const seatCallMs = 5000;
+const promotionPollMs = 300;
+const memberCallMs = 5000;
 
 /** Where the swarm's records are, if not on this host alone. It is written before anything depends on it. */
 interface Home {
@@ -83,7 +83,7 @@ interface Shared {
  * This manager's place among the others. A single manager keeps the swarm's records in its own store. Several managers
  * keep them in etcd, which weftd runs on each of them, and elect a leader.
  */
-export class Quorum implements Standing, AsyncDisposable {
+export class Quorum implements Leadership, AsyncDisposable {
   readonly changes = new Hub<void>();
   readonly #options: QuorumOptions;
   readonly #homes: Collection<Home>;
@@ -91,7 +91,7 @@ export class Quorum implements Standing, AsyncDisposable {
   #home: Home | undefined;
   #shared: Shared | undefined;
   #elected: Elected | undefined;
-  #reign: Reign | undefined;
+  #leader: LeaderTerm | undefined;
   #hasKnownLeader: boolean;
   /** Since when there has been a leader, and since when there is none again. */
   #led: { readonly since: Instant; readonly lostAt?: Instant } | undefined;
@@ -103,7 +103,7 @@ export class Quorum implements Standing, AsyncDisposable {
     this.#homes = homesIn(options.local);
     this.#home = home;
     this.#isChosen = isChosen;
-    if (home === undefined) this.#reign = { nodeId: options.nodeId };
+    if (home === undefined) this.#leader = { nodeId: options.nodeId };
     this.#hasKnownLeader = home === undefined;
     this.#noteLeader();
   }
@@ -135,8 +135,8 @@ export class Quorum implements Standing, AsyncDisposable {
     await homesIn(options.local).clear();
   }
 
-  get reign(): Reign | undefined {
-    return this.#reign;
+  get leader(): LeaderTerm | undefined {
+    return this.#leader;
   }
 
   get alive(): ReadonlyMap<string, string> {
@@ -145,8 +145,8 @@ export class Quorum implements Standing, AsyncDisposable {
   }
 
   /** Why this manager's etcd does not run, and what to do; empty if it does. */
-  get fault(): string {
-    return this.#shared?.member.fault ?? "";
+  get problem(): string {
+    return this.#shared?.member.problem ?? "";
   }
 
   get isShared(): boolean {
@@ -194,7 +194,7 @@ export class Quorum implements Standing, AsyncDisposable {
    * @param etcd the version of etcd on a node that is about to become a manager; empty if it did not tell. @throws if
    * it cannot join the managers' etcd.
    */
-  async checkNewcomer(etcd: string, signal: AbortSignal): Promise<void> {
+  async checkNewManager(etcd: string, signal: AbortSignal): Promise<void> {
     const own = this.#shared?.member.version ?? (await checkEtcd(this.#options.program));
     const theirs = (await this.#shared?.member.clusterVersion(signal)) ?? own;
     const isFit = mayJoin(etcd, theirs);
@@ -222,7 +222,7 @@ export class Quorum implements Standing, AsyncDisposable {
     scope.keep("swarm-election", (signal) => election.run(signal));
   }
 
-  async takeOver(signal: AbortSignal): Promise<void> {
+  async becomeLeader(signal: AbortSignal): Promise<void> {
     if (this.#shared === undefined || this.#elected === undefined) return;
     const successor = await this.#options.successor(signal);
     if (successor !== undefined) {
@@ -234,7 +234,7 @@ export class Quorum implements Standing, AsyncDisposable {
   /** Resolves when another manager leads than this one, or after some seconds. */
   async anotherLeads(nodeId: string): Promise<void> {
     const timeout = this.#options.clock.timeout(handOverMs);
-    while (!timeout.aborted && (this.#reign === undefined || this.#reign.nodeId === nodeId)) {
+    while (!timeout.aborted && (this.#leader === undefined || this.#leader.nodeId === nodeId)) {
       const { promise, resolve } = Promise.withResolvers<void>();
       using _listening = this.changes.listen(resolve);
       await withSignal(promise, timeout).catch(() => {}); // it hands over later
@@ -283,9 +283,9 @@ export class Quorum implements Standing, AsyncDisposable {
   }
 
   /** Called when the swarm goes on without this manager. It stops leading, and knows no leader. */
-  giveWay(): void {
+  stepAside(): void {
     this.#hasGivenWay = true;
-    this.#reign = undefined;
+    this.#leader = undefined;
     void this.resign().catch(() => {}); // its lease ends anyway
     this.changes.emit();
   }
@@ -295,21 +295,21 @@ export class Quorum implements Standing, AsyncDisposable {
    * @param why `last`: no other manager is left. `chosen`: a person has chosen this one because the others are lost;
    * then the records must say so next, and `settled` must be called after that.
    */
-  async stayAlone(why: "last" | "chosen"): Promise<void> {
+  async stayAlone(reason: "last" | "chosen"): Promise<void> {
     await this.#moves.run("", async () => {
       const shared = this.#shared;
       if (shared === undefined) return;
       const { store, local, directory, nodeId } = this.#options;
       // Both changes are in one commit, so that after a crash the others are still dismissed.
       const changes = [this.#homes.deleteChange(homeId)];
-      if (why === "chosen") changes.push(this.#homes.putChange(chosenId, { token: "" }));
-      await store.moveHome(() => local.commit(changes));
-      this.#isChosen = why === "chosen";
+      if (reason === "chosen") changes.push(this.#homes.putChange(chosenId, { token: "" }));
+      await store.moveToLocal(() => local.commit(changes));
+      this.#isChosen = reason === "chosen";
       crashPoint("quorum.home");
       this.#shared = undefined;
       this.#home = undefined;
       this.#elected = undefined;
-      if (this.#reign?.nodeId !== nodeId) this.#reign = { nodeId };
+      if (this.#leader?.nodeId !== nodeId) this.#leader = { nodeId };
       this.#hasKnownLeader = true;
       this.changes.emit();
       await close(shared);
@@ -324,18 +324,18 @@ export class Quorum implements Standing, AsyncDisposable {
   }
 
   /** Starts this host's member of etcd, for which the leader has made a place. */
-  async takeSeat(signal: AbortSignal): Promise<void> {
+  async startEtcdMember(signal: AbortSignal): Promise<void> {
     await this.#moves.run("", async () => {
       const [home, shared] = [this.#home, this.#shared];
       if (home === undefined || home.seat !== undefined || shared === undefined) return;
-      const { members } = await shared.client.cluster.memberList({}, { signal, timeoutMs: seatCallMs });
+      const { members } = await shared.client.cluster.memberList({}, { signal, timeoutMs: memberCallMs });
       const names = members.map(({ peerURLs }) => nodeOf(peerURLs));
       const own = members[names.indexOf(this.#options.nodeId)];
       if (own === undefined) return;
       if (own.name !== "") {
         // The member has lost its data. It must not come back as if it knew what it had voted for, so it gets another
         // place.
-        await shared.client.cluster.memberRemove({ ID: own.ID }, { signal, timeoutMs: seatCallMs });
+        await shared.client.cluster.memberRemove({ ID: own.ID }, { signal, timeoutMs: memberCallMs });
         return;
       }
       // This is saved before the member starts, so that after a crash it goes on with the data that it has begun.
@@ -358,7 +358,7 @@ export class Quorum implements Standing, AsyncDisposable {
   #maintain({ client, electionClient, election, scope }: Shared): void {
     const peers = { ...this.#options, election, client: electionClient, isVoter: () => this.#isVoter };
     scope.keep("swarm-copy", (signal) => this.#options.store.run(signal));
-    scope.keep("swarm-space", (signal) => keepSpace({ ...this.#options, client }, signal));
+    scope.keep("swarm-space", (signal) => monitorQuota({ ...this.#options, client }, signal));
     scope.keep("swarm-peers", (signal) => monitorPeers(peers, signal));
     scope.keep("swarm-etcd-leader", (signal) => alignEtcdLeader(peers, signal));
   }
@@ -371,8 +371,8 @@ export class Quorum implements Standing, AsyncDisposable {
   async #untilVoter(shared: Shared, signal: AbortSignal): Promise<void> {
     using own = new EtcdClient(() => shared.member.clientSocket);
     for (;;) {
-      await this.#options.clock.sleep(seatLookMs, signal);
-      const status = await own.maintenance.status({}, { signal, timeoutMs: seatCallMs }).catch(() => undefined);
+      await this.#options.clock.sleep(promotionPollMs, signal);
+      const status = await own.maintenance.status({}, { signal, timeoutMs: memberCallMs }).catch(() => undefined);
       const { seat } = this.#home ?? {};
       if (this.#home === undefined || seat === undefined) return;
       if (status === undefined || status.isLearner || status.leader === 0n) continue;
@@ -388,7 +388,7 @@ export class Quorum implements Standing, AsyncDisposable {
       program,
       directory,
       name: nodeId,
-      onRemoved: () => void this.#unseated(), // logs its failure
+      onRemoved: () => void this.#onMemberRemoved(), // logs its failure
       clock,
       log,
     });
@@ -412,7 +412,7 @@ export class Quorum implements Standing, AsyncDisposable {
     const { leader } = this.#shared?.election ?? {};
     if (leader?.name !== this.#elected?.name || leader?.term !== this.#elected?.term) {
       this.#elected = leader;
-      this.#reign = leader === undefined ? undefined : { nodeId: leader.name };
+      this.#leader = leader === undefined ? undefined : { nodeId: leader.name };
       this.#hasKnownLeader ||= leader !== undefined;
       this.#noteLeader();
       this.#options.store.resign();
@@ -423,7 +423,7 @@ export class Quorum implements Standing, AsyncDisposable {
   #noteLeader(): void {
     const now = this.#options.clock.now();
     const { since = now, lostAt = now } = this.#led ?? {};
-    if (this.#reign === undefined) this.#led &&= { since, lostAt };
+    if (this.#leader === undefined) this.#led &&= { since, lostAt };
     else this.#led = { since: now - lostAt > electionMs ? now : since };
   }
 
@@ -431,7 +431,7 @@ export class Quorum implements Standing, AsyncDisposable {
    * Called when this manager's member of etcd was removed. The manager stands by until the leader gives it a place
    * again, or until it is no manager any more.
    */
-  async #unseated(): Promise<void> {
+  async #onMemberRemoved(): Promise<void> {
     const [home, shared] = [this.#home, this.#shared];
     if (home === undefined || shared === undefined) return;
     this.#options.log.info("this manager has no vote any more");

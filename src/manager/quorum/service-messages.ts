@@ -8,7 +8,7 @@ import type {
   RebalanceReport,
   ServiceLogLine,
   ServiceLogOptions,
-  Talk,
+  TrafficFlow,
   TrafficRow,
   VersionReport,
 } from "../../swarm/swarm.ts";
@@ -63,7 +63,7 @@ export const logLineMessage = messageOf<ServiceLogLine>({
 
 const rate = z.number().min(0);
 
-const talk = messageOf<Talk>({
+const talk = messageOf<TrafficFlow>({
   peer: z.string(),
   port: portField,
   isServed: z.boolean(),

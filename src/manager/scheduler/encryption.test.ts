@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { encryptionFaultLabel, encryptionLabel } from "../../swarm/state/encryption.ts";
+import { encryptionLabel, encryptionProblemLabel } from "../../swarm/state/encryption.ts";
 import { NodeDescriptionSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { Swarm } from "./testing.ts";
 
 const plugins = [{ type: "Network", name: "overlay" }];
-const unable = (fault: string) => ({
+const unable = (problem: string) => ({
   description: create(NodeDescriptionSchema, {
-    engine: { plugins, labels: { [encryptionLabel]: "none", [encryptionFaultLabel]: fault } },
+    engine: { plugins, labels: { [encryptionLabel]: "none", [encryptionProblemLabel]: problem } },
   }),
 });
 const able = { description: create(NodeDescriptionSchema, { engine: { plugins } }) };

@@ -1,4 +1,4 @@
-import { faultOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
+import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
 import { hasFullDisk } from "../../swarm/state/full-disk.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
@@ -46,7 +46,7 @@ export class Filters {
 
 const makers: readonly ((task: Task) => Filter | undefined)[] = [
   ready,
-  room,
+  capacity,
   resources,
   plugins,
   constraints,
@@ -68,7 +68,7 @@ function ready(): Filter {
 }
 
 /** Refuses nodes with a full disk, which only Weft nodes report. */
-function room(): Filter {
+function capacity(): Filter {
   return { fits: ({ node }) => !hasFullDisk(node), explain: (n) => `full disk on ${counted(n)}` };
 }
 
@@ -181,14 +181,14 @@ function windowsOnEncrypted(task: Task): Filter | undefined {
 /** Refuses nodes that cannot encrypt. Weft nodes report it; of other engines it is not known. */
 function encryption(task: Task): Filter | undefined {
   if (!isOnEncrypted(task)) return undefined;
-  const faults = new Set<string>();
+  const problems = new Set<string>();
   return {
     fits: ({ node }) => {
-      const fault = faultOf(node);
-      if (fault !== undefined) faults.add(fault);
-      return fault === undefined;
+      const problem = encryptionProblemOf(node);
+      if (problem !== undefined) problems.add(problem);
+      return problem === undefined;
     },
-    explain: (n) => `encrypted network on ${counted(n)} without IPsec: ${[...faults].join(", or ")}`,
+    explain: (n) => `encrypted network on ${counted(n)} without IPsec: ${[...problems].join(", or ")}`,
   };
 }
 

@@ -1,7 +1,7 @@
-import { obstacleGone, stateOf } from "../../swarm/state/tasks.ts";
+import { stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { NodeLoad, takesRoom } from "./nodes.ts";
+import { NodeLoad, usesResources } from "./nodes.ts";
 import { groupOf } from "./place.ts";
 
 /** The loads of all nodes. Each task counts once, on its last node. */
@@ -32,7 +32,7 @@ export class NodeLoads {
   /** @returns Whether a node has more room than before. */
   setTask(id: string, task: Task | undefined): boolean {
     const before = this.#counted.get(id);
-    const after = task !== undefined && takesRoom(task) ? task : undefined;
+    const after = task !== undefined && usesResources(task) ? task : undefined;
     if (before === after) return false;
     if (before !== undefined) this.#loads.get(before.nodeId)?.remove(before);
     if (after === undefined) this.#counted.delete(id);
@@ -49,7 +49,7 @@ export class NodeLoads {
    */
   noteFailure(before: Task | undefined, after: Task | undefined): void {
     if (before === undefined || after === undefined || after.slot === 0n) return;
-    if (after.status?.message === obstacleGone && before.status?.message !== obstacleGone) {
+    if (after.status?.message === unblockedMessage && before.status?.message !== unblockedMessage) {
       this.#loads.get(after.nodeId)?.forgive(groupOf(after));
     }
     const state = stateOf(after);

@@ -145,7 +145,7 @@ export function hostPortsOf(task: Task): readonly string[] {
 }
 
 /** Whether the task uses resources of its node. */
-export function takesRoom(task: Task): boolean {
+export function usesResources(task: Task): boolean {
   return task.nodeId !== "" && stateOf(task) >= TaskState.ASSIGNED && stateOf(task) <= TaskState.RUNNING;
 }
 

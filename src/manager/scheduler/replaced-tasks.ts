@@ -2,7 +2,7 @@ import { specIndexOf } from "../../swarm/state/objects.ts";
 import { isLive } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { takesRoom } from "./nodes.ts";
+import { usesResources } from "./nodes.ts";
 
 /** The tasks of a service that run only until a newer task in their slot does, as in a start-first update. Pure. */
 export function replacedTasks(tasks: readonly Task[]): readonly Task[] {
@@ -11,7 +11,7 @@ export function replacedTasks(tasks: readonly Task[]): readonly Task[] {
     inSlot
       .sort((a, b) => Number(createdIn(b) - createdIn(a)))
       .slice(1)
-      .filter(takesRoom),
+      .filter(usesResources),
   );
 }
 

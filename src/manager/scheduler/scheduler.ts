@@ -3,7 +3,7 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
-import { Rounds } from "../../swarm/state/rounds.ts";
+import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, TaskStatusSchema, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
@@ -34,7 +34,7 @@ const maxTasksPerRound = 500;
 export class Scheduler implements Disposable {
   readonly #options: SchedulerOptions;
   readonly #loads: NodeLoads;
-  readonly #rounds: Rounds;
+  readonly #rounds: ReconcileLoop;
   /** All tasks that wait for a node. */
   readonly #pending = new Set<string>();
   /** Tasks for the next round. */
@@ -44,7 +44,7 @@ export class Scheduler implements Disposable {
   constructor(options: SchedulerOptions) {
     this.#options = options;
     this.#loads = new NodeLoads(() => options.clock.now());
-    this.#rounds = new Rounds(() => this.#round(), { ...options, name: "scheduler" });
+    this.#rounds = new ReconcileLoop(() => this.#round(), { ...options, name: "scheduler" });
   }
 
   /** Looks at everything once, then at changes. */
@@ -53,7 +53,7 @@ export class Scheduler implements Disposable {
     for (const node of objects.list("node")) this.#loads.setNode(node.id, node);
     for (const task of objects.list("task")) this.#noteTask(task.id, undefined, task);
     this.#listening = objects.changes.listen((changes) => this.#note(changes));
-    this.#rounds.ring();
+    this.#rounds.trigger();
   }
 
   [Symbol.dispose](): void {
@@ -62,25 +62,25 @@ export class Scheduler implements Disposable {
   }
 
   #note(changes: readonly ObjectChange[]): void {
-    let isMoreRoom = false;
+    let hasMoreCapacity = false;
     for (const change of changes) {
       if (change.kind === "node") {
         this.#loads.setNode(change.id, change.after);
-        isMoreRoom ||= isNews(change.before, change.after);
+        hasMoreCapacity ||= affectsScheduling(change.before, change.after);
       } else if (change.kind === "task") {
         // There is no short cut here, because every change must be counted.
-        if (this.#noteTask(change.id, change.before, change.after)) isMoreRoom = true;
+        if (this.#noteTask(change.id, change.before, change.after)) hasMoreCapacity = true;
       }
     }
-    if (isMoreRoom) for (const id of this.#pending) this.#dirty.add(id);
-    if (this.#dirty.size > 0) this.#rounds.ring();
+    if (hasMoreCapacity) for (const id of this.#pending) this.#dirty.add(id);
+    if (this.#dirty.size > 0) this.#rounds.trigger();
   }
 
   /** @returns Whether a node has more room than before. */
   #noteTask(id: string, before: Task | undefined, after: Task | undefined): boolean {
     if (after !== undefined && isPlaceable(after)) {
       this.#pending.add(id);
-      if (before === undefined || !isSameWish(before, after)) this.#dirty.add(id);
+      if (before === undefined || !isSameRequest(before, after)) this.#dirty.add(id);
     } else {
       this.#pending.delete(id);
     }
@@ -103,7 +103,7 @@ export class Scheduler implements Disposable {
       for (const id of ids) this.#dirty.add(id);
       throw error;
     }
-    if (this.#dirty.size > 0) this.#rounds.ring();
+    if (this.#dirty.size > 0) this.#rounds.trigger();
   }
 
   #place(draft: Draft, group: readonly Task[], tried: Set<string>): void {
@@ -181,12 +181,12 @@ function isPlaceable(task: Task): boolean {
 }
 
 /** Whether only our own message changed, so that there is no need to look again. */
-function isSameWish(before: Task, after: Task): boolean {
+function isSameRequest(before: Task, after: Task): boolean {
   return isPlaceable(before) && before.spec === after.spec && before.nodeId === after.nodeId;
 }
 
 /** Whether the change of a node matters for placing tasks. */
-function isNews(before: Node | undefined, after: Node | undefined): boolean {
+function affectsScheduling(before: Node | undefined, after: Node | undefined): boolean {
   if (before === undefined || after === undefined) return after !== undefined;
   return (
     before.spec !== after.spec ||

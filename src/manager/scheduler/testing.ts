@@ -138,7 +138,7 @@ export class Swarm implements Disposable {
         this.looked += 1;
         return draft.isHeld(claim);
       },
-      isResting: (address) => draft.isResting(address),
+      isQuarantined: (address) => draft.isQuarantined(address),
       put: (kind, object) => draft.put(kind, object),
       delete: (kind, id) => draft.delete(kind, id),
       edited: () => draft.edited(),

@@ -1,6 +1,6 @@
 import type { Cidr } from "../../base/ip.ts";
 import type { RecordCodec } from "../../store/mod.ts";
-import { hasRouter } from "../drivers/parent/wire.ts";
+import { hasRouter } from "../drivers/parent/attachment.ts";
 import { withRouter } from "../ipam/addresses.ts";
 import { isRemoteIpam } from "../ipam/remote.ts";
 import type { Endpoint, Network } from "../model.ts";

@@ -25,7 +25,7 @@ const resendMs = 1000;
  * own socket, so the kernel chooses a random source port and accepts answers only from that upstream. Together with
  * the random id a forger has to guess some 30 bits (RFC 5452 s9.2).
  */
-export function askOverUdp(
+export function queryOverUdp(
   deps: ExchangeDeps,
   query: Query,
   upstream: Upstream,
@@ -84,7 +84,7 @@ function hostOf({ address, zone }: Upstream): string {
 /**
  * Asks one upstream over a TCP connection of its own; undefined if there was no answer in time, or `signal` aborted.
  */
-export function askOverTcp(
+export function queryOverTcp(
   deps: ExchangeDeps,
   query: Query,
   upstream: Upstream,

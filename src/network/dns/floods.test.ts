@@ -20,7 +20,7 @@ const signal = new AbortController().signal;
 const resolver = "127.0.0.11";
 const floodMs = 6000;
 /** The C library asks again after this time. */
-const patienceMs = 5000;
+const timeoutMs = 5000;
 /**
  * The fewest questions of others that must be answered, one after another. Where a flood's questions begin all at once,
  * it is a dozen.
@@ -88,12 +88,12 @@ test("one container's flood leaves others their answers, and weftd its memory", 
   await using flooded = await open();
   await using calm = await open();
 
-  const ask = async (server: DnsServer, name: string): Promise<string> => {
+  const exchange = async (server: DnsServer, name: string): Promise<string> => {
     const query = dnsPacket.encode({ type: "query", id: 7, flags: 256, questions: [{ name, type: "A" }] });
     const socket = createSocket("udp4");
     const answered = new Promise<Buffer>((resolve) => socket.once("message", resolve));
     socket.send(query, server.udpPort, resolver);
-    const bytes = await Promise.race([answered, sleep(2 * patienceMs).then(() => undefined)]);
+    const bytes = await Promise.race([answered, sleep(2 * timeoutMs).then(() => undefined)]);
     socket.close();
     if (bytes === undefined) return "no answer";
     const [first] = (dnsPacket.decode(bytes) as DecodedPacket).answers ?? [];
@@ -105,31 +105,31 @@ test("one container's flood leaves others their answers, and weftd its memory", 
     stdio: ["ignore", "pipe", "inherit"],
   });
   const sent = new Promise<number>((resolve) => child.stdout.once("data", (chunk) => resolve(Number(chunk))));
-  let [most, sockets, slowest, asked] = [0, 0, 0, 0];
-  while (child.exitCode === null && asked < 1000) {
+  let [most, sockets, slowest, requested] = [0, 0, 0, 0];
+  while (child.exitCode === null && requested < 1000) {
     for (const [name, address] of [
       ["web", "10.0.0.2"],
       ["example.net", "192.0.2.9"],
     ] as const) {
       const startedAt = performance.now();
-      assert.equal(await ask(calm, name), address, `${name} during the flood`);
+      assert.equal(await exchange(calm, name), address, `${name} during the flood`);
       slowest = Math.max(slowest, performance.now() - startedAt);
-      asked += 1;
+      requested += 1;
     }
     most = Math.max(most, process.memoryUsage().rss - before);
     sockets = Math.max(sockets, readdirSync("/proc/self/fd").length);
     await sleep(20);
   }
   t.diagnostic(
-    `${await sent} questions in ${floodMs} ms; memory +${most >> 20} MiB, ${sockets} descriptors; ${asked} others, slowest ${Math.round(slowest)} ms`,
+    `${await sent} questions in ${floodMs} ms; memory +${most >> 20} MiB, ${sockets} descriptors; ${requested} others, slowest ${Math.round(slowest)} ms`,
   );
-  assert.ok(asked >= leastOthers, `${asked} answers for others`);
-  assert.ok(slowest < patienceMs, `an answer took ${Math.round(slowest)} ms`);
+  assert.ok(requested >= leastOthers, `${requested} answers for others`);
+  assert.ok(slowest < timeoutMs, `an answer took ${Math.round(slowest)} ms`);
   assert.ok(most < 400 << 20, `memory grew by ${most >> 20} MiB`);
   assert.ok(sockets < 1500, `${sockets} descriptors`);
   assert.ok(warnings.length > 0 && warnings.length < 10, `${warnings.length} warnings`);
   await sleep(4500);
-  assert.equal(await ask(flooded, "example.net"), "192.0.2.9", "the one that flooded, afterwards");
+  assert.equal(await exchange(flooded, "example.net"), "192.0.2.9", "the one that flooded, afterwards");
 });
 
 test("one container's thousands of connections: its datagrams and other containers are answered", {

@@ -21,9 +21,9 @@ const fails = (code: Rcode, afterMs = 0): Behaviour => ({ afterMs, answer: encod
 const silent = (afterMs: number): Behaviour => ({ afterMs, answer: undefined });
 
 function world(behaviours: readonly Behaviour[], clock: Clock = fastClock) {
-  const asked: string[] = [];
+  const requested: string[] = [];
   const forwarder = new Forwarder(clock, async (_query, { address }, _transport, signal) => {
-    asked.push(address);
+    requested.push(address);
     const behaviour = behaviours[upstreams.findIndex((u) => u.address === address)] as Behaviour;
     try {
       await fastClock.sleep(behaviour.afterMs, signal);
@@ -32,12 +32,12 @@ function world(behaviours: readonly Behaviour[], clock: Clock = fastClock) {
     }
     return behaviour.answer;
   });
-  const ask = async (count = behaviours.length) => {
-    asked.length = 0;
+  const exchange = async (count = behaviours.length) => {
+    requested.length = 0;
     const answer = await forwarder.forward(query, upstreams.slice(0, count), "udp", never);
     return typeof answer === "string" ? answer : { code: (answer[3] as number) & 15, last: answer.at(-1) };
   };
-  return { asked, ask };
+  return { asked: requested, ask: exchange };
 }
 
 /** A clock that runs ten times as fast as the real one. */
@@ -48,9 +48,9 @@ const fastClock = {
 };
 
 test("the first upstream's answer is taken and nobody else is asked", async () => {
-  const { ask, asked } = world([says("10.0.0.1", 50), says("10.0.0.2")]);
-  assert.deepEqual(await ask(), { code: 0, last: 1 });
-  assert.deepEqual(asked, ["192.0.2.1"]);
+  const { ask: exchange, asked: requested } = world([says("10.0.0.1", 50), says("10.0.0.2")]);
+  assert.deepEqual(await exchange(), { code: 0, last: 1 });
+  assert.deepEqual(requested, ["192.0.2.1"]);
 });
 
 test("SERVFAIL and REFUSED lead to the next one at once, at most three are asked", async () => {
@@ -65,46 +65,46 @@ test("SERVFAIL and REFUSED lead to the next one at once, at most three are asked
 });
 
 test("NXDOMAIN is final", async () => {
-  const { ask, asked } = world([fails(rcode.nameError), says("10.0.0.2")]);
-  assert.equal(((await ask()) as { code: number }).code, rcode.nameError);
-  assert.equal(asked.length, 1);
+  const { ask: exchange, asked: requested } = world([fails(rcode.nameError), says("10.0.0.2")]);
+  assert.equal(((await exchange()) as { code: number }).code, rcode.nameError);
+  assert.equal(requested.length, 1);
 });
 
 test("a slow upstream is waited for, whatever quicker ones would say", async () => {
   for (const second of [says("10.0.0.2"), fails(rcode.nameError)]) {
-    const { ask, asked } = world([says("10.0.0.1", 3000), second]);
-    assert.deepEqual(await ask(), { code: 0, last: 1 });
-    assert.deepEqual(asked, ["192.0.2.1"]);
+    const { ask: exchange, asked: requested } = world([says("10.0.0.1", 3000), second]);
+    assert.deepEqual(await exchange(), { code: 0, last: 1 });
+    assert.deepEqual(requested, ["192.0.2.1"]);
   }
 });
 
 test("a silent upstream is waited for once, and is first again as soon as it answers", async () => {
   const behaviours = [silent(20_000), says("10.0.0.2", 10)];
-  const { ask, asked } = world(behaviours);
-  assert.deepEqual(await ask(), { code: 0, last: 2 });
+  const { ask: exchange, asked: requested } = world(behaviours);
+  assert.deepEqual(await exchange(), { code: 0, last: 2 });
   for (let i = 0; i < 3; i++) {
     const started = performance.now();
-    assert.deepEqual(await ask(), { code: 0, last: 2 });
+    assert.deepEqual(await exchange(), { code: 0, last: 2 });
     assert.ok(performance.now() - started < 1500, "it does not take the 2 s of the first time");
   }
-  assert.deepEqual(asked, ["192.0.2.1", "192.0.2.2"]);
+  assert.deepEqual(requested, ["192.0.2.1", "192.0.2.2"]);
   behaviours[0] = says("10.0.0.1", 20);
   behaviours[1] = fails(rcode.nameError);
-  assert.deepEqual(await ask(), { code: 0, last: 1 });
-  assert.deepEqual(await ask(), { code: 0, last: 1 });
-  assert.deepEqual(asked, ["192.0.2.1"]);
+  assert.deepEqual(await exchange(), { code: 0, last: 1 });
+  assert.deepEqual(await exchange(), { code: 0, last: 1 });
+  assert.deepEqual(requested, ["192.0.2.1"]);
 });
 
 test("a distant upstream that was silent is heard again", async () => {
   const behaviours = [silent(4000), fails(rcode.nameError)];
-  const { ask } = world(behaviours);
-  await ask();
+  const { ask: exchange } = world(behaviours);
+  await exchange();
   // The answer comes later than the others would wait for it.
   behaviours[0] = says("10.0.0.1", 1000);
   await fastClock.sleep(5000, never);
-  assert.equal(((await ask()) as { code: number }).code, rcode.nameError);
+  assert.equal(((await exchange()) as { code: number }).code, rcode.nameError);
   await fastClock.sleep(2000, never);
-  assert.deepEqual(await ask(), { code: 0, last: 1 });
+  assert.deepEqual(await exchange(), { code: 0, last: 1 });
 });
 
 test("more than 1024 at once wait, then are refused", async () => {

@@ -5,7 +5,7 @@ import type { Upstream } from "./dns.ts";
 
 export type Transport = "udp" | "tcp";
 /** Asks one upstream; undefined if it does not answer. */
-export type Ask = (
+export type Exchange = (
   query: Query,
   upstream: Upstream,
   transport: Transport,
@@ -25,7 +25,7 @@ const graceMs = 50;
  * asked together with the next one until it answers again, so nobody waits for it twice.
  */
 export class Forwarder {
-  readonly #ask: Ask;
+  readonly #exchange: Exchange;
   readonly #clock: Clock;
   /**
    * Upstreams that left the last question without an answer, and whether one is under way that may take its full time.
@@ -35,9 +35,9 @@ export class Forwarder {
   #running = 0;
   #isAdmitting = false;
 
-  constructor(clock: Clock, ask: Ask) {
+  constructor(clock: Clock, exchange: Exchange) {
     this.#clock = clock;
-    this.#ask = ask;
+    this.#exchange = exchange;
   }
 
   /** The answer to pass on; `failed` when no upstream has one, `busy` when too many questions are under way. */
@@ -50,7 +50,8 @@ export class Forwarder {
     if (!(await this.#enter(signal))) return "busy";
     try {
       return (
-        (await this.#askInOrder({ query, upstreams: upstreams.slice(0, maxUpstreams), transport }, signal)) ?? "failed"
+        (await this.#queryInOrder({ query, upstreams: upstreams.slice(0, maxUpstreams), transport }, signal)) ??
+        "failed"
       );
     } finally {
       this.#running -= 1;
@@ -91,8 +92,8 @@ export class Forwarder {
       };
       const enter = () => settle(true);
       const giveUp = () => {
-        const place = this.#queue.indexOf(enter);
-        if (place >= 0) this.#queue.splice(place, 1);
+        const index = this.#queue.indexOf(enter);
+        if (index >= 0) this.#queue.splice(index, 1);
         settle(false);
       };
       const timer = this.#clock.after(maxQueueWaitMs, giveUp);
@@ -101,18 +102,18 @@ export class Forwarder {
     });
   }
 
-  async #askInOrder(question: Question, outer: AbortSignal): Promise<Uint8Array | undefined> {
+  async #queryInOrder(question: Question, outer: AbortSignal): Promise<Uint8Array | undefined> {
     const stop = new AbortController();
     const signal = AbortSignal.any([outer, stop.signal]);
     const from = async (index: number): Promise<Uint8Array | undefined> => {
       const upstream = question.upstreams[index];
       if (upstream === undefined || signal.aborted) return undefined;
       const silence = this.#silent.get(keyOf(upstream));
-      if (silence === undefined) return (await this.#askOne(question, upstream, signal)) ?? from(index + 1);
+      if (silence === undefined) return (await this.#queryOne(question, upstream, signal)) ?? from(index + 1);
       // One question continues to the end, so that a slow server is noticed again.
       const isProbe = !silence.isProbed;
       silence.isProbed = true;
-      const own = this.#askOne(question, upstream, isProbe ? outer : signal).finally(() => {
+      const own = this.#queryOne(question, upstream, isProbe ? outer : signal).finally(() => {
         if (isProbe) silence.isProbed = false;
       });
       const next = from(index + 1);
@@ -130,12 +131,12 @@ export class Forwarder {
   }
 
   /** Asks one upstream. Never rejects: a socket that cannot be opened counts as an upstream that does not answer. */
-  async #askOne(
+  async #queryOne(
     { query, transport }: Question,
     upstream: Upstream,
     signal: AbortSignal,
   ): Promise<Uint8Array | undefined> {
-    const answer = await Promise.try(this.#ask, query, upstream, transport, signal).catch(() => undefined);
+    const answer = await Promise.try(this.#exchange, query, upstream, transport, signal).catch(() => undefined);
     const key = keyOf(upstream);
     if (answer !== undefined) this.#silent.delete(key);
     else if (!signal.aborted && !this.#silent.has(key)) this.#silent.set(key, { isProbed: false });

@@ -13,11 +13,11 @@ export function openNameTable(): NameTable {
   const starting = new Map<string, string>();
   const remove = (networkId: string, endpointId: string) => {
     const endpoint = `${networkId} ${endpointId}`;
-    const place = starting.get(endpoint) ?? networkId;
+    const scope = starting.get(endpoint) ?? networkId;
     starting.delete(endpoint);
-    const names = networks.get(place);
+    const names = networks.get(scope);
     names?.delete(endpointId);
-    if (names?.isEmpty()) networks.delete(place);
+    if (names?.isEmpty()) networks.delete(scope);
   };
   const added = new Hub<void>();
   const learning = new Learning();
@@ -26,9 +26,9 @@ export function openNameTable(): NameTable {
       const endpoint = `${networkId} ${endpointId}`;
       const isStarting = record.service?.isStarting === true;
       if (isStarting || starting.has(endpoint)) remove(networkId, endpointId);
-      const place = isStarting ? startingPlace(networkId, record.service.id) : networkId;
-      if (isStarting) starting.set(endpoint, place);
-      valueFor(networks, place, () => new NetworkNames()).set(endpointId, record);
+      const scope = isStarting ? startingScope(networkId, record.service.id) : networkId;
+      if (isStarting) starting.set(endpoint, scope);
+      valueFor(networks, scope, () => new NetworkNames()).set(endpointId, record);
       added.emit();
     },
     delete: remove,
@@ -45,7 +45,7 @@ export function openNameTable(): NameTable {
 }
 
 /** The id of a network of its own, in which the names are kept that a service's starting tasks have for each other. */
-function startingPlace(networkId: string, serviceId: string): string {
+function startingScope(networkId: string, serviceId: string): string {
   return `${networkId} ${serviceId}`;
 }
 
@@ -281,8 +281,8 @@ class View implements NameView {
    * healthy only by finding each other.
    */
   #namesOf({ id, serviceId }: ReturnType<Networks>[number]): readonly NetworkNames[] {
-    const places = serviceId === undefined ? [id] : [id, startingPlace(id, serviceId)];
-    return places.flatMap((place) => this.#table.get(place) ?? []);
+    const scopes = serviceId === undefined ? [id] : [id, startingScope(id, serviceId)];
+    return scopes.flatMap((scope) => this.#table.get(scope) ?? []);
   }
 
   #addresses(network: ReturnType<Networks>[number], name: string, family: IpFamily): readonly IpAddress[] | undefined {

@@ -25,7 +25,7 @@ import {
   unanswerable,
 } from "../../wire/dns/mod.ts";
 import type { DnsServer, DnsServerOptions, Upstream } from "./dns.ts";
-import { askOverTcp, askOverUdp } from "./exchange.ts";
+import { queryOverTcp, queryOverUdp } from "./exchange.ts";
 import { Forwarder, type Transport } from "./forwarder.ts";
 import { answerLocally } from "./resolver.ts";
 import { type AnswerStream, StreamClients } from "./stream-clients.ts";
@@ -85,7 +85,7 @@ class Resolver implements DnsServer {
     this.#deps = deps;
     this.#options = options;
     this.#forwarder = new Forwarder(deps.clock, (query, upstream, transport, signal) =>
-      transport === "udp" ? askOverUdp(deps, query, upstream, signal) : askOverTcp(deps, query, upstream, signal),
+      transport === "udp" ? queryOverUdp(deps, query, upstream, signal) : queryOverTcp(deps, query, upstream, signal),
     );
     this.#clients = new StreamClients(deps.clock, (bytes) => this.#answer(bytes, "tcp", maxMessageSize));
     this.#tcp = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#clients.add(socket));
@@ -190,7 +190,7 @@ class Resolver implements DnsServer {
       local.resolve(answer);
       known.abort();
     });
-    return await Promise.race([local.promise, this.#askUpstreams(query, transport, limit, known.signal)]);
+    return await Promise.race([local.promise, this.#queryUpstreams(query, transport, limit, known.signal)]);
   }
 
   /** Answers from the local names. While names may be missing, no name is denied. */
@@ -201,7 +201,7 @@ class Resolver implements DnsServer {
     return answerLocally(query, limit, { names, searchesFirst, mayDeny, random: this.#deps.random });
   }
 
-  async #askUpstreams(query: Query, transport: Transport, limit: number, until: AbortSignal): Promise<Uint8Array> {
+  async #queryUpstreams(query: Query, transport: Transport, limit: number, until: AbortSignal): Promise<Uint8Array> {
     try {
       const learnt = this.#options.names.whenLearnt();
       if (learnt !== undefined) {

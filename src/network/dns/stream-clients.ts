@@ -41,7 +41,7 @@ class Client {
   readonly #decoder = new FrameDecoder();
   /** Decoded messages that wait because the client already has the most that it may have in work. */
   readonly #queued: Uint8Array[] = [];
-  #underWay = 0;
+  #inFlight = 0;
   #ended = false;
   #lastActivity: number;
   #idleTimer: Disposable;
@@ -76,13 +76,13 @@ class Client {
     if (this.#socket.destroyed) return;
     this.#lastActivity = this.#clock.now();
     this.#socket.cork();
-    while (this.#queued.length > 0 && this.#underWay < maxPipelined && !this.#socket.writableNeedDrain) {
+    while (this.#queued.length > 0 && this.#inFlight < maxPipelined && !this.#socket.writableNeedDrain) {
       this.#take(this.#queued.shift() as Uint8Array);
     }
     this.#socket.uncork();
     if (this.#queued.length > 0) this.#socket.pause();
     else if (this.#socket.isPaused()) this.#socket.resume();
-    if (this.#ended && this.#queued.length === 0 && this.#underWay === 0) this.#socket.end();
+    if (this.#ended && this.#queued.length === 0 && this.#inFlight === 0) this.#socket.end();
   }
 
   #take(message: Uint8Array): void {
@@ -90,9 +90,9 @@ class Client {
     if (answer instanceof Uint8Array) this.#socket.write(frame(answer));
     else if (answer === undefined) this.close();
     else {
-      this.#underWay += 1;
+      this.#inFlight += 1;
       void answer.then((late) => {
-        this.#underWay -= 1;
+        this.#inFlight -= 1;
         if (this.#socket.destroyed) return;
         this.#socket.write(frame(late));
         this.#proceed();
@@ -102,7 +102,7 @@ class Client {
 
   #checkIdle(): void {
     const left = this.#lastActivity + idleMs - this.#clock.now();
-    if (left <= 0 && this.#underWay === 0) this.close();
+    if (left <= 0 && this.#inFlight === 0) this.close();
     else this.#idleTimer = this.#clock.after(Math.max(left, 1000), () => this.#checkIdle());
   }
 }

@@ -41,9 +41,9 @@ interface RemoteSide {
    */
   prepare(endpoint: Endpoint, options: RemotePrepare, signal: AbortSignal): Promise<Endpoint>;
   /** Whether the driver provides the way to the outside itself, or wants none. Known after `prepare`. */
-  hasWayOut(endpointId: string): boolean;
+  providesGateway(endpointId: string): boolean;
   /** Tells the driver whether its endpoint is the sandbox's way to the outside. Idempotent. */
-  setWayOut(
+  setExternalConnectivity(
     endpoint: Endpoint,
     options: { readonly isWayOut: boolean; readonly ports: RemotePorts },
     signal: AbortSignal,

@@ -12,7 +12,7 @@ interface InterfaceSysctl {
 }
 
 /**
- * Parses `net.ipv4.conf.IFNAME.log_martians=1,…`. Invalid parts are skipped; `endpointOptionFaults` has refused them
+ * Parses `net.ipv4.conf.IFNAME.log_martians=1,…`. Invalid parts are skipped; `endpointOptionErrors` has refused them
  * before.
  */
 export function endpointSysctls(options: EndpointRequest["driverOptions"]): readonly InterfaceSysctl[] {
@@ -29,7 +29,7 @@ export function wantedInterface(options: EndpointRequest["driverOptions"]): stri
 }
 
 /** The faults of an endpoint's driver options, one on each line. Pure. */
-export function endpointOptionFaults(options: EndpointRequest["driverOptions"]): readonly string[] {
+export function endpointOptionErrors(options: EndpointRequest["driverOptions"]): readonly string[] {
   // compat:
   const sysctls = texts(options)
     .filter((text) => !isInterfaceSysctl(text) || !text.includes("="))

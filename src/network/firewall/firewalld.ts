@@ -1,7 +1,7 @@
 // Everything that Weft has to do with firewalld. Since version 2.2 it owns its nftables table, so it refuses the rule
 // that other firewalls get (forward-rule.ts). A zone with our bridges and a policy that leads to it take the rule's
 // place, as with Docker. firewalld forgets interfaces when it reloads or restarts; both change its table, which
-// forward-rule-keeper.ts watches.
+// forward-rule-reconciler.ts watches.
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { ForeignChains } from "../../kernel/mod.ts";
 import { firewalldChain, type Refusal } from "./forward-rule.ts";

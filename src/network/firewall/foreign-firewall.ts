@@ -18,7 +18,7 @@ import {
   parseNftChain,
   planForwardRule,
   type Refusal,
-  ruleInWords,
+  ruleDescription,
 } from "./forward-rule.ts";
 
 /** `chains` is missing with a fake kernel. Chains of nftables are then left alone. */
@@ -75,7 +75,7 @@ async function bring(wanted: boolean, options: FirewallOptions, signal: AbortSig
       // The chain or the rule is gone. Such a change is reported, and then we look again.
       if (isNotFound(error)) continue;
       const firewall = via === "nft" ? `nft ${family} ${table} ${chain}` : `${via} ${table} ${chain}`;
-      const remedy = `${wanted ? "make this chain accept" : "delete there the rule that accepts"} ${ruleInWords}`;
+      const remedy = `${wanted ? "make this chain accept" : "delete there the rule that accepts"} ${ruleDescription}`;
       refusals.push({ firewall, reason: messageOf(error), remedy });
     }
   }
@@ -90,7 +90,7 @@ async function apply(step: ForwardStep, chains: ForeignChains | undefined, signa
     return;
   }
   const rule = step.kind === "forward-rule.ensure" ? ["-I", "FORWARD", "1"] : ["-D", "FORWARD"];
-  const spec = step.kind === "forward-rule.remove" ? [String(step.ours.place + 1)] : legacyRule;
+  const spec = step.kind === "forward-rule.remove" ? [String(step.ours.position + 1)] : legacyRule;
   await run(chain.via, ["-w", ...rule, ...spec], signal);
 }
 

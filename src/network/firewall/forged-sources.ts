@@ -1,7 +1,7 @@
 // Rules of the host table against sources that do not belong on a masqueraded bridge. They need no bridge filtering, and
 // leave traffic between the members of a network alone.
 import type { IpFamily } from "../../base/ip.ts";
-import { wordsOf } from "./words.ts";
+import { nftKeywords } from "./nft-keywords.ts";
 
 /** The mark of a packet from a masqueraded bridge whose source the host does not route to that bridge. */
 export const forgedMark = 0x08000000;
@@ -17,7 +17,7 @@ export function markForgedChain(family: IpFamily, mark: string): string {
     ct state established,related accept
     iifname != @translated accept
     fib saddr . iif oif exists accept
-    iifname @bridges meta protocol . ${wordsOf(family).ip} saddr @subnets accept
+    iifname @bridges meta protocol . ${nftKeywords(family).ip} saddr @subnets accept
     meta mark set meta mark or ${mark}
   }`;
 }

@@ -19,9 +19,9 @@ const listing = `table ip filter {
 `;
 
 test("parseNftChain() and parseLegacyChain() find our rules and their places", () => {
-  assert.deepEqual(parseNftChain(listing), [{ place: 1, handle: 3 }]);
+  assert.deepEqual(parseNftChain(listing), [{ position: 1, handle: 3 }]);
   const legacy = "-P FORWARD DROP\n-A FORWARD -m mark --mark 0x2000000/0x2000000 -m comment --comment weft -j ACCEPT\n";
-  assert.deepEqual(parseLegacyChain(legacy), [{ place: 0, handle: undefined }]);
+  assert.deepEqual(parseLegacyChain(legacy), [{ position: 0, handle: undefined }]);
 });
 
 test("admitsOurs() finds a rule for our packets, unless others may drop them before", () => {
@@ -46,19 +46,19 @@ test("admitsOurs() finds a rule for our packets, unless others may drop them bef
 
 test("planForwardRule() inserts before it removes strays, and leaves a right chain alone", () => {
   const chain = { via: "nft", family: "ip", table: "filter", chain: "FORWARD" } as const;
-  const kinds = (ours: readonly { place: number; handle: number | undefined }[], wanted = true) =>
+  const kinds = (ours: readonly { position: number; handle: number | undefined }[], wanted = true) =>
     planForwardRule([{ ...chain, ours }], wanted).map((step) =>
-      step.kind === "forward-rule.remove" ? `remove ${step.ours.place}` : "ensure",
+      step.kind === "forward-rule.remove" ? `remove ${step.ours.position}` : "ensure",
     );
   assert.deepEqual(kinds([]), ["ensure"]);
-  assert.deepEqual(kinds([{ place: 0, handle: 1 }]), []);
-  assert.deepEqual(kinds([{ place: 2, handle: 1 }]), ["ensure", "remove 3"]);
+  assert.deepEqual(kinds([{ position: 0, handle: 1 }]), []);
+  assert.deepEqual(kinds([{ position: 2, handle: 1 }]), ["ensure", "remove 3"]);
   assert.deepEqual(
     kinds([
-      { place: 0, handle: 1 },
-      { place: 4, handle: 2 },
+      { position: 0, handle: 1 },
+      { position: 4, handle: 2 },
     ]),
     ["remove 4"],
   );
-  assert.deepEqual(kinds([{ place: 0, handle: 1 }], false), ["remove 0"]);
+  assert.deepEqual(kinds([{ position: 0, handle: 1 }], false), ["remove 0"]);
 });

@@ -5,7 +5,7 @@ import { forwardMark } from "./host-table.ts";
 export interface ForeignChain extends ForeignChainName {
   readonly via: "nft" | "iptables-legacy" | "ip6tables-legacy";
   /** Our rules in it: position (0 is the head) and, with nft, the handle. */
-  readonly ours: readonly { readonly place: number; readonly handle: number | undefined }[];
+  readonly ours: readonly { readonly position: number; readonly handle: number | undefined }[];
 }
 
 export type ForwardStep =
@@ -30,7 +30,7 @@ export const knownChains: readonly ForeignChainName[] = [
 
 const mark = `0x${forwardMark.toString(16).padStart(8, "0")}`;
 const ruleComment = "weft";
-export const ruleInWords = `packets with the mark ${mark}/${mark}`;
+export const ruleDescription = `packets with the mark ${mark}/${mark}`;
 /**
  * Our rule for nft. It is written so that iptables-nft shows it as `-m mark --mark … -m comment --comment weft -j
  * ACCEPT`, and saves it as such.
@@ -47,7 +47,7 @@ export const legacyRule: readonly string[] = [
  */
 export function planForwardRule(chains: readonly ForeignChain[], wanted: boolean): readonly ForwardStep[] {
   return chains.flatMap((chain): readonly ForwardStep[] => {
-    const atHead = wanted ? chain.ours.find(({ place }) => place === 0) : undefined;
+    const atHead = wanted ? chain.ours.find(({ position }) => position === 0) : undefined;
     const strays = chain.ours.filter((rule) => rule !== atHead);
     const isInserted = wanted && atHead === undefined;
     // Legacy rules are deleted by position, so the last one goes first. After an insertion all of them are one further
@@ -55,7 +55,7 @@ export function planForwardRule(chains: readonly ForeignChain[], wanted: boolean
     const remove = strays.toReversed().map((rule) => ({
       kind: "forward-rule.remove" as const,
       chain,
-      ours: { ...rule, place: rule.place + Number(isInserted) },
+      ours: { ...rule, position: rule.position + Number(isInserted) },
     }));
     return isInserted ? [{ kind: "forward-rule.ensure", chain }, ...remove] : remove;
   });
@@ -64,8 +64,8 @@ export function planForwardRule(chains: readonly ForeignChain[], wanted: boolean
 /** Our rules in `nft -a list chain …` output. Pure. */
 export function parseNftChain(listing: string): ForeignChain["ours"] {
   const rules = listing.split("\n").filter((line) => /# handle \d+\s*$/.test(line) && !/^\s*(table|chain) /.test(line));
-  return rules.flatMap((line, place) =>
-    line.includes(`comment "${ruleComment}"`) ? [{ place, handle: Number(/# handle (\d+)/.exec(line)?.[1]) }] : [],
+  return rules.flatMap((line, position) =>
+    line.includes(`comment "${ruleComment}"`) ? [{ position, handle: Number(/# handle (\d+)/.exec(line)?.[1]) }] : [],
   );
 }
 
@@ -93,8 +93,8 @@ export function dropsTheRest(listing: string): boolean {
 /** Our rules in `iptables-legacy -S FORWARD` output. Pure. */
 export function parseLegacyChain(listing: string): ForeignChain["ours"] {
   const rules = listing.split("\n").filter((line) => line.startsWith("-A "));
-  return rules.flatMap((line, place) =>
-    line.includes(`--comment ${ruleComment} `) ? [{ place, handle: undefined }] : [],
+  return rules.flatMap((line, position) =>
+    line.includes(`--comment ${ruleComment} `) ? [{ position, handle: undefined }] : [],
   );
 }
 

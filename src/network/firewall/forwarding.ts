@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { isNotFound, type Kernel, type KernelObject } from "../../kernel/mod.ts";
-import { forwardMark, hex, letThroughMark, quoted } from "./host-table.ts";
+import { bypassMark, forwardMark, hex, quoted } from "./host-table.ts";
 
 /** The state of the host's interfaces before weftd switched forwarding on. */
 interface BeforeForwarding {
@@ -21,7 +21,7 @@ interface ForwardingOptions {
   /** Whether the host may route for everybody (`--ip-forward-no-drop`). */
   readonly isOpen: boolean;
   /** Reads the host's settings. Tests give their own. */
-  readonly look?: (family: IpFamily) => ForwardingState;
+  readonly readState?: (family: IpFamily) => ForwardingState;
 }
 
 /** `isOn` says whether forwarding was already on. */
@@ -60,9 +60,9 @@ export class HostForwarding {
    * @returns whether the host forwards IPv6, which it may not if that is left to the administrator.
    */
   async ensureAsHost(signal: AbortSignal): Promise<boolean> {
-    const { isOurs, look = lookAtForwarding } = this.#options;
+    const { isOurs, readState = readForwardingState } = this.#options;
     await this.#once(6, async () => {
-      const { isOn, asHost = [] } = look(6);
+      const { isOn, asHost = [] } = readState(6);
       const links = isOn ? [] : asHost;
       // The switch deletes the advertised routes of every interface whose `accept_ra` is not 2.
       for (const { link, isListening } of links) if (isListening) await this.#setOnce(`${link}/accept_ra`, "2", signal);
@@ -70,13 +70,13 @@ export class HostForwarding {
       // An interface's own setting only says how it behaves towards neighbours. Packets are forwarded all the same.
       for (const { link } of links) await this.#setOnce(`${link}/forwarding`, "0", signal);
     });
-    return isOurs || look(6).isOn;
+    return isOurs || readState(6).isOn;
   }
 
   /** Keeps the host closed if an earlier process has switched IPv6 forwarding on, even if nothing needs it any more. */
   async resume(signal: AbortSignal): Promise<void> {
-    const { execRoot, look = lookAtForwarding } = this.#options;
-    if (recall(recordPath(execRoot, 6)) !== undefined && look(6).isOn) await this.ensure(6, signal);
+    const { execRoot, readState = readForwardingState } = this.#options;
+    if (recall(recordPath(execRoot, 6)) !== undefined && readState(6).isOn) await this.ensure(6, signal);
   }
 
   /** Writes an interface's IPv6 setting without keeping it so, because the interface is not ours. */
@@ -106,9 +106,9 @@ export class HostForwarding {
   }
 
   async #switchOn(family: IpFamily, signal: AbortSignal): Promise<void> {
-    const { kernel, isOpen, log, look = lookAtForwarding } = this.#options;
+    const { kernel, isOpen, log, readState = readForwardingState } = this.#options;
     const path = recordPath(this.#options.execRoot, family);
-    const { isOn, links, forwarding } = look(family);
+    const { isOn, links, forwarding } = readState(family);
     const state = { links, forwarding };
     const before = isOn ? recall(path) : state;
     if (!isOn) remember(path, state);
@@ -132,7 +132,7 @@ export class HostForwarding {
  * forwarding and have their own rules. VPNs that appear later are not.
  */
 function closedTable(family: IpFamily, before: BeforeForwarding): KernelObject {
-  const marks = hex(forwardMark | letThroughMark);
+  const marks = hex(forwardMark | bypassMark);
   const list = (links: readonly string[]) => `{ ${links.map(quoted).join(", ")} }`;
   const links = list(["lo", ...before.links.filter((name) => name !== "lo")]);
   const body = `  chain forward {
@@ -151,10 +151,11 @@ function closedTable(family: IpFamily, before: BeforeForwarding): KernelObject {
  * Switches forwarding off again where weftd has switched it on, once our links are gone. It stays on if others have
  * come in the meantime who may need it.
  */
-export function giveForwardingBack(execRoot: string): void {
+export function restoreForwarding(execRoot: string): void {
   for (const family of [4, 6] as const) {
     const before = recall(recordPath(execRoot, family));
-    if (before === undefined || lookAtForwarding(family).links.some((name) => !before.links.includes(name))) continue;
+    if (before === undefined || readForwardingState(family).links.some((name) => !before.links.includes(name)))
+      continue;
     const directory = `/proc/sys/net/ipv${family}/conf`;
     writeFileSync(`${directory}/all/forwarding`, "0");
     for (const name of before.forwarding) writeFileSync(`${directory}/${name}/forwarding`, "1");
@@ -166,7 +167,7 @@ function recordPath(execRoot: string, family: IpFamily): string {
 }
 
 /** Reads the settings of the namespace in which weftd lives. */
-function lookAtForwarding(family: IpFamily): ForwardingState {
+function readForwardingState(family: IpFamily): ForwardingState {
   const directory = `/proc/sys/net/ipv${family}/conf`;
   const read = (name: string, setting: string) => {
     try {

@@ -1,8 +1,8 @@
 import type { IpFamily } from "../../base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
 import { forgedMark, markForgedChain } from "./forged-sources.ts";
+import { nftKeywords } from "./nft-keywords.ts";
 import { obeyingInput, obeyingPostrouting, obeyingPrerouting, obeyingSets } from "./obey-input.ts";
-import { wordsOf } from "./words.ts";
 
 /**
  * The mark that our tables set on every forwarded packet that they allow. Our rule in foreign FORWARD chains accepts
@@ -10,7 +10,7 @@ import { wordsOf } from "./words.ts";
  */
 export const forwardMark = 0x02000000;
 /** The mark that an administrator's own rules set on packets that must pass whatever our tables say (user-chain.ts). */
-export const letThroughMark = 0x04000000;
+export const bypassMark = 0x04000000;
 const hostTableName = "weft";
 
 /** Sets and maps of the host table. Everything that changes with networks, endpoints and ports is an element of one. */
@@ -83,14 +83,14 @@ type HostSet =
  * host passes `guard`, so it compares addresses, and looks into sets only for what concerns loopback.
  */
 export function hostTable(family: IpFamily, options: { readonly obeysInput: boolean }): KernelObject {
-  const { ip, address } = wordsOf(family);
+  const { ip, address } = nftKeywords(family);
   const icmp = family === 4 ? "icmp" : "ipv6-icmp";
   const loopback = family === 4 ? "127.0.0.0/8" : "::1";
   // Link-local sources are never translated, because replies could not find the way back (reference:
   // network-data-plane 9.3). Traffic from ::1 cannot leave the loopback interface, so it is relayed
   // (portmapping/relay.ts).
   const skipLinkLocal = family === 4 ? "" : "\n    ip6 saddr fe80::/10 return\n    ip6 daddr ::1 return";
-  const isForged = `meta mark & ${hex(forgedMark | letThroughMark)} == ${hex(forgedMark)} iifname @translated`;
+  const isForged = `meta mark & ${hex(forgedMark | bypassMark)} == ${hex(forgedMark)} iifname @translated`;
   // Programs such as dhcpcd read advertisements whatever `accept_ra` says.
   const noRouters = family === 4 ? "" : "\n    icmpv6 type nd-router-advert iifname @created drop";
   const body = `  set bridges { type ifname; }
@@ -153,7 +153,7 @@ ${markForgedChain(family, hex(forgedMark))}
     type filter hook forward priority filter - 10; policy accept;
     ${isForged} iifname . oifname != @own drop
     iifname != @bridges oifname != @bridges accept
-    meta mark & ${hex(letThroughMark)} == ${hex(letThroughMark)} goto allow
+    meta mark & ${hex(bypassMark)} == ${hex(bypassMark)} goto allow
     udp dport @tunnels iifname @bridges oifname != @bridges drop
     ct state established,related goto allow
     iifname . oifname @icc goto allow
@@ -201,7 +201,7 @@ export function hex(mark: number): string {
 /** One element of the host table of `family`. */
 export function hostElement(family: IpFamily, set: HostSet, key: string, value?: string): KernelObject {
   const ns: Netns = "host";
-  const element = { family: wordsOf(family).ip, table: hostTableName, set, key };
+  const element = { family: nftKeywords(family).ip, table: hostTableName, set, key };
   return { kind: "nft-element", ns, element: value === undefined ? element : { ...element, value } };
 }
 

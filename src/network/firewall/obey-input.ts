@@ -1,7 +1,7 @@
 import type { IpAddress, IpFamily, MacAddress } from "../../base/ip.ts";
 import { parseCidr, parseIp } from "../../base/ip.ts";
 import type { KernelObject } from "../../kernel/mod.ts";
-import { wordsOf } from "./words.ts";
+import { nftKeywords } from "./nft-keywords.ts";
 
 /**
  * Published ports that obey the host's input rules (docs/decisions/network.md).
@@ -11,11 +11,11 @@ import { wordsOf } from "./words.ts";
  * ours: it copies the packet into one end of a pair of interfaces. At the other end it is translated. The rest of the
  * connection follows connection tracking. What an input chain drops never gets that far.
  */
-const wayIn = "weft-in0";
-const wayOut = "weft-in1";
+const entryLink = "weft-in0";
+const exitLink = "weft-in1";
 /** The addresses to which the copied frames go. Nobody answers there. Link-local addresses stay on their link. */
 const nextHop = { 4: parseIp("169.254.77.1"), 6: parseIp("fe80::5765:6674") } as const;
-const wayOutMac = "02:57:65:66:74:01" as MacAddress;
+const exitLinkMac = "02:57:65:66:74:01" as MacAddress;
 
 /** The priority of our chain: after all firewalls' chains, and before the kernel confirms the connection. */
 const lastPriority = 1000;
@@ -26,38 +26,38 @@ export function obeyInputObjects(families: readonly IpFamily[]): readonly Kernel
     {
       kind: "link",
       ns: "host",
-      link: { type: "veth", name: wayIn, mtuBytes: 65535, peer: { ns: "host", name: wayOut, mac: wayOutMac } },
+      link: { type: "veth", name: entryLink, mtuBytes: 65535, peer: { ns: "host", name: exitLink, mac: exitLinkMac } },
     },
     // Copied packets have the client's address as source, which is reached through another interface.
-    { kind: "sysctl", ns: "host", key: `net.ipv4.conf.${wayOut}.rp_filter`, value: "0" },
+    { kind: "sysctl", ns: "host", key: `net.ipv4.conf.${exitLink}.rp_filter`, value: "0" },
     {
       kind: "route",
       ns: "host",
-      route: { destination: parseCidr(`${nextHop[4]}/32`), link: wayIn },
+      route: { destination: parseCidr(`${nextHop[4]}/32`), link: entryLink },
     },
   ];
   for (const family of families) {
     const ip: IpAddress = nextHop[family];
-    objects.push({ kind: "neighbour", ns: "host", link: wayIn, ip, mac: wayOutMac });
+    objects.push({ kind: "neighbour", ns: "host", link: entryLink, ip, mac: exitLinkMac });
   }
   return objects;
 }
 
 export function obeyingSets(family: IpFamily): string {
   return `  set obeying { type inet_proto . inet_service; }
-  set obeyingAt { type ${wordsOf(family).address} . inet_proto . inet_service; }`;
+  set obeyingAt { type ${nftKeywords(family).address} . inet_proto . inet_service; }`;
 }
 
 export function obeyingPrerouting(family: IpFamily): string {
   return `
-    iifname != "${wayOut}" meta l4proto . th dport @obeying return
-    iifname != "${wayOut}" ${wordsOf(family).ip} daddr . meta l4proto . th dport @obeyingAt return`;
+    iifname != "${exitLink}" meta l4proto . th dport @obeying return
+    iifname != "${exitLink}" ${nftKeywords(family).ip} daddr . meta l4proto . th dport @obeyingAt return`;
 }
 
 /** Rules for containers that call a published port, so that their answers come back the same way. */
 export function obeyingPostrouting(family: IpFamily): string {
   return `
-    iifname "${wayOut}" meta protocol . ${wordsOf(family).ip} saddr @subnets oifname @bridges masquerade`;
+    iifname "${exitLink}" meta protocol . ${nftKeywords(family).ip} saddr @subnets oifname @bridges masquerade`;
 }
 
 export function obeyingInput(family: IpFamily): string {
@@ -65,12 +65,12 @@ export function obeyingInput(family: IpFamily): string {
     type filter hook input priority ${lastPriority}; policy accept;
     iifname "lo" accept
     meta l4proto . th dport @obeying goto admit
-    ${wordsOf(family).ip} daddr . meta l4proto . th dport @obeyingAt goto admit
+    ${nftKeywords(family).ip} daddr . meta l4proto . th dport @obeyingAt goto admit
   }
   chain admit {
     iifname @internal drop
-    iifname "${wayOut}" drop
-    dup to ${nextHop[family]} device "${wayIn}"
+    iifname "${exitLink}" drop
+    dup to ${nextHop[family]} device "${entryLink}"
     drop
   }`;
 }

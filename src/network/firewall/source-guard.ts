@@ -11,7 +11,7 @@ import { guardTable, type PortMode, portElements } from "./source-guard-table.ts
 const optionKey = "weft.source-guard";
 
 /** Whether the network's options turn the guard on. */
-export function asksForSourceGuard({ options }: Pick<NetworkSpec, "options">): boolean {
+export function hasSourceGuard({ options }: Pick<NetworkSpec, "options">): boolean {
   return parseGoBool(options[optionKey] ?? "") === true;
 }
 

@@ -8,7 +8,7 @@ import type { ForeignChainName, ForeignChains } from "../../kernel/mod.ts";
 export const userChain: ForeignChainName = { family: "inet", table: "user-weft", chain: "forward" };
 
 /** A warning about rules in Docker's chain of the same purpose, which firewall scripts may still fill. */
-export function unheardRules(chains: readonly string[]): string {
+export function ignoredRulesWarning(chains: readonly string[]): string {
   return `rules in DOCKER-USER have no effect on containers (${chains.join(", ")}): put them into table inet user-weft, chain forward`;
 }
 

@@ -2,12 +2,12 @@ import { type Cidr, contains, familyOf, formatCidr, type IpAddress, type IpFamil
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
 import type { Balancing } from "../balancing.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
-import { wordsOf } from "../firewall/words.ts";
+import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { ServicePort } from "../model.ts";
 import type { Backend, ServiceState } from "../services/service-table.ts";
 import { affinitySlots, assignByHash, assignSlots, slotCounts } from "../services/slots.ts";
 import { meshIpv6, meshNeighbour, meshPrefix, takesIpv6 } from "./ipv6.ts";
-import { ipv6WayIn, wayInObjects } from "./way-in.ts";
+import { ipv6Uplink, uplinkObjects } from "./ipv6-uplink.ts";
 
 /** The mesh's sandbox on this node. */
 export interface MeshSandbox {
@@ -17,13 +17,13 @@ export interface MeshSandbox {
   /** The MTU of the ingress network. */
   readonly mtuBytes: number;
   /** The sandbox's interface towards the host: for IPv4, on docker_gwbridge. */
-  readonly wayIn: { readonly link: string; readonly address: IpAddress };
+  readonly uplink: { readonly link: string; readonly address: IpAddress };
 }
 
 /** The same sandbox with its interfaces and addresses for IPv6. */
 function overIpv6(sandbox: MeshSandbox): MeshSandbox {
   const { link, address } = sandbox.ingress;
-  return { ...sandbox, ingress: { link, address: meshIpv6(address).address }, wayIn: ipv6WayIn.sandbox };
+  return { ...sandbox, ingress: { link, address: meshIpv6(address).address }, uplink: ipv6Uplink.sandbox };
 }
 
 export const meshTableName = "weft-mesh";
@@ -51,9 +51,9 @@ export function portKey({ protocol, publishedPort }: MeshPort): string {
  * has one, and newer kernels (7.3) refuse that. IPv6's field does not name the protocol if there are extension headers,
  * so such clients never keep their address.
  */
-function sandboxTable({ ingress, wayIn, mtuBytes }: MeshSandbox): string {
-  const family = familyOf(wayIn.address);
-  const { ip, address } = wordsOf(family);
+function sandboxTable({ ingress, uplink, mtuBytes }: MeshSandbox): string {
+  const family = familyOf(uplink.address);
+  const { ip, address } = nftKeywords(family);
   const [protocol, headerBytes] = family === 4 ? ["ip protocol", 40] : ["ip6 nexthdr", 60];
   const extended = family === 4 ? "" : `\n    ${protocol} != { tcp, udp, sctp } snat to ${ingress.address}`;
   return `  map learntPorts { type inet_proto . inet_service : verdict; }
@@ -67,13 +67,13 @@ ${slotChains(ip)}
   }
   chain prerouting {
     type nat hook prerouting priority dstnat; policy accept;
-    iifname "${wayIn.link}" ${ip} daddr ${wayIn.address} meta l4proto . th dport vmap @learntPorts
+    iifname "${uplink.link}" ${ip} daddr ${uplink.address} meta l4proto . th dport vmap @learntPorts
   }
   chain forward {
     type filter hook forward priority filter; policy drop;
     tcp flags & (syn | rst) == syn tcp option maxseg size set ${mtuBytes - headerBytes}
     ct state established,related accept
-    iifname "${wayIn.link}" oifname "${ingress.link}" ct status dnat accept
+    iifname "${uplink.link}" oifname "${ingress.link}" ct status dnat accept
   }
   chain postrouting {
     type nat hook postrouting priority srcnat; policy accept;
@@ -113,14 +113,14 @@ export function sandboxObjects(
     // weftd's group may send echo requests, because `weft doctor` tries the way to other nodes from here.
     { kind: "sysctl", ns, key: "net.ipv4.ping_group_range", value: "0 0" },
     // A client's address may also exist on another interface.
-    { kind: "sysctl", ns, key: `net.ipv4.conf.${sandbox.wayIn.link}.rp_filter`, value: "0" },
+    { kind: "sysctl", ns, key: `net.ipv4.conf.${sandbox.uplink.link}.rp_filter`, value: "0" },
     { kind: "sysctl", ns, key: `net.ipv6.conf.${link}.disable_ipv6`, value: hasIpv6 ? "0" : "1" },
   ];
   if (!hasIpv6) return objects;
   return [
     ...objects,
     ...tableObjects(overIpv6(sandbox), [meshPrefix, ...near.filter((subnet) => !overlaps(subnet, meshPrefix))]),
-    ...wayInObjects(ns, sandbox.mtuBytes),
+    ...uplinkObjects(ns, sandbox.mtuBytes),
     { kind: "sysctl", ns, key: "net.ipv6.conf.all.forwarding", value: "1" },
     { kind: "address", ns, link, address: meshIpv6(address), noDad: true },
   ];
@@ -128,15 +128,15 @@ export function sandboxObjects(
 
 /** The sandbox's table in one family, and its place in the host's. */
 function tableObjects(sandbox: MeshSandbox, near: readonly Cidr[]): readonly KernelObject[] {
-  const { path, wayIn, ingress } = sandbox;
-  const family = familyOf(wayIn.address);
-  const { ip } = wordsOf(family);
+  const { path, uplink, ingress } = sandbox;
+  const family = familyOf(uplink.address);
+  const { ip } = nftKeywords(family);
   const element = meshElements(path, family);
   const ingressSubnet = near.find((subnet) => contains(subnet, ingress.address));
   return [
     { kind: "nft-table", ns: { path }, table: { family: ip, name: meshTableName, body: sandboxTable(sandbox) } },
     ...subnetsIn(family, near).map((subnet) => element("near", joined(ip, subnet))),
-    hostElement(family, "meshes", wayIn.address),
+    hostElement(family, "meshes", uplink.address),
     ...(ingressSubnet === undefined ? [] : [hostElement(family, "ingress", joined(ip, formatCidr(ingressSubnet)))]),
   ];
 }
@@ -156,7 +156,7 @@ function takersOf(port: MeshPort, { backends }: ServiceState): readonly Backend[
  * How many of the service's tasks take IPv6 clients of this port. The kernel leads them there only with `all`, because
  * the others would get none. With `some`, connections that it has led before go on.
  */
-export function ipv6Takers(port: MeshPort, service: ServiceState): "none" | "some" | "all" {
+export function ipv6Coverage(port: MeshPort, service: ServiceState): "none" | "some" | "all" {
   if (!service.backends.some(takesIpv6)) return "none";
   return takersOf(port, service).every(takesIpv6) ? "all" : "some";
 }
@@ -200,7 +200,7 @@ export function balancePort(
   const neighbours = service.backends
     .filter(takesIpv6)
     .map((one) => meshNeighbour({ path }, ingress.link, one.address));
-  const led = ipv6Takers(port, service) === "all" ? portObjects(overIpv6(sandbox), balanced) : [];
+  const led = ipv6Coverage(port, service) === "all" ? portObjects(overIpv6(sandbox), balanced) : [];
   return { objects: [...objects, ...neighbours, ...led], slots };
 }
 
@@ -215,10 +215,10 @@ interface Balanced {
 
 /** The elements of a port in the family of the sandbox's addresses. Both families have the same slots. */
 function portObjects(
-  { path, wayIn }: MeshSandbox,
+  { path, uplink }: MeshSandbox,
   { port: { protocol, publishedPort }, service, live, slots, obeysInput }: Balanced,
 ): readonly KernelObject[] {
-  const to = wayIn.address;
+  const to = uplink.address;
   const family = familyOf(to);
   const element = meshElements(path, family);
   const inFamily = (ipv4: IpAddress) => (family === 4 ? ipv4 : meshIpv6(ipv4).address);
@@ -247,7 +247,7 @@ function portObjects(
 /** Gives a function that makes elements of the mesh's table in one namespace and family. */
 export function meshElements(path: string, family: IpFamily) {
   return (set: string, key: string, value?: string): KernelObject => {
-    const base = { family: wordsOf(family).ip, table: meshTableName, set, key };
+    const base = { family: nftKeywords(family).ip, table: meshTableName, set, key };
     return { kind: "nft-element", ns: { path }, element: value === undefined ? base : { ...base, value } };
   };
 }

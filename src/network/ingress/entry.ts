@@ -1,9 +1,9 @@
 import type { Cidr } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Kernel } from "../../kernel/mod.ts";
-import { forgetFlowsTo } from "../portmapping/forget-flows.ts";
+import { flushFlowsTo } from "../portmapping/flush-flows.ts";
 import { type MeshSandbox, sandboxObjects } from "./desired.ts";
-import { ipv6WayIn } from "./way-in.ts";
+import { ipv6Uplink } from "./ipv6-uplink.ts";
 
 export interface EntryDeps {
   readonly kernel: Kernel;
@@ -38,7 +38,7 @@ export class MeshEntry {
   async open(near: readonly Cidr[], signal: AbortSignal): Promise<void> {
     this.#near = near;
     const links = this.#deps.kernel.links({ path: this.#sandbox.path });
-    if (links.some(({ name }) => name === ipv6WayIn.sandbox.link)) await this.useIpv6(inherited, signal);
+    if (links.some(({ name }) => name === ipv6Uplink.sandbox.link)) await this.useIpv6(inherited, signal);
     await this.#apply(signal);
   }
 
@@ -89,7 +89,7 @@ export class MeshEntry {
   }
 
   #endIpv6(signal: AbortSignal): Promise<void> {
-    forgetFlowsTo(this.#deps, ipv6WayIn.sandbox.address);
+    flushFlowsTo(this.#deps, ipv6Uplink.sandbox.address);
     return this.#deps.linksChanged(signal);
   }
 

@@ -2,11 +2,11 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Kernel, Netns } from "../../kernel/mod.ts";
-import { addressesOf, keepsFlows, resetConnections } from "../services/cut-flows.ts";
+import { addressesOf, keepsFlows, resetConnections } from "../services/flush-flows.ts";
 import type { ServiceState } from "../services/service-table.ts";
 import type { RemoteName } from "../swarm.ts";
 import type { MeshSandbox } from "./desired.ts";
-import { ipv6WayIn } from "./way-in.ts";
+import { ipv6Uplink } from "./ipv6-uplink.ts";
 
 interface MeshFlowsDeps {
   readonly kernel: Pick<Kernel, "flushConntrack">;
@@ -28,7 +28,7 @@ export class MeshFlows implements Disposable {
   constructor(deps: MeshFlowsDeps, sandbox: MeshSandbox, programmed: () => Promise<void>) {
     this.#deps = deps;
     this.#ns = { path: sandbox.path };
-    this.#entryAddresses = [sandbox.wayIn.address, ipv6WayIn.sandbox.address];
+    this.#entryAddresses = [sandbox.uplink.address, ipv6Uplink.sandbox.address];
     this.#programmed = programmed;
   }
 

@@ -22,7 +22,7 @@ const sandbox: MeshSandbox = {
   path: "/ns/ingress_sbox",
   ingress: { link: "eth0", address: parseIp("10.0.0.2") },
   mtuBytes: 1450,
-  wayIn: { link: "eth1", address: parseIp("172.18.0.2") },
+  uplink: { link: "eth1", address: parseIp("172.18.0.2") },
 };
 const http: ServicePort = { name: "", protocol: "tcp", publishedPort: 8080, targetPort: 80 };
 
@@ -197,7 +197,7 @@ async function open(kernel = openFakeKernel(), refusals = new Map<string, number
   const tables = ([4, 6] as const).map((family) => hostTable(family, { obeysInput: false }));
   await kernel.reconcile("host", tables, signal);
   await kernel.reconcile("sandbox", [{ kind: "netns", path: sandbox.path }], signal);
-  for (const name of ["eth0", "eth1"]) kernel.addStrangersLink({ path: sandbox.path }, name);
+  for (const name of ["eth0", "eth1"]) kernel.addForeignLink({ path: sandbox.path }, name);
   const services = new ServiceTable();
   const taken = new Set<string>();
   const hostPorts = {
@@ -366,7 +366,7 @@ test("a task knows the way back to every entry of ours, and to no other engine's
   const kernel = openFakeKernel();
   const ns = { path: "/ns/t" };
   await kernel.reconcile("sandbox", [{ kind: "netns", path: ns.path }], signal);
-  kernel.addStrangersLink(ns, task.interfaceName);
+  kernel.addForeignLink(ns, task.interfaceName);
   const address = { address: parseIp("10.0.0.5"), prefix: 24 };
   await kernel.reconcile("address", [{ kind: "address", ns, link: task.interfaceName, address }], signal);
   let tell: (endpointId: string, peer: OverlayPeer | undefined) => void = () => {};

@@ -5,11 +5,11 @@ import { type Cidr, familyOf, type IpAddress, type IpFamily } from "../../base/i
 import { KeyedLoop } from "../../base/reconcile.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { PortBinding } from "../model.ts";
-import { forgetEarlierFlows } from "../portmapping/forget-flows.ts";
+import { flushEarlierFlows } from "../portmapping/flush-flows.ts";
 import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
 import type { PeerTable } from "../swarm.ts";
-import { balancePort, ipv6Takers, type MeshPort, type MeshSandbox, portKey } from "./desired.ts";
+import { balancePort, ipv6Coverage, type MeshPort, type MeshSandbox, portKey } from "./desired.ts";
 import { type EntryDeps, MeshEntry } from "./entry.ts";
 import { MeshFlows } from "./flows.ts";
 import { PortOwners } from "./port-owners.ts";
@@ -112,7 +112,7 @@ export class RoutingMesh implements AsyncDisposable {
       this.#closing = this.#opened;
       this.#opened = undefined;
       this.#closing.stack.dispose();
-      this.#tellReleased();
+      this.#notifyReleased();
     }
     const closing = this.#closing;
     if (closing?.networkId !== networkId) return;
@@ -161,7 +161,7 @@ export class RoutingMesh implements AsyncDisposable {
     await this.settle();
   }
 
-  #tellReleased(): void {
+  #notifyReleased(): void {
     this.#released.resolve();
     this.#released = Promise.withResolvers();
   }
@@ -207,7 +207,7 @@ export class RoutingMesh implements AsyncDisposable {
   #release(opened: Opened): void {
     opened.isHeld = false;
     opened.loop.mark(opened.owners.keys());
-    this.#tellReleased();
+    this.#notifyReleased();
   }
 
   #changed(opened: Opened, service: ServiceState): void {
@@ -247,8 +247,8 @@ export class RoutingMesh implements AsyncDisposable {
     const { port, service } = owner;
     const holder = `mesh ${key}`;
     const { sandbox, entry } = opened;
-    const takers = ipv6Takers(port, service);
-    const bindings = this.#reserve(port, { holder, before: before?.bindings, isIpv6Asked: takers !== "none" });
+    const takers = ipv6Coverage(port, service);
+    const bindings = this.#reserve(port, { holder, before: before?.bindings, wantsIpv6: takers !== "none" });
     const hasIpv6 = takers !== "none" && bindings.some(isIpv6) && (await entry.useIpv6(key, signal));
     const ipv6 = takers === "none" ? "unasked" : !hasIpv6 ? "node" : takers === "some" ? "tasks" : "direct";
     const { objects, slots } = balancePort(port, service, {
@@ -262,11 +262,11 @@ export class RoutingMesh implements AsyncDisposable {
     await kernel.reconcile(unitOf(key), objects, signal);
     crashPoint("mesh.publish");
     if (!hasIpv6) await entry.releaseIpv6(key, signal);
-    if (relays) hostPorts.startRelays(holder, sandbox.wayIn.address, undefined);
+    if (relays) hostPorts.startRelays(holder, sandbox.uplink.address, undefined);
     hostPorts.refuseOthers(holder);
     const isLedAnew = before === undefined || (before.ipv6 === "direct") !== (ipv6 === "direct");
     if (port.protocol !== "udp") return;
-    if (isLedAnew) forgetEarlierFlows(this.#deps, new Set([port.publishedPort]));
+    if (isLedAnew) flushEarlierFlows(this.#deps, new Set([port.publishedPort]));
     if (slots.length > 0 && (isLedAnew || before.slots.length === 0)) opened.flows.cutUntranslated(port.publishedPort);
   }
 
@@ -276,15 +276,15 @@ export class RoutingMesh implements AsyncDisposable {
     options: {
       readonly holder: string;
       readonly before: readonly PortBinding[] | undefined;
-      readonly isIpv6Asked: boolean;
+      readonly wantsIpv6: boolean;
     },
   ): readonly PortBinding[] {
     const { hostPorts, relays, log } = this.#deps;
-    const { holder, before, isIpv6Asked } = options;
+    const { holder, before, wantsIpv6 } = options;
     const reserve = (...families: IpFamily[]) => hostPorts.reserve({ ...reservation(port, holder), families });
     if (relays) return before ?? reserve(4, 6);
-    if (before?.some(isIpv6) === isIpv6Asked) return before;
-    if (isIpv6Asked) {
+    if (before?.some(isIpv6) === wantsIpv6) return before;
+    if (wantsIpv6) {
       try {
         return reserve(4, 6);
       } catch (error) {

@@ -5,9 +5,9 @@ import { parseOverlayOptions } from "../drivers/overlay/options.ts";
 import type { Endpoint, Network } from "../model.ts";
 import { connectsHosts, ingressSandboxId } from "../scope.ts";
 import type { MeshSandbox } from "./desired.ts";
+import { ipv6Uplink } from "./ipv6-uplink.ts";
 import { type MeshDeps, RoutingMesh } from "./mesh.ts";
 import { MeshTasks } from "./tasks.ts";
-import { ipv6WayIn } from "./way-in.ts";
 
 interface NodeMeshDeps extends MeshDeps {
   readonly catalogue: Catalogue;
@@ -35,10 +35,10 @@ export class NodeMesh implements AsyncDisposable {
       return of === undefined ? [] : [{ endpoint, network: of }];
     });
     const ingress = endOf(attached.find(({ endpoint }) => endpoint.networkId === network.id)?.endpoint);
-    const wayIn = endOf(attached.find(({ network: of }) => isGatewayBridge(of))?.endpoint);
-    if (ingress === undefined || wayIn === undefined) return;
+    const uplink = endOf(attached.find(({ network: of }) => isGatewayBridge(of))?.endpoint);
+    if (ingress === undefined || uplink === undefined) return;
     const { mtuBytes } = parseOverlayOptions(network.spec.options);
-    const sandbox: MeshSandbox = { path, ingress, wayIn, mtuBytes };
+    const sandbox: MeshSandbox = { path, ingress, uplink, mtuBytes };
     this.#networkName = network.spec.name;
     this.tasks.setOwn(network.id, ingress.address);
     await this.#mesh.open({ networkId: network.id, sandbox, near: this.#near() }, signal);
@@ -60,7 +60,7 @@ export class NodeMesh implements AsyncDisposable {
     return {
       network: this.#networkName,
       /** The addresses to which the host leads connections. */
-      sandbox: { 4: this.#mesh.sandbox?.wayIn.address, 6: ipv6WayIn.sandbox.address },
+      sandbox: { 4: this.#mesh.sandbox?.uplink.address, 6: ipv6Uplink.sandbox.address },
       published: this.#mesh.published(),
       refused: this.#mesh.refused(),
     };
@@ -68,7 +68,7 @@ export class NodeMesh implements AsyncDisposable {
 
   /** The mesh's own interfaces on the host. */
   get links(): readonly string[] {
-    return this.#mesh.hasIpv6 ? [ipv6WayIn.host.link] : [];
+    return this.#mesh.hasIpv6 ? [ipv6Uplink.host.link] : [];
   }
 
   /** Resolves when connections to the network's published ports follow the service table. */

@@ -1,7 +1,7 @@
 import { bitsOf, familyOf, type IpAddress, ipToBytes, macFromIpv4, parseCidr } from "../../base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
 import { hex, joined } from "../firewall/host-table.ts";
-import { wordsOf } from "../firewall/words.ts";
+import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { Endpoint, ServicePort } from "../model.ts";
 import { meshElements, meshTableName } from "./desired.ts";
 import { meshIpv6, meshNeighbour, returnIpv6 } from "./ipv6.ts";
@@ -74,7 +74,7 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
  */
 function tableObjects({ path, link, address, ports }: MeshTask): readonly KernelObject[] {
   const family = familyOf(address);
-  const { ip, address: type } = wordsOf(family);
+  const { ip, address: type } = nftKeywords(family);
   const refusal = family === 4 ? "" : `\n    oifname "${link}" ct state new meta l4proto tcp reject with tcp reset`;
   const isMarked = `ct mark & ${hex(markMask)} == ${hex(markBase)}`;
   const toEntry = `${isMarked} ct direction reply meta mark set ct mark ${ip} daddr set ct mark map @learntReturns`;
@@ -136,7 +136,7 @@ export function entryObjects({ path, link, ipv6 }: MeshTask, entry: IpAddress): 
   const ns: Netns = { path };
   const [, b = 0, c = 0, d = 0] = ipToBytes(entry);
   const mark = markBase + b * 0x10000 + c * 0x100 + d;
-  const wayBack = (returnAddress: IpAddress, gateway: IpAddress): readonly KernelObject[] => {
+  const returnRoute = (returnAddress: IpAddress, gateway: IpAddress): readonly KernelObject[] => {
     const family = familyOf(gateway);
     const element = meshElements(path, family);
     const destination = { address: returnAddress, prefix: bitsOf(family) };
@@ -146,7 +146,7 @@ export function entryObjects({ path, link, ipv6 }: MeshTask, entry: IpAddress): 
       element("learntReturns", hex(mark), returnAddress),
     ];
   };
-  if (ipv6 === undefined) return wayBack(entry, entry);
-  const overIpv6 = wayBack(returnIpv6(entry), meshIpv6(entry).address);
-  return [...wayBack(entry, entry), ...overIpv6, meshNeighbour(ns, link, entry)];
+  if (ipv6 === undefined) return returnRoute(entry, entry);
+  const overIpv6 = returnRoute(returnIpv6(entry), meshIpv6(entry).address);
+  return [...returnRoute(entry, entry), ...overIpv6, meshNeighbour(ns, link, entry)];
 }

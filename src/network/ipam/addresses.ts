@@ -10,7 +10,7 @@ import {
   isUnspecified,
   overlaps,
 } from "../../base/ip.ts";
-import { hasRouter } from "../drivers/parent/wire.ts";
+import { hasRouter } from "../drivers/parent/attachment.ts";
 import type { EndpointRequest, IpamPool, IpamPoolSpec, Network, NetworkSpec } from "../model.ts";
 import type { AddressUse, DefaultPool } from "./ipam.ts";
 import { ipam } from "./mod.ts";
@@ -34,10 +34,10 @@ export function assignPools(spec: NetworkSpec, context: PoolContext): readonly I
   const pools: IpamPool[] = [];
   const isRouterOutside = hasRouter({ spec });
   for (const family of families) {
-    const asked = spec.ipam.pools.filter(
+    const requested = spec.ipam.pools.filter(
       (pool) => pool.subnet !== undefined && familyOf(pool.subnet.address) === family,
     );
-    for (const pool of asked.length > 0 ? asked : [{ auxiliary: auxiliaryAlone(spec, family) }]) {
+    for (const pool of requested.length > 0 ? requested : [{ auxiliary: auxiliaryAlone(spec, family) }]) {
       const assigned = isRouterOutside
         ? withRouter(assignPool(pool, family, { ...context, used, hasGateway: () => false }))
         : assignPool(pool, family, { ...context, used });

@@ -135,16 +135,16 @@ test("chooseAddress() property: the next free address in cyclic order, or exhaus
 
 test("chooseAddress() cost follows what is taken, not the size of the pool", () => {
   for (const pool of ["10.0.0.0/8", "fd00::/8"]) {
-    let asked = 0;
+    let requested = 0;
     const subnet = parseCidr(pool);
     const first = ipToBigInt(nthAddress(subnet, 1n));
     const isTaken = (ip: IpAddress) => {
-      asked += 1;
+      requested += 1;
       return ipToBigInt(ip) < first + 500n;
     };
     const ip = ipam.chooseAddress({ subnet, range: undefined, isTaken }, {});
     assert.ok(contains(subnet, ip));
-    assert.equal(asked, 501);
+    assert.equal(requested, 501);
     assert.ok(sizeOf(subnet) > 1n << 20n);
   }
 });

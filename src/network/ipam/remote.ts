@@ -32,7 +32,7 @@ interface RemotePools {
 }
 
 /** How many overlapping subnets a plugin may propose before we give up. */
-const mostRejected = 100;
+const maxRejected = 100;
 
 /** Address-management drivers by Docker's plugin protocol (reference: network-data-plane 12.4). */
 export class RemoteIpam {
@@ -45,7 +45,11 @@ export class RemoteIpam {
 
   /** Gets subnets, gateways and auxiliary addresses for a new network. Gives them back if it fails. */
   async requestPools(
-    options: { readonly ipam: IpamSpec; readonly families: readonly IpamFamilyWish[]; readonly avoid: readonly Cidr[] },
+    options: {
+      readonly ipam: IpamSpec;
+      readonly families: readonly IpamFamilyRequest[];
+      readonly avoid: readonly Cidr[];
+    },
     signal: AbortSignal,
   ): Promise<readonly IpamPool[]> {
     const { ipam } = options;
@@ -58,10 +62,10 @@ export class RemoteIpam {
     const made: IpamPool[] = [];
     try {
       for (const { family, wantsGateway } of options.families) {
-        const asked = ipam.pools.filter(
+        const requested = ipam.pools.filter(
           (pool) => pool.subnet !== undefined && familyOf(pool.subnet.address) === family,
         );
-        for (const spec of asked.length > 0 ? asked : [{ auxiliary: {} } satisfies IpamPoolSpec]) {
+        for (const spec of requested.length > 0 ? requested : [{ auxiliary: {} } satisfies IpamPoolSpec]) {
           made.push(await this.#requestPool({ ...options, family, spec, addressSpace, wantsGateway }, signal));
         }
       }
@@ -73,7 +77,7 @@ export class RemoteIpam {
   }
 
   async #requestPool(
-    asked: {
+    requested: {
       readonly ipam: IpamSpec;
       readonly family: IpFamily;
       readonly spec: IpamPoolSpec;
@@ -83,8 +87,8 @@ export class RemoteIpam {
     },
     signal: AbortSignal,
   ): Promise<IpamPool> {
-    const { ipam, spec, addressSpace } = asked;
-    const { id, subnet, proposed } = await this.#subnet(asked, signal);
+    const { ipam, spec, addressSpace } = requested;
+    const { id, subnet, proposed } = await this.#subnet(requested, signal);
     const pool: IpamPool = {
       id,
       addressSpace,
@@ -98,7 +102,7 @@ export class RemoteIpam {
         taken.push((await this.#address(ipam, id, address, { "com.docker.network.aux": name }, signal)).address);
       }
       if (proposed !== undefined) return { ...pool, gateway: spec.gateway ?? proposed };
-      if (!asked.wantsGateway && spec.gateway === undefined) return pool;
+      if (!requested.wantsGateway && spec.gateway === undefined) return pool;
       const options = { ...ipam.options, RequestAddressType: "com.docker.network.gateway" };
       const gateway = await this.#address(ipam, id, spec.gateway, options, signal);
       return { ...pool, gateway: gateway.address };
@@ -111,7 +115,7 @@ export class RemoteIpam {
 
   /** Finds a subnet that overlaps with nothing on the host, unless the user asked for this one. */
   async #subnet(
-    asked: {
+    requested: {
       readonly ipam: IpamSpec;
       readonly family: IpFamily;
       readonly spec: IpamPoolSpec;
@@ -120,29 +124,29 @@ export class RemoteIpam {
     },
     signal: AbortSignal,
   ): Promise<{ readonly id: string; readonly subnet: Cidr; readonly proposed: IpAddress | undefined }> {
-    const { ipam, spec } = asked;
+    const { ipam, spec } = requested;
     const body = {
-      AddressSpace: asked.addressSpace,
+      AddressSpace: requested.addressSpace,
       Pool: spec.subnet === undefined ? "" : formatCidr(spec.subnet),
       SubPool: spec.ipRange === undefined ? "" : formatCidr(spec.ipRange),
       Options: ipam.options,
-      V6: asked.family === 6,
+      V6: requested.family === 6,
     };
     const rejected: string[] = [];
     try {
-      while (rejected.length < mostRejected) {
-        const answer = (await this.#call(ipam.driver, "RequestPool", body, signal)) as {
+      while (rejected.length < maxRejected) {
+        const response = (await this.#call(ipam.driver, "RequestPool", body, signal)) as {
           readonly PoolID?: unknown;
           readonly Pool?: unknown;
           readonly Data?: Readonly<Record<string, unknown>> | null;
         };
-        const id = String(answer.PoolID ?? "");
-        const subnet = tryParseCidr(String(answer.Pool ?? ""));
-        if (subnet === undefined) throw bad(ipam.driver, "RequestPool", "Pool", answer.Pool);
-        const gateway = answer.Data?.["com.docker.network.gateway"];
+        const id = String(response.PoolID ?? "");
+        const subnet = tryParseCidr(String(response.Pool ?? ""));
+        if (subnet === undefined) throw bad(ipam.driver, "RequestPool", "Pool", response.Pool);
+        const gateway = response.Data?.["com.docker.network.gateway"];
         const proposed = gateway === undefined ? undefined : tryParseCidr(String(gateway))?.address;
         if (gateway !== undefined && proposed === undefined) throw bad(ipam.driver, "RequestPool", "gateway", gateway);
-        if (spec.subnet !== undefined || !asked.avoid.some((other) => overlaps(other, subnet))) {
+        if (spec.subnet !== undefined || !requested.avoid.some((other) => overlaps(other, subnet))) {
           return { id, subnet, proposed };
         }
         // A rejected subnet is held until another one is found, because the plugin would offer it again.
@@ -151,7 +155,7 @@ export class RemoteIpam {
     } finally {
       await this.release(rejected.map((id) => releasePool(ipam.driver, id)));
     }
-    const text = `the IPAM plugin ${JSON.stringify(ipam.driver)} offered ${mostRejected} subnets, and this host uses addresses of each: give one with --subnet`;
+    const text = `the IPAM plugin ${JSON.stringify(ipam.driver)} offered ${maxRejected} subnets, and this host uses addresses of each: give one with --subnet`;
     throw new EngineError("exhausted", text);
   }
 
@@ -230,26 +234,26 @@ export class RemoteIpam {
     signal: AbortSignal,
   ): Promise<Cidr> {
     const body = { PoolID: poolId, Address: wanted ?? "", Options: options };
-    const answer = (await this.#call(ipam.driver, "RequestAddress", body, signal)) as { readonly Address?: unknown };
-    const address = tryParseCidr(String(answer.Address ?? ""));
-    if (address === undefined) throw bad(ipam.driver, "RequestAddress", "Address", answer.Address);
+    const response = (await this.#call(ipam.driver, "RequestAddress", body, signal)) as { readonly Address?: unknown };
+    const address = tryParseCidr(String(response.Address ?? ""));
+    if (address === undefined) throw bad(ipam.driver, "RequestAddress", "Address", response.Address);
     return address;
   }
 
   async #capabilitiesOf(driver: string, signal: AbortSignal): Promise<Capabilities> {
     const known = this.#capabilities.get(driver);
     if (known !== undefined) return known;
-    let answer: Readonly<Record<string, unknown>> = {};
+    let response: Readonly<Record<string, unknown>> = {};
     try {
-      answer = (await this.#call(driver, "GetCapabilities", undefined, signal)) as Readonly<Record<string, unknown>>;
+      response = (await this.#call(driver, "GetCapabilities", undefined, signal)) as Readonly<Record<string, unknown>>;
     } catch (error) {
       // compat: plugins older than this method have no capabilities.
       if (!(error instanceof MethodMissing)) throw error;
       this.#deps.log.debug("an IPAM plugin names no capabilities", { plugin: driver, error: messageOf(error) });
     }
     const capabilities = {
-      requiresMac: answer["RequiresMACAddress"] === true,
-      requiresReplay: answer["RequiresRequestReplay"] === true,
+      requiresMac: response["RequiresMACAddress"] === true,
+      requiresReplay: response["RequiresRequestReplay"] === true,
     };
     this.#capabilities.set(driver, capabilities);
     return capabilities;
@@ -260,7 +264,7 @@ export class RemoteIpam {
   }
 }
 
-interface IpamFamilyWish {
+interface IpamFamilyRequest {
   readonly family: IpFamily;
   readonly wantsGateway: boolean;
 }

@@ -80,7 +80,7 @@ export class LocalNetworks {
    * Makes this node's part of a swarm's network, from the node's own configuration network of the given name.
    * Idempotent.
    */
-  async installPart(network: Network, signal: AbortSignal): Promise<void> {
+  async installNodeLocal(network: Network, signal: AbortSignal): Promise<void> {
     if (this.#deps.catalogue.network(network.id) !== undefined) return;
     const { id, createdAt } = network;
     const others = this.#deps.all().filter((other) => other.id !== id);

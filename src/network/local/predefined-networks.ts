@@ -57,7 +57,7 @@ export class PredefinedNetworks {
     const spec = defaultBridgeSpec(config, this.#deviceAddresses());
     if (found !== undefined && JSON.stringify(found.spec) === JSON.stringify(spec)) return;
     if (isUsed && found !== undefined) {
-      warn(`its changed configuration (${changedParts(found.spec, spec).join(", ")})`);
+      warn(`its changed configuration (${changedFields(found.spec, spec).join(", ")})`);
       return;
     }
     if (found !== undefined) await this.#drop(found, signal);
@@ -106,7 +106,7 @@ export class PredefinedNetworks {
 }
 
 /** The parts in which two specs differ, in words for a warning. */
-function changedParts(before: NetworkSpec, after: NetworkSpec): readonly string[] {
+function changedFields(before: NetworkSpec, after: NetworkSpec): readonly string[] {
   const keys = [...new Set([...Object.keys(before.options), ...Object.keys(after.options)])];
   const changed = keys.filter((key) => before.options[key] !== after.options[key]);
   const isSame = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b);

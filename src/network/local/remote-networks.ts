@@ -79,14 +79,14 @@ export class RemoteNetworks {
   /** Deletes the network's record and, in the same commit, stores the messages that tell its plugins. */
   async forget(network: Network, options: { readonly isWithDriver: boolean } = { isWithDriver: true }): Promise<void> {
     const { spec, pools, id } = network;
-    const isTold = options.isWithDriver && !this.#deps.isBuiltIn(spec.driver);
+    const callsDriver = options.isWithDriver && !this.#deps.isBuiltIn(spec.driver);
     const deletion = {
       plugin: spec.driver,
       method: "NetworkDriver.DeleteNetwork",
       body: { NetworkID: id },
       errorField: "Err",
     } as const;
-    const messages = [...(isTold ? [deletion] : []), ...releasePools({ ipam: spec.ipam, pools })];
+    const messages = [...(callsDriver ? [deletion] : []), ...releasePools({ ipam: spec.ipam, pools })];
     const { changes, deliver } = this.#outbox.draft(messages);
     await this.#deps.catalogue.deleteNetwork(id, changes);
     await deliver();
@@ -99,8 +99,8 @@ export class RemoteNetworks {
     signal: AbortSignal,
   ): Promise<readonly IpamPool[]> {
     const families = [...(spec.enableIpv4 ? ([4] as const) : []), ...(spec.enableIpv6 ? ([6] as const) : [])];
-    const wishes = families.map((family) => ({ family, wantsGateway: options.wantsGateway(family) }));
-    return this.#ipam.requestPools({ ipam: spec.ipam, families: wishes, avoid: options.avoid }, signal);
+    const familyRequests = families.map((family) => ({ family, wantsGateway: options.wantsGateway(family) }));
+    return this.#ipam.requestPools({ ipam: spec.ipam, families: familyRequests, avoid: options.avoid }, signal);
   }
 
   releasePools({ spec, pools }: Pick<Network, "spec" | "pools">): Promise<void> {

@@ -42,7 +42,7 @@ export interface Draft {
 
 /** The first pause before an absent plugin is tried again. It doubles up to a minute. */
 const firstPauseMs = 1000;
-const longestPauseMs = 60_000;
+const maxRetryDelayMs = 60_000;
 
 /**
  * Messages about released resources, stored until delivered. So a plugin hears of them even if it was away when a
@@ -123,7 +123,7 @@ export class Outbox {
   /** Sends one message. False if the plugin is away. */
   async #send({ plugin, method, body, errorField }: PluginMessage): Promise<boolean> {
     try {
-      await this.#deps.plugins.call(plugin, method, body, errorField, this.#ended.signal, { patienceMs: 0 });
+      await this.#deps.plugins.call(plugin, method, body, errorField, this.#ended.signal, { retryForMs: 0 });
     } catch (error) {
       if (this.#ended.signal.aborted || hasCode(error, "unavailable") || hasCode(error, "not-found")) return false;
       this.#deps.log.warn("a plugin refused what it was told", { plugin, method, error: messageOf(error) });
@@ -133,7 +133,7 @@ export class Outbox {
 
   #later(plugin: string, pauseMs: number): void {
     this.#timers.get(plugin)?.[Symbol.dispose]();
-    const next = Math.min(Math.max(pauseMs, firstPauseMs) * 2, longestPauseMs);
+    const next = Math.min(Math.max(pauseMs, firstPauseMs) * 2, maxRetryDelayMs);
     const attempt = () => {
       this.#deliver(plugin, next).catch((error: unknown) =>
         this.#deps.log.error("could not tell a plugin what waits for it", { plugin, error }),

@@ -119,12 +119,12 @@ test("call() waits for a plugin that is coming, and says so when it does not com
   const path = join(root, "late.sock");
   writeFileSync(join(root, "etc", "p.spec"), `unix://${path}`);
   const plugins = openPlugins();
-  const answer = plugins.call("p", "NetworkDriver.Join", {}, "Err", signal);
+  const response = plugins.call("p", "NetworkDriver.Join", {}, "Err", signal);
   await new Promise((resolve) => setTimeout(resolve, 50));
   await serve(path, { "NetworkDriver.Join": () => ({ json: { Gateway: "10.0.0.1" } }) });
-  assert.deepEqual(await answer, { Gateway: "10.0.0.1" });
+  assert.deepEqual(await response, { Gateway: "10.0.0.1" });
   servers.splice(0).forEach((server) => void server.close());
-  const refused = plugins.call("p", "NetworkDriver.Join", {}, "Err", signal, { patienceMs: 0 });
+  const refused = plugins.call("p", "NetworkDriver.Join", {}, "Err", signal, { retryForMs: 0 });
   await assert.rejects(refused, (error) => hasCode(error, "unavailable") && /start the plugin/.test(error.message));
 });
 

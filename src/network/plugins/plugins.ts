@@ -3,14 +3,14 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { findPlugin, type PluginAddress, type PluginDirectories } from "./discovery.ts";
-import { type PluginAnswer, PluginUnreachable, post } from "./transport.ts";
+import { type PluginResponse, PluginUnreachable, post } from "./transport.ts";
 
 type PluginKind = "NetworkDriver" | "IpamDriver" | "authz";
 
 /** compat: how long a plugin that does not listen yet is tried. */
 const connectForMs = 30_000;
 /** How long a plugin may take to answer. */
-const answerWithinMs = 60_000;
+const responseTimeoutMs = 60_000;
 
 interface PluginsDeps {
   readonly clock: Clock;
@@ -20,7 +20,7 @@ interface PluginsDeps {
 
 interface CallOptions {
   /** How long an unreachable plugin is tried; default 30 s, as in Docker. */
-  readonly patienceMs?: number;
+  readonly retryForMs?: number;
 }
 
 /** The plugin answered that it has no such method. */
@@ -77,14 +77,15 @@ export class Plugins {
     signal: AbortSignal,
     options: CallOptions = {},
   ): Promise<unknown> {
-    const answer = await this.#post(name, method, body === undefined ? "" : JSON.stringify(body), signal, options);
-    if (answer.status === 404) throw new MethodMissing(name, method);
-    const json = parseAnswer(answer);
-    const told = (json as Record<string, unknown> | undefined)?.[errorField] ?? (json as { Err?: unknown })?.Err;
-    if (typeof told === "string" && told !== "") {
-      throw new PluginRefusal(answer.status === 200 ? `remote: ${told}` : `${method}: ${told}`); // compat:
+    const response = await this.#post(name, method, body === undefined ? "" : JSON.stringify(body), signal, options);
+    if (response.status === 404) throw new MethodMissing(name, method);
+    const json = parseResponse(response);
+    const message = (json as Record<string, unknown> | undefined)?.[errorField] ?? (json as { Err?: unknown })?.Err;
+    if (typeof message === "string" && message !== "") {
+      throw new PluginRefusal(response.status === 200 ? `remote: ${message}` : `${method}: ${message}`); // compat:
     }
-    if (answer.status !== 200) throw new PluginRefusal(`${method}: ${answer.body.trim() || `status ${answer.status}`}`);
+    if (response.status !== 200)
+      throw new PluginRefusal(`${method}: ${response.body.trim() || `status ${response.status}`}`);
     if (json === undefined) {
       throw new PluginRefusal(
         `plugin ${JSON.stringify(name)} answered ${method} with something that is not a JSON object`,
@@ -97,13 +98,13 @@ export class Plugins {
     const key = `${name} ${JSON.stringify(this.#find(name))}`;
     const known = this.#activated.get(key);
     if (known !== undefined) return known;
-    const answer = await this.#post(name, "Plugin.Activate", "", signal, {});
-    const json = answer.status === 200 ? parseAnswer(answer) : undefined;
+    const response = await this.#post(name, "Plugin.Activate", "", signal, {});
+    const json = response.status === 200 ? parseResponse(response) : undefined;
     const list = (json as { Implements?: unknown } | undefined)?.Implements;
     if (!Array.isArray(list)) {
       throw new EngineError(
         "unavailable",
-        `plugin ${JSON.stringify(name)} did not say what it implements: it answered Plugin.Activate with status ${answer.status}`,
+        `plugin ${JSON.stringify(name)} did not say what it implements: it answered Plugin.Activate with status ${response.status}`,
       );
     }
     const implemented = new Set(list.map(String));
@@ -124,20 +125,20 @@ export class Plugins {
     method: string,
     body: string,
     signal: AbortSignal,
-    { patienceMs = connectForMs }: CallOptions,
-  ): Promise<PluginAnswer> {
+    { retryForMs = connectForMs }: CallOptions,
+  ): Promise<PluginResponse> {
     const { clock } = this.#deps;
-    const until = clock.now() + patienceMs;
+    const until = clock.now() + retryForMs;
     for (let pauseMs = 250; ; pauseMs *= 2) {
       // The plugin is looked up each time, because it may return at another address.
       const address = this.#find(name);
-      const late = clock.timeout(answerWithinMs);
+      const late = clock.timeout(responseTimeoutMs);
       try {
         return await post(address, `/${method}`, body, anySignal(signal, late));
       } catch (error) {
         if (signal.aborted) throw signal.reason;
         if (late.aborted) {
-          const text = `plugin ${JSON.stringify(name)} took ${method} and did not answer within ${answerWithinMs / 1000} s`;
+          const text = `plugin ${JSON.stringify(name)} took ${method} and did not answer within ${responseTimeoutMs / 1000} s`;
           throw new EngineError("unavailable", text);
         }
         if (!(error instanceof PluginUnreachable)) throw error;
@@ -155,7 +156,7 @@ export class Plugins {
 }
 
 /** The object of an answer; an empty body is an empty object. */
-function parseAnswer({ body }: PluginAnswer): object | undefined {
+function parseResponse({ body }: PluginResponse): object | undefined {
   if (body.trim() === "") return {};
   try {
     const json: unknown = JSON.parse(body);

@@ -6,9 +6,9 @@ import type { PluginAddress } from "./discovery.ts";
 /** compat: what Docker's engines send and expect. */
 const contentType = "application/vnd.docker.plugins.v1.2+json";
 /** The longest answer, so that a broken plugin cannot fill the memory. */
-const mostAnswerBytes = 4 * 1024 * 1024;
+const maxResponseBytes = 4 * 1024 * 1024;
 
-export interface PluginAnswer {
+export interface PluginResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -17,7 +17,7 @@ export interface PluginAnswer {
 export class PluginUnreachable extends Error {}
 
 /** One POST to a plugin. @throws {PluginUnreachable}, or the signal's reason. */
-export function post(address: PluginAddress, path: string, body: string, signal: AbortSignal): Promise<PluginAnswer> {
+export function post(address: PluginAddress, path: string, body: string, signal: AbortSignal): Promise<PluginResponse> {
   return new Promise((resolve, reject) => {
     const unreachable = (error: Error) =>
       reject(signal.aborted ? signal.reason : new PluginUnreachable(error.message, { cause: error }));
@@ -35,7 +35,7 @@ export function post(address: PluginAddress, path: string, body: string, signal:
     };
     let request: ReturnType<typeof httpRequest>;
     try {
-      request = open(address, options, (answer) => read(answer).then(resolve, unreachable));
+      request = open(address, options, (response) => read(response).then(resolve, unreachable));
     } catch (error) {
       // The certificate file of the plugin cannot be read.
       unreachable(error as Error);
@@ -46,13 +46,13 @@ export function post(address: PluginAddress, path: string, body: string, signal:
   });
 }
 
-function open(address: PluginAddress, options: RequestOptions, onAnswer: (answer: IncomingMessage) => void) {
-  if (address.kind === "unix") return httpRequest({ ...options, socketPath: address.path }, onAnswer);
+function open(address: PluginAddress, options: RequestOptions, onResponse: (response: IncomingMessage) => void) {
+  if (address.kind === "unix") return httpRequest({ ...options, socketPath: address.path }, onResponse);
   const { hostname, port, host } = new URL(address.url);
   const headers = { ...(options.headers as Record<string, string>), host };
   // The brackets of an IPv6 address belong to the URL, not to the address.
   const at = { ...options, headers, host: hostname.replace(/^\[|\]$/g, ""), ...(port !== "" && { port }) };
-  if (address.kind === "http") return httpRequest(at, onAnswer);
+  if (address.kind === "http") return httpRequest(at, onResponse);
   const { tls } = address;
   return httpsRequest(
     {
@@ -62,17 +62,17 @@ function open(address: PluginAddress, options: RequestOptions, onAnswer: (answer
       ...(tls.certificateFile !== undefined && { cert: readFileSync(tls.certificateFile) }),
       ...(tls.keyFile !== undefined && { key: readFileSync(tls.keyFile) }),
     },
-    onAnswer,
+    onResponse,
   );
 }
 
-async function read(answer: IncomingMessage): Promise<PluginAnswer> {
+async function read(response: IncomingMessage): Promise<PluginResponse> {
   const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const chunk of answer as AsyncIterable<Buffer>) {
+  for await (const chunk of response as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > mostAnswerBytes) throw new RangeError(`the plugin's answer is longer than ${mostAnswerBytes} bytes`);
+    if (bytes > maxResponseBytes) throw new RangeError(`the plugin's answer is longer than ${maxResponseBytes} bytes`);
     chunks.push(chunk);
   }
-  return { status: answer.statusCode ?? 0, body: Buffer.concat(chunks).toString("utf8") };
+  return { status: response.statusCode ?? 0, body: Buffer.concat(chunks).toString("utf8") };
 }

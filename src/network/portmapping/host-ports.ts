@@ -12,10 +12,10 @@ import {
   hostAddresses,
   hostPorts,
   inOrder,
-  keptBindings,
   type PortRange,
+  reusableBindings,
 } from "./plan.ts";
-import { startRefusal, startRelay } from "./relay.ts";
+import { startRejecter, startRelay } from "./relay.ts";
 import { RelayedClients } from "./relayed-clients.ts";
 import { startUdpRelay } from "./udp-relay.ts";
 
@@ -110,7 +110,7 @@ export class HostPorts implements Disposable {
     if (addresses.length === 0) return [];
     // Another publish of this container may already have the port.
     const isTaken = (binding: PortBinding) => this.#held.get(keyOf(binding, request.holder))?.isWanted === true;
-    const kept = keptBindings(publish, addresses, earlier, isTaken);
+    const kept = reusableBindings(publish, addresses, earlier, isTaken);
     if (kept !== undefined) return this.#retake(kept, request);
     const range = hostPorts(publish, this.#ephemeral);
     const size = range.last - range.first + 1;
@@ -239,7 +239,7 @@ export class HostPorts implements Disposable {
     for (const held of this.#of(holder)) {
       const { binding, descriptor } = held;
       if (held.server !== undefined || descriptor === undefined || binding.protocol !== "tcp") continue;
-      held.server = { kind: "refusal", end: startRefusal({ descriptor, log: this.#log }) };
+      held.server = { kind: "refusal", end: startRejecter({ descriptor, log: this.#log }) };
     }
   }
 

@@ -2,7 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import type { PortPublish } from "../model.ts";
-import { byContainerPort, conflicts, hostAddresses, hostPorts, inOrder, keptBindings, parsePortRange } from "./plan.ts";
+import {
+  byContainerPort,
+  conflicts,
+  hostAddresses,
+  hostPorts,
+  inOrder,
+  parsePortRange,
+  reusableBindings,
+} from "./plan.ts";
 
 const publish = (change: Partial<PortPublish> = {}): PortPublish => ({
   protocol: "tcp",
@@ -30,17 +38,17 @@ test("hostPorts() and parsePortRange() know ranges, single ports and any port", 
   assert.deepEqual(hostPorts(publish({ hostPortFirst: 0, hostPortLast: 0 }), ephemeral), ephemeral);
 });
 
-test("keptBindings() finds the port that an open publish was given before", () => {
+test("reusableBindings() finds the port that an open publish was given before", () => {
   const binding = { protocol: "tcp" as const, containerPort: 80, hostAddress: parseIp("0.0.0.0"), hostPort: 32770 };
   const earlier = byContainerPort([binding]);
   const open = publish({ hostPortFirst: 0, hostPortLast: 0 });
-  assert.deepEqual(keptBindings(open, [parseIp("0.0.0.0")], earlier), [binding]);
-  assert.equal(keptBindings(publish(), [parseIp("0.0.0.0")], earlier), undefined);
-  assert.equal(keptBindings(open, [parseIp("0.0.0.0"), parseIp("::")], earlier), undefined);
+  assert.deepEqual(reusableBindings(open, [parseIp("0.0.0.0")], earlier), [binding]);
+  assert.equal(reusableBindings(publish(), [parseIp("0.0.0.0")], earlier), undefined);
+  assert.equal(reusableBindings(open, [parseIp("0.0.0.0"), parseIp("::")], earlier), undefined);
   const isTaken = () => true;
-  assert.equal(keptBindings(open, [parseIp("0.0.0.0")], earlier, isTaken), undefined);
+  assert.equal(reusableBindings(open, [parseIp("0.0.0.0")], earlier, isTaken), undefined);
   const routed = byContainerPort([{ ...binding, hostPort: 0 }]);
-  assert.equal(keptBindings(open, [parseIp("0.0.0.0")], routed), undefined);
+  assert.equal(reusableBindings(open, [parseIp("0.0.0.0")], routed), undefined);
 });
 
 test("conflicts() by protocol, port and meeting addresses", () => {

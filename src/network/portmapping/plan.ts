@@ -63,7 +63,7 @@ export function earlierBindings(
 }
 
 /** Earlier bindings that still fit this publish, so that a restart keeps every port. */
-export function keptBindings(
+export function reusableBindings(
   publish: PortPublish,
   addresses: readonly IpAddress[],
   earlier: ReadonlyMap<string, readonly PortBinding[]>,

@@ -30,8 +30,8 @@ export function startRelay(options: {
       socket.on("close", () => open.delete(socket));
     }
     clients.add(server, client);
-    client.on("data", () => clients.hear(server, client, "client"));
-    target.on("data", () => clients.hear(server, client, "container"));
+    client.on("data", () => clients.touch(server, client, "client"));
+    target.on("data", () => clients.touch(server, client, "container"));
     client.on("close", () => {
       clients.remove(server, client);
       // One that was ended to make room has not said goodbye to the container.
@@ -52,7 +52,7 @@ export function startRelay(options: {
 }
 
 /** Resets every connection to a listening socket. Disposing it closes the socket. */
-export function startRefusal(options: { readonly descriptor: number; readonly log: Log }): Disposable {
+export function startRejecter(options: { readonly descriptor: number; readonly log: Log }): Disposable {
   const server = createServer({ pauseOnConnect: true }, (client) => client.resetAndDestroy());
   server.on("error", (error) => options.log.warn("a published port refuses nobody any more", { error: error.message }));
   server.listen({ fd: options.descriptor });

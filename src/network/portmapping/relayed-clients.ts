@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 
 /** For all relays together. Each client costs two descriptors, and weftd needs many for everything else. */
-const mostAtOnce = 8192;
+const maxClients = 8192;
 
 type Client = Pick<Socket, "destroy">;
 
@@ -9,7 +9,7 @@ type Client = Pick<Socket, "destroy">;
 interface Port {
   /** These have never sent anything. */
   readonly silent: Set<Client>;
-  readonly heard: Set<Client>;
+  readonly active: Set<Client>;
 }
 
 /**
@@ -25,24 +25,24 @@ export class RelayedClients {
   }
 
   add(port: object, client: Client): void {
-    if (this.#size >= mostAtOnce) this.#endOne();
-    const known = this.#ports.get(port) ?? { silent: new Set(), heard: new Set() };
+    if (this.#size >= maxClients) this.#endOne();
+    const known = this.#ports.get(port) ?? { silent: new Set(), active: new Set() };
     this.#ports.set(port, known);
     known.silent.add(client);
     this.#size += 1;
   }
 
   /** The client or its container has sent something. */
-  hear(port: object, client: Client, from: "client" | "container"): void {
+  touch(port: object, client: Client, from: "client" | "container"): void {
     const known = this.#ports.get(port);
     if (known === undefined) return;
-    const before = known.silent.has(client) ? known.silent : known.heard;
-    if (before.delete(client)) (from === "client" ? known.heard : before).add(client);
+    const before = known.silent.has(client) ? known.silent : known.active;
+    if (before.delete(client)) (from === "client" ? known.active : before).add(client);
   }
 
   remove(port: object, client: Client): void {
     const known = this.#ports.get(port);
-    if (known === undefined || !(known.silent.delete(client) || known.heard.delete(client))) return;
+    if (known === undefined || !(known.silent.delete(client) || known.active.delete(client))) return;
     this.#size -= 1;
     if (sizeOf(known) === 0) this.#ports.delete(port);
   }
@@ -50,14 +50,14 @@ export class RelayedClients {
   #endOne(): void {
     const [busiest] = [...this.#ports].sort(([, a], [, b]) => sizeOf(b) - sizeOf(a));
     if (busiest === undefined) return;
-    const [port, { silent, heard }] = busiest;
-    const [client] = silent.size > 0 ? silent : heard;
+    const [port, { silent, active }] = busiest;
+    const [client] = silent.size > 0 ? silent : active;
     if (client === undefined) return;
     this.remove(port, client);
     client.destroy();
   }
 }
 
-function sizeOf({ silent, heard }: Port): number {
-  return silent.size + heard.size;
+function sizeOf({ silent, active }: Port): number {
+  return silent.size + active.size;
 }

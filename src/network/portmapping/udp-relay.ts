@@ -43,7 +43,7 @@ export function startUdpRelay(options: {
     socket.unref();
     // The container answers ECONNREFUSED while nobody listens there. The client may ask again.
     socket.on("error", (error) => log.debug("a relayed datagram was refused", { to, error: error.message }));
-    socket.on("message", (answer) => server.send(answer, from.port, from.address));
+    socket.on("message", (reply) => server.send(reply, from.port, from.address));
     socket.connect(to.port, to.host);
     return { socket, timer: setTimeout(() => forget(key), idleMs).unref() };
   };

@@ -1,5 +1,5 @@
 import { familyOf, formatHostPort, type IpAddress, type IpFamily, isLoopback, isUnspecified } from "../../base/ip.ts";
-import { unheardRules } from "../firewall/user-chain.ts";
+import { ignoredRulesWarning } from "../firewall/user-chain.ts";
 import type { PortBinding } from "../model.ts";
 
 /** A published port with everything that decides who reaches it. */
@@ -106,7 +106,7 @@ export function explainFirewall(facts: FirewallFacts): FirewallReport {
 }
 
 function notesOf({ dockerUserChains, closedForwarding }: FirewallFacts): readonly string[] {
-  const notes = dockerUserChains.length > 0 ? [unheardRules(dockerUserChains)] : [];
+  const notes = dockerUserChains.length > 0 ? [ignoredRulesWarning(dockerUserChains)] : [];
   if (closedForwarding.length === 0) return notes;
   const families = closedForwarding.map((family) => `IPv${family}`).join(" and ");
   const text = `weftd switched ${families} forwarding on, only for containers. To make this host a router for others too, set it in /etc/sysctl.d and reboot, or start weftd with --ip-forward-no-drop`;
@@ -190,7 +190,7 @@ function containers(port: PublishedPort, facts: FirewallFacts): Reach {
 function direct(port: PublishedPort, facts: FirewallFacts): Reach {
   const who = "direct";
   const { target, gatewayMode, trustedInterfaces } = port;
-  if (target === undefined) return { who, verdict: "no", why: lacksAddress(port) };
+  if (target === undefined) return { who, verdict: "no", why: missingAddressReason(port) };
   if (gatewayMode === "nat-unprotected") {
     return { who, ...forwarded(port, facts, { verdict: "yes", why: "the network's gateway mode is nat-unprotected" }) };
   }
@@ -213,10 +213,10 @@ function direct(port: PublishedPort, facts: FirewallFacts): Reach {
 
 function unreachable(port: PublishedPort): Verdict | undefined {
   if (port.target !== undefined || port.isRelayed) return undefined;
-  return { verdict: "no", why: `${lacksAddress(port)}, and weftd does not relay the port` };
+  return { verdict: "no", why: `${missingAddressReason(port)}, and weftd does not relay the port` };
 }
 
-function lacksAddress({ hostAddress }: PublishedPort): string {
+function missingAddressReason({ hostAddress }: PublishedPort): string {
   return `the container has no IPv${familyOf(hostAddress)} address`;
 }
 
@@ -246,10 +246,10 @@ function forwarded(port: PublishedPort, facts: FirewallFacts, otherwise: Verdict
   if (!facts.isForwarding[family])
     return { verdict: "no", why: `IPv${family} forwarding is switched off on this host` };
   if (otherwise.verdict === "no") return otherwise;
-  const strangers = chainsOf(port, facts, "forward").filter((chain) => !chain.hasOurRule);
-  const closed = strangers.filter((chain) => chain.policy === "drop" && chain.isEmpty);
+  const foreignChains = chainsOf(port, facts, "forward").filter((chain) => !chain.hasOurRule);
+  const closed = foreignChains.filter((chain) => chain.policy === "drop" && chain.isEmpty);
   if (closed.length > 0) return { verdict: "no", why: `${names(closed)} drops everything, and Weft has no rule there` };
-  const deciding = strangers.filter((chain) => chain.policy === "drop" || !chain.isEmpty);
+  const deciding = foreignChains.filter((chain) => chain.policy === "drop" || !chain.isEmpty);
   const reasons = [
     ...(facts.userRules > 0 ? ["no rule in table inet user-weft drops it"] : []),
     ...(deciding.length > 0 ? [`${names(deciding)} accepts it (Weft has no rule there)`] : []),

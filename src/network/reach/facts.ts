@@ -81,7 +81,7 @@ async function passedChains(chains: ForeignChains | undefined, signal: AbortSign
         one.family === family &&
         one.table === table &&
         one.chain === chain &&
-        one.ours[0]?.place === 0,
+        one.ours[0]?.position === 0,
     );
   const found: PassedChain[] = [];
   for (const base of parseBaseChains((await chains.listChains()) ?? "")) {
@@ -111,7 +111,7 @@ async function passedChains(chains: ForeignChains | undefined, signal: AbortSign
         families: [family],
         name: `${via} filter ${hook.toUpperCase()}`,
         policy: /^-P \S+ DROP/m.test(listing) ? "drop" : "accept",
-        hasOurRule: hook === "forward" && kept.some((one) => one.via === via && one.ours[0]?.place === 0),
+        hasOurRule: hook === "forward" && kept.some((one) => one.via === via && one.ours[0]?.position === 0),
         isEmpty: !/^-A /m.test(listing),
       });
     }

@@ -43,15 +43,15 @@ test("an address is told three times, a second apart", () => {
 
 test("options say how often and how soon, and what an older network has in them is harmless", () => {
   const [count, ms] = ["com.docker.network.advertise_addr_nmsgs", "com.docker.network.advertise_addr_ms"] as const;
-  const told = (options: Readonly<Record<string, string>>) => {
+  const record = (options: Readonly<Record<string, string>>) => {
     const { said, pass, begin } = world();
     begin(options);
     const waits = [...pass(), ...pass(), ...pass()];
     return [said.length, ...waits];
   };
-  assert.deepEqual(told({ [count]: "0" }), [0]);
-  assert.deepEqual(told({ [count]: "2", [ms]: "100" }), [2, 100]);
-  assert.deepEqual(told({ [count]: "many", [ms]: "1" }), [3, 1000, 1000]);
+  assert.deepEqual(record({ [count]: "0" }), [0]);
+  assert.deepEqual(record({ [count]: "2", [ms]: "100" }), [2, 100]);
+  assert.deepEqual(record({ [count]: "many", [ms]: "1" }), [3, 1000, 1000]);
 });
 
 test("an endpoint that leaves is told of no more", () => {

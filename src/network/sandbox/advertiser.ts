@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { MacAddress } from "../../base/ip.ts";
 import type { Kernel } from "../../kernel/mod.ts";
-import { wireOf } from "../drivers/parent/wire.ts";
+import { parentAttachmentOf } from "../drivers/parent/attachment.ts";
 import type { Endpoint, NetworkSpec } from "../model.ts";
 import type { Attached } from "./gateway.ts";
 
@@ -65,7 +65,7 @@ export class Advertiser implements Disposable {
     }: { readonly path: string; readonly mac: MacAddress; readonly options: NetworkSpec["options"] },
   ): void {
     const intervalMs = read(options, "com.docker.network.advertise_addr_ms");
-    const say = (left: number) => {
+    const announce = (left: number) => {
       this.#pending.delete(endpoint.id);
       if (left === 0) return;
       for (const address of [endpoint.ipv4?.address, endpoint.ipv6?.address]) {
@@ -74,10 +74,10 @@ export class Advertiser implements Disposable {
       if (left > 1)
         this.#pending.set(
           endpoint.id,
-          this.#clock.after(intervalMs, () => say(left - 1)),
+          this.#clock.after(intervalMs, () => announce(left - 1)),
         );
     };
-    say(read(options, "com.docker.network.advertise_addr_nmsgs"));
+    announce(read(options, "com.docker.network.advertise_addr_nmsgs"));
   }
 
   /** Stops announcing an endpoint that is gone or has new addresses. */
@@ -98,7 +98,7 @@ export function announcedMac(
   { endpoint, network }: Attached,
 ): MacAddress | undefined {
   if (network.spec.driver === "bridge") return endpoint.mac;
-  const wire = wireOf(network);
+  const wire = parentAttachmentOf(network);
   if (wire === undefined || wire.isRouted) return undefined;
   if (!wire.sharesMac) return endpoint.mac;
   return kernel.links({ path }).find(({ name }) => name === endpoint.interfaceName)?.mac;

@@ -3,12 +3,12 @@ import { type Cidr, familyOf } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import { noSuchNetwork } from "../catalogue/lookup.ts";
-import { type Endpoint, type EndpointRequest, ifMeant, type Network } from "../model.ts";
-import { isNodePart, isOfSwarm } from "../scope.ts";
+import { type Endpoint, type EndpointRequest, type Network, unlessIdPrefixMatch } from "../model.ts";
+import { isNodeLocal, isOfSwarm } from "../scope.ts";
 import type { SwarmNetworks } from "../swarm.ts";
 import { checkEndpoint } from "./check-endpoint.ts";
 import type { Attached } from "./gateway.ts";
-import type { Live } from "./live.ts";
+import type { LiveSandbox } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
 
 /** A request with its network, and with the manager's attachment for swarm networks. */
@@ -39,7 +39,7 @@ export class Attachments {
   }
 
   async resolveAll(
-    live: Live,
+    live: LiveSandbox,
     requests: readonly EndpointRequest[],
     signal: AbortSignal,
   ): Promise<readonly Resolved[]> {
@@ -49,10 +49,10 @@ export class Attachments {
   }
 
   /** Finds the network of a request: one that is known here, or one that the manager attaches this container to. */
-  async resolve(live: Live, request: EndpointRequest, signal: AbortSignal): Promise<Resolved> {
+  async resolve(live: LiveSandbox, request: EndpointRequest, signal: AbortSignal): Promise<Resolved> {
     if (request.task !== undefined) return this.#resolveTask(live, request, request.task.addresses);
     const { catalogue, swarm } = this.#deps;
-    const known = ifMeant(request, this.#deps.findNetwork(request.network));
+    const known = unlessIdPrefixMatch(request, this.#deps.findNetwork(request.network));
     if (known !== undefined) {
       checkEndpoint(known, request);
       const kept = catalogue.endpointsOf(live.id).find((endpoint) => endpoint.networkId === known.id);
@@ -75,7 +75,7 @@ export class Attachments {
       await this.detach(live, given.attachmentId);
       throw new EngineError("internal", `network ${request.network} was not installed on this node`);
     }
-    if (ifMeant(request, network) === undefined) {
+    if (unlessIdPrefixMatch(request, network) === undefined) {
       await this.detach(live, given.attachmentId);
       throw noSuchNetwork(request.network);
     }
@@ -84,7 +84,7 @@ export class Attachments {
       .find(
         (e) =>
           e.networkId === network.id &&
-          (isNodePart(network) || given.addresses.some((cidr) => cidr.address === e.ipv4?.address)),
+          (isNodeLocal(network) || given.addresses.some((cidr) => cidr.address === e.ipv4?.address)),
       );
     return { request, network, kept, attachment: { id: given.attachmentId, addresses: given.addresses } };
   }
@@ -92,12 +92,12 @@ export class Attachments {
   /**
    * An endpoint for a service's task. The manager has assigned its addresses, and the agent has installed the network.
    */
-  #resolveTask(live: Live, request: EndpointRequest, addresses: readonly Cidr[]): Resolved {
+  #resolveTask(live: LiveSandbox, request: EndpointRequest, addresses: readonly Cidr[]): Resolved {
     const { catalogue } = this.#deps;
     const id = this.#deps.findNetwork(request.network)?.id;
     const network = id === undefined ? undefined : catalogue.network(id);
     if (network === undefined) throw noSuchNetwork(request.network);
-    if (isNodePart(network)) {
+    if (isNodeLocal(network)) {
       const kept = catalogue.endpointsOf(live.id).find(({ networkId }) => networkId === network.id);
       return { request, network, kept, attachment: undefined };
     }
@@ -110,7 +110,7 @@ export class Attachments {
   }
 
   /** Releases an attachment once. If it is from before a restart, only the endpoint's record knows it. */
-  async detach(live: Live | undefined, attachmentId: string | undefined): Promise<void> {
+  async detach(live: LiveSandbox | undefined, attachmentId: string | undefined): Promise<void> {
     if (attachmentId === undefined || attachmentId === "") return;
     live?.attachments.delete(attachmentId);
     try {

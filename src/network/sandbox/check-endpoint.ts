@@ -1,6 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
 import { contains, familyOf, isLinkLocal } from "../../base/ip.ts";
-import { endpointOptionFaults } from "../drivers/endpoint-options.ts";
+import { endpointOptionErrors } from "../drivers/endpoint-options.ts";
 import type { EndpointRequest, Network } from "../model.ts";
 import { hasNames } from "./names.ts";
 
@@ -18,7 +18,7 @@ export function checkEndpoint(network: Network, request: EndpointRequest): void 
   if (request.aliases.length > 0 && !hasNames(network)) {
     lines.push("network-scoped alias is supported only for containers in user defined networks");
   }
-  lines.push(...endpointOptionFaults(request.driverOptions));
+  lines.push(...endpointOptionErrors(request.driverOptions));
   if (lines.length > 0)
     throw new EngineError(
       "invalid",

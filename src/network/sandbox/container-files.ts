@@ -7,7 +7,7 @@ import type { Upstream } from "../dns/dns.ts";
 import { hostResolvConfPath, parseResolvConf, readHostResolvConf } from "../dns/host-resolv-conf.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
 import type { DnsOptions, SandboxRequest } from "../model.ts";
-import { beginLife, ensureDirectory, writeHostsFile, writeUnlessEdited } from "./files.ts";
+import { ensureDirectory, resetEditTracking, writeHostsFile, writeUnlessEdited } from "./files.ts";
 import type { Attached } from "./gateway.ts";
 import { extraHostLines, hostsFile } from "./hosts-file.ts";
 import { isIpv6Off } from "./ipv6-off.ts";
@@ -114,7 +114,7 @@ function hostModeFiles(options: {
 export function writeContainerFiles(directory: string, sandboxId: string, files: ContainerFiles): void {
   if (directory === "") return;
   ensureDirectory(directory);
-  beginLife(directory, sandboxId);
+  resetEditTracking(directory, sandboxId);
   writeHostsFile(directory, files.hosts);
   writeUnlessEdited(directory, "hostname", files.hostname);
   writeUnlessEdited(directory, "resolv.conf", files.resolvConf);

@@ -5,7 +5,7 @@ import { hostElement, joined } from "../firewall/host-table.ts";
 import type { SandboxRequest } from "../model.ts";
 import { type Attached, defaultRoute, gatewayEndpoint } from "./gateway.ts";
 import { isIpv6Off } from "./ipv6-off.ts";
-import type { Live } from "./live.ts";
+import type { LiveSandbox } from "./live-sandbox.ts";
 
 export const embeddedDnsAddress = "127.0.0.11" as IpAddress;
 
@@ -25,13 +25,13 @@ const ipv6OfNewLinks = "net.ipv6.conf.default.disable_ipv6";
  * IPv6 address must not have a link-local one either (compat:). Each endpoint then sets its own link. `sandboxObjects`
  * restores the default for links that programs inside create, such as a VPN's.
  */
-export function unbornObjects(path: string): readonly KernelObject[] {
+export function initialObjects(path: string): readonly KernelObject[] {
   return [...namespaceObjects(path), { kind: "sysctl", ns: { path }, key: ipv6OfNewLinks, value: "1" }];
 }
 
 /** The sandbox's own objects: kernel settings, default routes, the redirection to its resolver, access by links. */
 export function sandboxObjects(
-  { path, request, dns }: Pick<Live, "path" | "request" | "dns">,
+  { path, request, dns }: Pick<LiveSandbox, "path" | "request" | "dns">,
   attached: readonly Attached[],
   hasLink: (link: string) => boolean,
 ): readonly KernelObject[] {
@@ -42,8 +42,8 @@ export function sandboxObjects(
     const link = linkOfSysctl(key);
     return link === undefined || hasLink(link);
   };
-  const asked = Object.entries(request.sysctls).filter(([key]) => key.startsWith("net.") && isInForce(key));
-  const settings = new Map([[ipv6OfNewLinks, isIpv6Off(request, "all") ? "1" : "0"], ...asked]);
+  const requested = Object.entries(request.sysctls).filter(([key]) => key.startsWith("net.") && isInForce(key));
+  const settings = new Map([[ipv6OfNewLinks, isIpv6Off(request, "all") ? "1" : "0"], ...requested]);
   for (const [key, value] of settings) objects.push({ kind: "sysctl", ns, key, value });
   for (const family of [4, 6] as const) {
     const by = gatewayEndpoint(attached, family);
@@ -61,7 +61,7 @@ export function sandboxObjects(
  * Adapts the objects of a container that may change its own network (NET_ADMIN). What it changes stays changed, such as
  * a VPN's default route. Objects that disappear with one of our links or namespaces are still restored.
  */
-export function yielding(
+export function withoutDriftRepair(
   objects: readonly KernelObject[],
   request: Pick<SandboxRequest, "controlsNetwork">,
 ): readonly KernelObject[] {
@@ -98,13 +98,13 @@ function dnsTable(
   dns: { readonly udpPort: number; readonly tcpPort: number },
   hasDnsChains: boolean,
 ): KernelObject {
-  const [asking, asked] = hasDnsChains ? [" ip saddr 127.0.0.0/8", " ip daddr 127.0.0.0/8"] : ["", ""];
+  const [fromLoopback, requested] = hasDnsChains ? [" ip saddr 127.0.0.0/8", " ip daddr 127.0.0.0/8"] : ["", ""];
   const body = `  chain output {
     type filter hook output priority -300; policy accept;
-    ip daddr ${embeddedDnsAddress}${asking} udp dport 53 udp dport set ${dns.udpPort}
-    ip daddr ${embeddedDnsAddress}${asking} tcp dport 53 tcp dport set ${dns.tcpPort}
-    ip saddr ${embeddedDnsAddress}${asked} udp sport ${dns.udpPort} udp sport set 53
-    ip saddr ${embeddedDnsAddress}${asked} tcp sport ${dns.tcpPort} tcp sport set 53
+    ip daddr ${embeddedDnsAddress}${fromLoopback} udp dport 53 udp dport set ${dns.udpPort}
+    ip daddr ${embeddedDnsAddress}${fromLoopback} tcp dport 53 tcp dport set ${dns.tcpPort}
+    ip saddr ${embeddedDnsAddress}${requested} udp sport ${dns.udpPort} udp sport set 53
+    ip saddr ${embeddedDnsAddress}${requested} tcp sport ${dns.tcpPort} tcp sport set 53
   }`;
   return { kind: "nft-table", ns, table: { family: "ip", name: "weft-dns", body } };
 }

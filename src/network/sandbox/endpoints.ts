@@ -6,20 +6,20 @@ import type { Catalogue } from "../catalogue/catalogue.ts";
 import { gatewayBridgeName, isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
 import type { Driver } from "../drivers/driver.ts";
 import { ipv6For } from "../drivers/overlay/mod.ts";
-import { wireOf } from "../drivers/parent/wire.ts";
+import { parentAttachmentOf } from "../drivers/parent/attachment.ts";
 import { taskIpv6 } from "../ingress/mod.ts";
 import { assignAddresses, type EndpointAddresses, noAddresses } from "../ipam/addresses.ts";
 import { isRemoteIpam } from "../ipam/remote.ts";
 import type { RemoteNetworks } from "../local/remote-networks.ts";
 import { type Endpoint, type EndpointRequest, type Network, plainEndpoint } from "../model.ts";
-import { isNodePart } from "../scope.ts";
+import { isNodeLocal } from "../scope.ts";
 import { withSettings } from "../service-settings.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
 import type { Resolved } from "./attachments.ts";
 import { type Attached, gatewayEndpointName, needsGatewayBridge } from "./gateway.ts";
 import { macFor, nextInterface } from "./identity.ts";
 import { refusesIpv6 } from "./ipv6-off.ts";
-import { attachedOf, isWayOut, type Live } from "./live.ts";
+import { attachedOf, isImplicitGateway, type LiveSandbox } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
 import { remotePorts } from "./publish.ts";
 
@@ -43,17 +43,17 @@ export class SandboxEndpoints {
   }
 
   /** The endpoints of a sandbox: kept ones as they are, new ones with addresses, and the way out if one is needed. */
-  async plan(live: Live, resolved: readonly Resolved[], signal: AbortSignal): Promise<readonly Attached[]> {
+  async plan(live: LiveSandbox, resolved: readonly Resolved[], signal: AbortSignal): Promise<readonly Attached[]> {
     const networks = resolved.map(({ network }) => network);
     const planned: Attached[] = [];
     const taken = resolved.flatMap(({ kept }) => (kept === undefined ? [] : [kept]));
     // Plugins decide later whether the way out stays. Until then its interface's name is reserved.
     const joined = resolved.map(({ network, kept }) => ({ network, endpoint: kept }));
-    const mayNeedWayOut = needsGatewayBridge(joined) || networks.some((network) => this.#isRemote(network));
-    if (mayNeedWayOut)
+    const mayNeedGateway = needsGatewayBridge(joined) || networks.some((network) => this.#isRemote(network));
+    if (mayNeedGateway)
       taken.push(
         ...attachedOf(live, this.#deps.catalogue)
-          .filter(isWayOut)
+          .filter(isImplicitGateway)
           .map(({ endpoint }) => endpoint),
       );
     const fresh: Attached[] = [];
@@ -70,7 +70,7 @@ export class SandboxEndpoints {
     };
     try {
       for (const item of resolved) await add({ ...item, request: this.currentRequest(item) });
-      if (this.#wantsWayOut(live, planned)) {
+      if (this.#wantsGatewayBridge(live, planned)) {
         const bridge = await this.#deps.ensureGatewayBridge(signal);
         const kept = this.#deps.catalogue.endpointsOf(live.id).find((endpoint) => endpoint.networkId === bridge.id);
         if (!networks.some((network) => network.id === bridge.id)) {
@@ -97,14 +97,14 @@ export class SandboxEndpoints {
   }
 
   /** Whether docker_gwbridge becomes the way to the outside. Driver plugins have answered by now. */
-  #wantsWayOut(live: Live, planned: readonly Attached[]): boolean {
+  #wantsGatewayBridge(live: LiveSandbox, planned: readonly Attached[]): boolean {
     if (live.kind !== "container") return planned.some(({ network }) => network.spec.ingress);
     if (needsGatewayBridge(planned)) return true;
     const isOpen = ({ endpoint, network }: Attached) => !network.spec.internal && endpoint.gateway !== undefined;
     if (planned.some(isOpen)) return false;
     return planned.some(({ endpoint, network }) => {
       const { remote } = this.#deps.driverOf(network);
-      return remote !== undefined && !network.spec.internal && !remote.hasWayOut(endpoint.id);
+      return remote !== undefined && !network.spec.internal && !remote.providesGateway(endpoint.id);
     });
   }
 
@@ -121,7 +121,7 @@ export class SandboxEndpoints {
   }
 
   /** Updates an existing endpoint: the request may have changed since, so names are updated. Allocated addresses stay. */
-  #refresh(live: Live, item: Resolved, endpoint: Endpoint): Endpoint {
+  #refresh(live: LiveSandbox, item: Resolved, endpoint: Endpoint): Endpoint {
     const isToggled = item.network.spec.ingress && item.request.task?.directIpv6 !== endpoint.request.task?.directIpv6;
     const hasIpv6 = () => !refusesIpv6(live.request, item.request, endpoint.interfaceName);
     return {
@@ -134,12 +134,17 @@ export class SandboxEndpoints {
     };
   }
 
-  #dnsNames(live: Live, item: Resolved): readonly string[] {
+  #dnsNames(live: LiveSandbox, item: Resolved): readonly string[] {
     return live.kind === "container" ? namesOf(item.network, item.request, live.request) : [];
   }
 
   /** Creates an endpoint with its addresses. Plugins involved in it have agreed. */
-  async #newEndpoint(live: Live, item: Resolved, taken: readonly Endpoint[], signal: AbortSignal): Promise<Endpoint> {
+  async #newEndpoint(
+    live: LiveSandbox,
+    item: Resolved,
+    taken: readonly Endpoint[],
+    signal: AbortSignal,
+  ): Promise<Endpoint> {
     const { network } = item;
     const driver = this.#deps.driverOf(network);
     const given = isRemoteIpam(network.spec.ipam) ? await this.#deps.remote.requestAddresses(item, signal) : undefined;
@@ -165,7 +170,7 @@ export class SandboxEndpoints {
 
   /** Reserves addresses in memory at once, so that two sandboxes never choose the same. */
   #reserve(
-    live: Live,
+    live: LiveSandbox,
     item: Resolved,
     {
       driver,
@@ -203,7 +208,7 @@ export class SandboxEndpoints {
       ports: [],
     };
     catalogue.reserve(endpoint);
-    if (given === undefined && (attachment === undefined || isNodePart(network))) this.#noteLowest(endpoint);
+    if (given === undefined && (attachment === undefined || isNodeLocal(network))) this.#noteLowest(endpoint);
     return endpoint;
   }
 
@@ -217,7 +222,7 @@ export class SandboxEndpoints {
   #addressesFor({ network, request, attachment }: Resolved, driver: Driver): EndpointAddresses {
     const { catalogue } = this.#deps;
     if (!driver.addresses) return noAddresses;
-    if (attachment === undefined || isNodePart(network)) {
+    if (attachment === undefined || isNodeLocal(network)) {
       const taken = catalogue.takenOn(network.id);
       // compat: the lowest free address, as in Docker 28. A released address can be reused at once.
       const assigned = assignAddresses(
@@ -227,7 +232,9 @@ export class SandboxEndpoints {
         (subnet) => taken.fullUpTo(subnet),
       );
       // compat: if the kernel routes, nobody has the named gateway's address.
-      return wireOf(network)?.isRouted === true ? { ...assigned, gateway: undefined, gateway6: undefined } : assigned;
+      return parentAttachmentOf(network)?.isRouted === true
+        ? { ...assigned, gateway: undefined, gateway6: undefined }
+        : assigned;
     }
     // An overlay has no gateway; another endpoint is the way out (reference: network-data-plane 2.5).
     const of = (family: 4 | 6) => attachment.addresses.find((cidr) => familyOf(cidr.address) === family);
@@ -244,8 +251,10 @@ export class SandboxEndpoints {
 }
 
 /** compat: names of endpoints that belong to no container (reference: network-data-plane 8.1, 8.7). */
-function nameOf(live: Live, network: Network): string {
-  const isAsked = live.request.endpoints.some(({ network: term }) => term === network.spec.name || term === network.id);
-  if (isGatewayBridge(network) && !isAsked) return gatewayEndpointName(live.id);
+function nameOf(live: LiveSandbox, network: Network): string {
+  const isRequested = live.request.endpoints.some(
+    ({ network: term }) => term === network.spec.name || term === network.id,
+  );
+  if (isGatewayBridge(network) && !isRequested) return gatewayEndpointName(live.id);
   return live.kind === "balancer" ? `${network.spec.name}-endpoint` : live.request.containerName;
 }

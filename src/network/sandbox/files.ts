@@ -50,7 +50,7 @@ export function mergeLines(texts: { readonly now: string; readonly before: strin
 }
 
 /** Forgets what was written before, so that edits no longer count. Idempotent. */
-export function beginLife(directory: string, life: string): void {
+export function resetEditTracking(directory: string, life: string): void {
   const path = join(directory, "files.life");
   if (readOrUndefined(path) === life) return;
   for (const name of ["hosts.ours", "hostname.hash", "resolv.conf.hash"])

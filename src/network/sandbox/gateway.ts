@@ -1,6 +1,6 @@
 import type { IpAddress, IpFamily } from "../../base/ip.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
-import { wireOf } from "../drivers/parent/wire.ts";
+import { parentAttachmentOf } from "../drivers/parent/attachment.ts";
 import type { Endpoint, Network } from "../model.ts";
 
 export interface Attached {
@@ -37,7 +37,7 @@ export function defaultRoute(
   { endpoint, network }: Attached,
   family: IpFamily,
 ): { readonly gateway: IpAddress | undefined } | undefined {
-  const wire = wireOf(network);
+  const wire = parentAttachmentOf(network);
   if (network.spec.internal || wire?.isClosed === true) return undefined;
   const [address, gateway] = family === 4 ? [endpoint.ipv4, endpoint.gateway] : [endpoint.ipv6, endpoint.gateway6];
   if (wire?.isRouted === true) return address === undefined ? undefined : { gateway: undefined };
@@ -53,13 +53,13 @@ export type Joined = Pick<Attached, "network"> & { readonly endpoint: Endpoint |
  */
 export function needsGatewayBridge(joined: readonly Joined[]): boolean {
   const others = joined.filter(({ network }) => !isGatewayBridge(network));
-  const hasWayOut = others.some((one) => leadsOut(one) && !one.network.spec.internal);
-  return !hasWayOut && others.some(({ network }) => network.spec.driver === "overlay" && !network.spec.internal);
+  const hasGateway = others.some((one) => leadsOut(one) && !one.network.spec.internal);
+  return !hasGateway && others.some(({ network }) => network.spec.driver === "overlay" && !network.spec.internal);
 }
 
 function leadsOut({ network, endpoint }: Joined): boolean {
   if (network.spec.driver === "bridge") return true;
-  const wire = wireOf(network);
+  const wire = parentAttachmentOf(network);
   if (wire === undefined || wire.isClosed) return false;
   if (wire.isRouted) return true;
   // A container may not be able to use its network's gateway: it has the gateway's address itself, or is older than the

@@ -4,7 +4,7 @@ import { type MacAddress, macFromIpv4 } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { wantedInterface } from "../drivers/endpoint-options.ts";
-import { wireOf } from "../drivers/parent/wire.ts";
+import { parentAttachmentOf } from "../drivers/parent/attachment.ts";
 import type { EndpointAddresses } from "../ipam/addresses.ts";
 import type { Endpoint, EndpointRequest, Network } from "../model.ts";
 
@@ -13,7 +13,7 @@ import type { Endpoint, EndpointRequest, Network } from "../model.ts";
  * may expect that.
  */
 export function macFor(network: Network, addresses: EndpointAddresses, random: Random): MacAddress | undefined {
-  if (wireOf(network)?.sharesMac === true) return undefined;
+  if (parentAttachmentOf(network)?.sharesMac === true) return undefined;
   if (network.spec.driver === "overlay" && addresses.ipv4 !== undefined) return macFromIpv4(addresses.ipv4.address);
   return randomMac(random);
 }

@@ -1,7 +1,7 @@
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { DnsServer, DnsServerOptions, NameTable } from "../dns/dns.ts";
 import { type Attached, gatewayOrder } from "./gateway.ts";
-import { attachedOf, type Live } from "./live.ts";
+import { attachedOf, type LiveSandbox } from "./live-sandbox.ts";
 import { hasNames, linksOf, nameOrder } from "./names.ts";
 
 export interface SandboxResolverDeps {
@@ -13,7 +13,7 @@ export interface SandboxResolverDeps {
 /** Opens the container's name server if one of its networks has names, and closes it if none has any more. */
 export async function settleResolver(
   { catalogue, names, openDns }: SandboxResolverDeps,
-  { live, attached }: { live: Live; attached: readonly Attached[] },
+  { live, attached }: { live: LiveSandbox; attached: readonly Attached[] },
   signal: AbortSignal,
 ): Promise<void> {
   const isNeeded = live.kind === "container" && attached.some(({ network }) => hasNames(network));

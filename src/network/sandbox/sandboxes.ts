@@ -12,15 +12,15 @@ import type { Balancers } from "../services/balancers.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
 import { Attachments, type AttachmentsDeps, keep, type Resolved } from "./attachments.ts";
 import { balancerRequest } from "./balancer-request.ts";
-import { unbornObjects } from "./desired.ts";
+import { initialObjects } from "./desired.ts";
+import { EndpointApplier, type EndpointApplierDeps } from "./endpoint-applier.ts";
 import { EndpointNames, type EndpointNamesDeps } from "./endpoint-names.ts";
 import { SandboxEndpoints, type SandboxEndpointsDeps } from "./endpoints.ts";
 import type { Attached } from "./gateway.ts";
-import { attachedOf, isWayOut, type Live, newLive } from "./live.ts";
+import { attachedOf, isImplicitGateway, type LiveSandbox, newLiveSandbox } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
-import { Settling, type SettlingDeps } from "./settling.ts";
 
-interface SandboxesDeps extends EndpointNamesDeps, AttachmentsDeps, SandboxEndpointsDeps, SettlingDeps {
+interface SandboxesDeps extends EndpointNamesDeps, AttachmentsDeps, SandboxEndpointsDeps, EndpointApplierDeps {
   readonly remote: RemoteNetworks;
   readonly balancers: Balancers;
   readonly settings: Pick<SettingsTable, "get" | "changes">;
@@ -36,8 +36,8 @@ export class Sandboxes {
   readonly #names: EndpointNames;
   readonly #attachments: Attachments;
   readonly #endpoints: SandboxEndpoints;
-  readonly #settling: Settling;
-  readonly #live = new Map<string, Live>();
+  readonly #applier: EndpointApplier;
+  readonly #live = new Map<string, LiveSandbox>();
   readonly #mutex = new KeyedMutex();
   /** Brings services' settings into the sandboxes of their running tasks. */
   readonly #reconfiguring: KeyedLoop<string>;
@@ -48,7 +48,7 @@ export class Sandboxes {
     this.#names = new EndpointNames(deps);
     this.#attachments = new Attachments(deps);
     this.#endpoints = new SandboxEndpoints(deps);
-    this.#settling = new Settling(deps, { attachments: this.#attachments, names: this.#names });
+    this.#applier = new EndpointApplier(deps, { attachments: this.#attachments, names: this.#names });
     this.#reconfiguring = new KeyedLoop({
       clock: deps.clock,
       apply: (id, signal) => this.#mutex.run(id, () => this.#reconfigure(id, signal)),
@@ -85,7 +85,7 @@ export class Sandboxes {
     if (mode === "host") return hostPath();
     const path = this.pathOf(sandboxId);
     if (!this.#live.has(sandboxId)) {
-      await this.#deps.kernel.reconcile(`sandbox/${sandboxId}`, unbornObjects(path), signal);
+      await this.#deps.kernel.reconcile(`sandbox/${sandboxId}`, initialObjects(path), signal);
       crashPoint("sandbox.prepare");
     }
     return path;
@@ -100,9 +100,9 @@ export class Sandboxes {
       try {
         // Without a default bridge, a container that names no other network has none.
         const isNoBridge = (term: string) => this.#deps.config.bridgeDisabled && term === "bridge";
-        const asked = request.endpoints.filter(({ network }) => !isNoBridge(network));
-        const resolved = await this.#attachments.resolveAll(live, asked, signal);
-        await this.#settling.settle(live, await this.#endpoints.plan(live, resolved, signal), signal);
+        const requested = request.endpoints.filter(({ network }) => !isNoBridge(network));
+        const resolved = await this.#attachments.resolveAll(live, requested, signal);
+        await this.#applier.settle(live, await this.#endpoints.plan(live, resolved, signal), signal);
         return this.#show(live);
       } catch (error) {
         // A sandbox that already existed stays unchanged.
@@ -137,7 +137,7 @@ export class Sandboxes {
           kept: same,
           attachment: { id: "", addresses: [nodeAddress] },
         };
-        await this.#settling.settle(live, await this.#endpoints.plan(live, [resolved], signal), signal);
+        await this.#applier.settle(live, await this.#endpoints.plan(live, [resolved], signal), signal);
         return { netnsPath: live.path };
       } catch (error) {
         // A sandbox that is in use stays as it is; the next call continues from there.
@@ -168,10 +168,10 @@ export class Sandboxes {
         const text = `endpoint with name ${live.request.containerName} already exists in network ${target.spec.name}`;
         throw new EngineError("forbidden", text); // compat:
       }
-      const kept = before.filter((a) => !isWayOut(a)).map(keep);
+      const kept = before.filter((a) => !isImplicitGateway(a)).map(keep);
       const resolved = await this.#attachments.resolve(live, request, signal);
       try {
-        await this.#settling.settle(live, await this.#endpoints.plan(live, [...kept, resolved], signal), signal);
+        await this.#applier.settle(live, await this.#endpoints.plan(live, [...kept, resolved], signal), signal);
       } catch (error) {
         await this.#restore(live, before);
         // If the endpoint was created, undoing it has released the attachment.
@@ -200,8 +200,8 @@ export class Sandboxes {
         const text = `container ${live.request.containerId} is not connected to network ${term}`;
         throw new EngineError("internal", text); // compat:
       }
-      const kept = before.filter((a) => a.network.id !== target.id && !isWayOut(a)).map(keep);
-      await this.#settling.settle(live, await this.#endpoints.plan(live, kept, signal), signal);
+      const kept = before.filter((a) => a.network.id !== target.id && !isImplicitGateway(a)).map(keep);
+      await this.#applier.settle(live, await this.#endpoints.plan(live, kept, signal), signal);
       const left = kept.map(({ request }) => request);
       live.request = { ...live.request, endpoints: left };
     });
@@ -212,7 +212,7 @@ export class Sandboxes {
       const live = this.#live.get(sandboxId);
       if (live === undefined || JSON.stringify(live.request.linkedHosts) === JSON.stringify(linkedHosts)) return;
       live.request = { ...live.request, linkedHosts };
-      await this.#settling.settle(live, this.#attached(live), signal);
+      await this.#applier.settle(live, this.#attached(live), signal);
     });
   }
 
@@ -221,7 +221,7 @@ export class Sandboxes {
       const live = this.#live.get(sandboxId);
       if (live === undefined || live.request.controlsNetwork === true) return;
       live.request = { ...live.request, controlsNetwork: true };
-      await this.#settling.refresh(live, signal);
+      await this.#applier.refresh(live, signal);
     });
   }
 
@@ -231,7 +231,7 @@ export class Sandboxes {
       if (live === undefined) return;
       live.request = { ...live.request, containerName };
       const attached = this.#attached(live).map((a): Attached => {
-        if (isWayOut(a)) return a;
+        if (isImplicitGateway(a)) return a;
         const dnsNames = namesOf(a.network, a.endpoint.request, live.request);
         return { ...a, endpoint: { ...a.endpoint, containerName, dnsNames } };
       });
@@ -280,7 +280,7 @@ export class Sandboxes {
       this.#mutex
         .run(sandbox, async () => {
           const live = this.#live.get(sandbox);
-          if (live !== undefined) this.#settling.followResolvConf(live);
+          if (live !== undefined) this.#applier.followResolvConf(live);
         })
         .catch((error: unknown) => this.#deps.log.warn("cannot update a container's resolv.conf", { sandbox, error }));
     await Promise.all([...this.#live.keys()].map(follow));
@@ -307,7 +307,7 @@ export class Sandboxes {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#listening.dispose();
     await this.#reconfiguring.stop();
-    this.#settling[Symbol.dispose]();
+    this.#applier[Symbol.dispose]();
     await Promise.all([...this.#live.values()].map((live) => live.dns?.handOver()));
     this.#live.clear();
   }
@@ -322,34 +322,34 @@ export class Sandboxes {
     const live = this.#live.get(sandboxId);
     if (live === undefined) return;
     const kept = this.#attached(live)
-      .filter((a) => !isWayOut(a))
+      .filter((a) => !isImplicitGateway(a))
       .map(keep);
     const isCurrent = kept.every((item) => this.#endpoints.currentRequest(item) === item.request);
     // A failed attempt may have stored the endpoints without applying them.
     if (isCurrent && !this.#reconfiguring.refused.has(sandboxId)) return;
-    await this.#settling.settle(live, await this.#endpoints.plan(live, kept, signal), signal);
+    await this.#applier.settle(live, await this.#endpoints.plan(live, kept, signal), signal);
   }
 
-  #enter(request: SandboxRequest, kind: Live["kind"]): Live {
+  #enter(request: SandboxRequest, kind: LiveSandbox["kind"]): LiveSandbox {
     const found = this.#live.get(request.sandboxId);
     if (found !== undefined) return found;
     const path = request.mode === "host" ? hostPath() : this.pathOf(request.sandboxId);
-    const live = newLive({ request, kind, path });
+    const live = newLiveSandbox({ request, kind, path });
     this.#live.set(live.id, live);
     return live;
   }
 
-  #find(sandboxId: string): Live {
+  #find(sandboxId: string): LiveSandbox {
     const live = this.#live.get(sandboxId);
     if (live === undefined) throw new EngineError("not-found", `sandbox ${sandboxId} not found`);
     return live;
   }
 
-  #attached(live: Live): readonly Attached[] {
+  #attached(live: LiveSandbox): readonly Attached[] {
     return attachedOf(live, this.#deps.catalogue);
   }
 
-  #show(live: Live): Sandbox {
+  #show(live: LiveSandbox): Sandbox {
     return { id: live.id, netnsPath: live.path, endpoints: this.#attached(live).map(({ endpoint }) => endpoint) };
   }
 
@@ -362,7 +362,7 @@ export class Sandboxes {
       async () => {
         await live?.dns?.[Symbol.asyncDispose]();
       },
-      () => this.#settling.leave({ live, endpoints }, signal),
+      () => this.#applier.leave({ live, endpoints }, signal),
       () => (isHost ? undefined : kernel.reconcile(`sandbox/${sandboxId}`, [], signal)),
       () => this.#deps.balancers.leave(sandboxId, signal),
       async () => {
@@ -373,7 +373,7 @@ export class Sandboxes {
     crashPoint("sandbox.close");
   }
 
-  async #undo(live: Live): Promise<void> {
+  async #undo(live: LiveSandbox): Promise<void> {
     try {
       await this.#close(live.id, new AbortController().signal);
     } catch (error) {
@@ -382,9 +382,9 @@ export class Sandboxes {
   }
 
   /** Returns the sandbox to its state before a change that failed or was cancelled. */
-  async #restore(live: Live, before: readonly Attached[]): Promise<void> {
+  async #restore(live: LiveSandbox, before: readonly Attached[]): Promise<void> {
     try {
-      await this.#settling.settle(live, before, new AbortController().signal);
+      await this.#applier.settle(live, before, new AbortController().signal);
     } catch (error) {
       this.#deps.log.error("could not undo a failed change of a sandbox", { sandbox: live.id, error });
     }

@@ -8,7 +8,7 @@ import type { Kernel, KernelObject, Netns, NftElement } from "../../kernel/mod.t
 import type { InheritedState } from "../inherited-state.ts";
 import type { PeerTable } from "../swarm.ts";
 import { type BalancedService, balance, balancerTables, overIpv6, servedVirtualIps } from "./balancer-table.ts";
-import { addressesOf, cutFlows, cutForgotten, keepsFlows, resetConnections } from "./cut-flows.ts";
+import { addressesOf, flushFlows, flushStaleFlows, keepsFlows, resetConnections } from "./flush-flows.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
 interface BalancersDeps {
@@ -35,7 +35,7 @@ interface Client {
   /** Set after a restart: the old table stays until all its networks are replaceable. */
   isHeld: boolean;
   hasTable: boolean;
-  /** The pending argument of `cutFlows`. */
+  /** The pending argument of `flushFlows`. */
   cuts: Map<IpAddress, IpAddress>;
   /** Tasks that were given up, and whose TCP connections are to be reset. */
   resets: Set<IpAddress>;
@@ -131,7 +131,7 @@ export class Balancers implements AsyncDisposable {
     this.#clients.delete(sandboxId);
     this.#tables.forget(sandboxId);
     for (const id of client.sandbox.networks) this.#leaveNetwork(sandboxId, id);
-    this.#tellReleased();
+    this.#notifyReleased();
     await this.#deps.kernel.reconcile(unitOf(sandboxId), [], signal);
   }
 
@@ -155,7 +155,7 @@ export class Balancers implements AsyncDisposable {
     return [...(this.#networks.get(networkId)?.clients ?? [])].some((id) => this.#clients.get(id)?.isHeld === true);
   }
 
-  #tellReleased(): void {
+  #notifyReleased(): void {
     this.#released.resolve();
     this.#released = Promise.withResolvers();
   }
@@ -251,11 +251,11 @@ export class Balancers implements AsyncDisposable {
     // The content of an old table is unknown, so it is replaced, or removed if nothing is balanced.
     if (isBalanced || client.isHeld) await kernel.reconcile(unitOf(id), objects, signal);
     if (!isBalanced && client.isHeld) await kernel.reconcile(unitOf(id), [], signal);
-    if (client.isHeld && isBalanced) this.#cut(id, () => cutForgotten(kernel, ns, this.#backendsOf(networks)));
+    if (client.isHeld && isBalanced) this.#cut(id, () => flushStaleFlows(kernel, ns, this.#backendsOf(networks)));
     const wasHeld = client.isHeld;
     client.isHeld = false;
     client.hasTable = isBalanced;
-    if (wasHeld) this.#tellReleased();
+    if (wasHeld) this.#notifyReleased();
   }
 
   /** The backends of all services on these networks, with their virtual IPs. */
@@ -276,7 +276,7 @@ export class Balancers implements AsyncDisposable {
     client.resets = new Set();
     const { kernel } = this.#deps;
     const ns = { path: sandbox.path };
-    if (client.hasTable) this.#cut(id, () => cutFlows(kernel, ns, cuts));
+    if (client.hasTable) this.#cut(id, () => flushFlows(kernel, ns, cuts));
     // Another task may have the address by now.
     if (resets.size > 0)
       this.#cut(id, () => resetConnections(kernel, ns, resets.difference(this.#backendsOf(sandbox.networks))));

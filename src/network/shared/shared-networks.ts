@@ -14,14 +14,14 @@ import { hasNames } from "../sandbox/names.ts";
 import type { Sandboxes } from "../sandbox/sandboxes.ts";
 import { connectsHosts } from "../scope.ts";
 import type { Discovery } from "../services/discovery.ts";
-import type { DrainWord } from "../services/drain-word.ts";
+import type { DrainAcks } from "../services/drain-acks.ts";
 import type { PeerTable } from "../swarm.ts";
 
 interface SharedNetworksDeps {
   readonly catalogue: Catalogue;
   readonly overlay: OverlayDriver;
   readonly discovery: Discovery;
-  readonly drainWord: DrainWord;
+  readonly drainAcks: DrainAcks;
   readonly peerTable: PeerTable;
   readonly sandboxes: Sandboxes;
   readonly mesh: NodeMesh;
@@ -45,7 +45,7 @@ export class SharedNetworks implements AsyncDisposable {
    * Networks that the manager has asked for since this process started. Others are kept for their containers until it
    * asks for them again.
    */
-  readonly #asked = new Set<string>();
+  readonly #requested = new Set<string>();
   /** Networks that are up. */
   readonly #installed = new Set<string>();
   /**
@@ -88,7 +88,7 @@ export class SharedNetworks implements AsyncDisposable {
 
   async install({ network, nodeAddress }: SwarmNetwork, signal: AbortSignal): Promise<void> {
     await this.#deps.tunnelGuard.close(signal);
-    this.#asked.add(network.id);
+    this.#requested.add(network.id);
     // This waits for removals, because the new network may have a VNI or a subnet of one that is being removed.
     await this.#reaping.settle();
     await this.#mutex.run(network.id, async () => {
@@ -106,7 +106,7 @@ export class SharedNetworks implements AsyncDisposable {
       } catch (error) {
         if (signal.aborted || this.#installed.has(network.id)) throw error;
         // The record must go, because nobody would remove a network that was never installed.
-        if (!network.spec.ingress) this.#asked.delete(network.id);
+        if (!network.spec.ingress) this.#requested.delete(network.id);
         if (before === undefined) await this.#forgetOrRetry(network, signal);
         else if (!network.spec.ingress) this.#reaping.mark([network.id]);
         throw error;
@@ -118,7 +118,7 @@ export class SharedNetworks implements AsyncDisposable {
     return this.#mutex.run(networkId, async () => {
       const network = this.#deps.catalogue.network(networkId);
       if (network === undefined || !connectsHosts(network)) return;
-      this.#asked.delete(networkId);
+      this.#requested.delete(networkId);
       this.#installed.delete(networkId);
       this.#doomed.add(networkId);
       await this.#forgetOrRetry(network, signal);
@@ -150,7 +150,7 @@ export class SharedNetworks implements AsyncDisposable {
       this.#records()
         .map(({ network }) => network)
         // A node is always on ingress, even if it cannot reach its manager.
-        .filter(({ id, spec }) => !this.#asked.has(id) && (!spec.ingress || this.#doomed.has(id)))
+        .filter(({ id, spec }) => !this.#requested.has(id) && (!spec.ingress || this.#doomed.has(id)))
         .map(({ id }) => id)
     );
   }
@@ -159,7 +159,7 @@ export class SharedNetworks implements AsyncDisposable {
     return this.#mutex.run(networkId, async () => {
       const network = this.#deps.catalogue.network(networkId);
       // The manager may have asked for the network in the meantime.
-      if (network !== undefined && !this.#asked.has(networkId)) await this.#forgetUnused(network, signal);
+      if (network !== undefined && !this.#requested.has(networkId)) await this.#forgetUnused(network, signal);
     });
   }
 
@@ -212,7 +212,7 @@ export class SharedNetworks implements AsyncDisposable {
       else discovery.set({ id: network.id, hasNames: hasNames(network) }, name);
     });
     this.#watches.set(network.id, watch);
-    this.#deps.drainWord.join(network.id);
+    this.#deps.drainAcks.join(network.id);
   }
 
   async #open(network: Network, nodeAddress: SwarmNetwork["nodeAddress"], signal: AbortSignal): Promise<void> {
@@ -233,7 +233,7 @@ export class SharedNetworks implements AsyncDisposable {
     }
     this.#watches.get(network.id)?.[Symbol.dispose]();
     this.#watches.delete(network.id);
-    this.#deps.drainWord.leave(network.id);
+    this.#deps.drainAcks.leave(network.id);
     discovery.deleteNetwork(network.id);
     await overlay.removeNetwork(network, signal);
     crashPoint("network.remove");

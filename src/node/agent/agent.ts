@@ -28,7 +28,7 @@ import {
   type TaskStatus,
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
-import { type Answerer, answerQuestions } from "../questions/answer-questions.ts";
+import { type QueryHandler, serveQueries } from "../queries/serve-queries.ts";
 import type { TaskLogs } from "../tasks/mod.ts";
 import { HeartbeatSender } from "./heartbeat-sender.ts";
 import { ResponseTimeout } from "./response-timeout.ts";
@@ -63,7 +63,7 @@ export interface AgentOptions {
   /** The output of tasks on this node. */
   readonly logs: Pick<TaskLogs, "serve">;
   /** Answers a manager's questions about this node. Without it the node does not listen for them. */
-  readonly answer?: Answerer;
+  readonly handleQuery?: QueryHandler;
   /** Checks whether a manager's host is lost, and reports it. Undefined if nobody needs to know. */
   readonly managerHosts?: { readonly probe: HostProbe; readonly onChange: (gone: readonly string[]) => void };
   readonly clock: Clock;
@@ -213,16 +213,16 @@ export class Agent {
    */
   async leave(signal: AbortSignal): Promise<void> {
     this.#leaving ??= Promise.withResolvers<void>();
-    await this.#sayGoodbye(leavingHeader, signal);
+    await this.#announceExit(leavingHeader, signal);
     this.reconnect();
   }
 
   /** Tells the manager that this process ends, and that the next one goes on with its tasks. */
-  async sayReturning(signal: AbortSignal): Promise<void> {
-    await this.#sayGoodbye(returningHeader, signal);
+  async announceRestart(signal: AbortSignal): Promise<void> {
+    await this.#announceExit(returningHeader, signal);
   }
 
-  async #sayGoodbye(header: string, signal: AbortSignal): Promise<void> {
+  async #announceExit(header: string, signal: AbortSignal): Promise<void> {
     if (this.#transport === undefined) return;
     const client = createClient(Dispatcher, this.#transport);
     const options = { signal, timeoutMs: goodbyeMs, headers: { [header]: "1" } };
@@ -271,11 +271,11 @@ export class Agent {
           const worker = new SessionLoops(connection.transport, message.sessionId, this.#options);
           const onHeartbeat = (periodMs: number) => {
             expectHeartbeat(periodMs);
-            this.#watch?.heard(hostOf(peer.address), periodMs);
+            this.#watch?.markAlive(hostOf(peer.address), periodMs);
           };
           loops.push(worker.heartbeats(onHeartbeat, until), worker.assignments(until), worker.logSubscriptions(until));
-          const { answer, log } = this.#options;
-          if (answer !== undefined) loops.push(answerQuestions(connection.transport, { answer, log }, until));
+          const { handleQuery, log } = this.#options;
+          if (handleQuery !== undefined) loops.push(serveQueries(connection.transport, { handleQuery, log }, until));
           loops.push(
             this.#reportStatuses(connection.transport, message.sessionId, until),
             this.#watchDescription(description, until),
@@ -321,13 +321,13 @@ export class Agent {
   }
 
   /** A changed description is sent by opening the session again with the same id. */
-  async #watchDescription(told: NodeDescription, signal: AbortSignal): Promise<void> {
+  async #watchDescription(description: NodeDescription, signal: AbortSignal): Promise<void> {
     do {
       const over = new AbortController();
       const until = anySignal(signal, over.signal);
       const waits = [this.#options.clock.sleep(describeEveryMs, until), this.#descriptionWakeup.wait(until)];
       await Promise.race(waits).finally(() => over.abort(new Error("the other came first")));
-    } while (equals(NodeDescriptionSchema, told, this.#options.describe()));
+    } while (equals(NodeDescriptionSchema, description, this.#options.describe()));
     this.#backoffMs = 0;
   }
 }

@@ -55,7 +55,7 @@ test("an attachment whose grant was not heard is given back when the container h
   const { claims, detached } = open(t);
   claims.setListed([]);
   {
-    using _ = claims.ask(wanted);
+    using _ = claims.begin(wanted);
     claims.setListed([attachment("unheard"), attachment("heard")]);
     await nextTurn();
     assert.deepEqual(detached, []);

@@ -36,7 +36,7 @@ export class Claims {
   readonly #options: ClaimsOptions;
   readonly #uses = new Map<string, Use>();
   /** The requests that are under way. An attachment may be listed before the request learns its id. */
-  readonly #asking = new Set<WantedAttachment>();
+  readonly #pending = new Set<WantedAttachment>();
   readonly #wakeup = new Wakeup();
   /** The manager's list; undefined until it has come. */
   #listed: ReadonlyMap<string, Task> | undefined;
@@ -61,11 +61,11 @@ export class Claims {
   }
 
   /** Marks a request as under way, until this is disposed. It must have called `use` by then, if it has succeeded. */
-  ask(wanted: WantedAttachment): Disposable {
-    this.#asking.add(wanted);
+  begin(wanted: WantedAttachment): Disposable {
+    this.#pending.add(wanted);
     return {
       [Symbol.dispose]: () => {
-        this.#asking.delete(wanted);
+        this.#pending.delete(wanted);
         this.#wakeup.notify();
       },
     };
@@ -86,8 +86,8 @@ export class Claims {
         this.use(own.id);
         return own.id;
       }
-      const isInTheWay = (task: Task) => this.#isUnwanted(task) && wanted.addresses.some((ip) => has(task, ip));
-      if (this.#listed !== undefined && !onNetwork.some(isInTheWay)) return undefined;
+      const isConflicting = (task: Task) => this.#isUnwanted(task) && wanted.addresses.some((ip) => has(task, ip));
+      if (this.#listed !== undefined && !onNetwork.some(isConflicting)) return undefined;
       await withSignal(this.#changed.promise, signal);
     }
   }
@@ -134,7 +134,7 @@ export class Claims {
   #isUnwanted(task: Task): boolean {
     const use = this.#uses.get(task.id);
     if (use !== undefined) return isGivenBack(use);
-    return !this.#asking.values().some(({ containerId }) => containerId === containerOf(task));
+    return !this.#pending.values().some(({ containerId }) => containerId === containerOf(task));
   }
 
   async #detach(attachmentId: string, signal: AbortSignal): Promise<boolean> {

@@ -4,7 +4,7 @@ import { logDrivers } from "../../engine/mod.ts";
 import { builtInDrivers } from "../../network/mod.ts";
 import { issuerOf } from "../../swarm/ca/chain.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
-import { encryptionFaultLabel, encryptionLabel } from "../../swarm/state/encryption.ts";
+import { encryptionLabel, encryptionProblemLabel } from "../../swarm/state/encryption.ts";
 import {
   DiscreteGenericResourceSchema,
   type GenericResource,
@@ -15,7 +15,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 
 /** The abilities that this node lacks, with the reasons. */
-export interface NodeFaults {
+export interface NodeProblems {
   readonly encryption: string | undefined;
   /** Why the host cannot be one of several managers; empty if it can. */
   readonly manager: string;
@@ -45,12 +45,16 @@ const plugins = [
 const issuers = new WeakMap<NodeCredentials, ReturnType<typeof issuerOf>>();
 
 /** The description that this node sends in each session (reference: swarm-control-plane 8.6). */
-export function describeNode(facts: EngineFacts, credentials: NodeCredentials, faults: NodeFaults): NodeDescription {
+export function describeNode(
+  facts: EngineFacts,
+  credentials: NodeCredentials,
+  problems: NodeProblems,
+): NodeDescription {
   const labels = {
     ...facts.labels,
-    ...(faults.encryption === undefined
+    ...(problems.encryption === undefined
       ? {}
-      : { [encryptionLabel]: "none", [encryptionFaultLabel]: faults.encryption }),
+      : { [encryptionLabel]: "none", [encryptionProblemLabel]: problems.encryption }),
   };
   const issuer = issuers.get(credentials) ?? issuerOf(credentials.chainPem, credentials.rootPem);
   issuers.set(credentials, issuer);
@@ -63,7 +67,7 @@ export function describeNode(facts: EngineFacts, credentials: NodeCredentials, f
       generic: facts.genericResources.map(genericResource),
     },
     engine: { engineVersion: facts.engineVersion, labels, plugins },
-    weftManagerFault: faults.manager,
+    weftManagerFault: problems.manager,
     tlsInfo: {
       trustRoot: credentials.rootPem,
       certIssuerSubject: issuer.subject,

@@ -8,7 +8,7 @@ import { verifyChain, verifyRoots } from "../../swarm/ca/chain.ts";
 import { caServerName, type Identity, type NodeCredentials } from "../../swarm/ca/model.ts";
 import { createCertificateRequest } from "../../swarm/ca/request.ts";
 import { dialManager, type ManagerConnection } from "../../swarm/connection.ts";
-import { etcdHeader, type ManagerAbility, managerFaultHeader } from "../../swarm/state/manager-ability.ts";
+import { etcdHeader, type ManagerSupport, managerProblemHeader } from "../../swarm/state/manager-support.ts";
 import { isRoot, rootDigestOf } from "../../swarm/tokens/tokens.ts";
 import { CA, NodeCA } from "../../wire/gen/swarm_ca_pb.ts";
 import type { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
@@ -39,7 +39,7 @@ interface Surroundings {
   readonly clock: Clock;
   readonly log: Log;
   /** Set with a manager's token: what this host can do as a manager, which is found out in the meantime. */
-  readonly ability?: Promise<ManagerAbility>;
+  readonly ability?: Promise<ManagerSupport>;
 }
 
 /** Steps 1 to 5 of a join: fetches the root and checks it by the token's digest, makes a key and gets a certificate. */
@@ -114,8 +114,8 @@ async function obtainCertificate(
   const { keyPem, csrPem } = await createCertificateRequest();
   const client = createClient(NodeCA, options.transport);
   const until = anySignal(signal, clock.timeout(callTimeoutMs));
-  const { fault = "", etcd = "" } = (await ability) ?? {};
-  const headers = { [managerFaultHeader]: fault, [etcdHeader]: etcd };
+  const { problem = "", etcd = "" } = (await ability) ?? {};
+  const headers = { [managerProblemHeader]: problem, [etcdHeader]: etcd };
   const { nodeId, weftUnderlay: hasUnderlay } = await client.issueNodeCertificate(
     { csr: csrPem, token, availability, weftUnderlay: true },
     { signal: until, headers },

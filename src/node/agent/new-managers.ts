@@ -4,7 +4,7 @@ import type { ManagerConnection } from "../../swarm/connection.ts";
 import type { ManagerPeer, Remotes } from "../../swarm/remotes.ts";
 import { CA } from "../../wire/gen/swarm_ca_pb.ts";
 
-const answerMs = 5000;
+const responseTimeoutMs = 5000;
 const retryMs = 10_000;
 
 /**
@@ -26,7 +26,7 @@ export async function confirmNewManagers(
       try {
         // Anybody may make this call. It proves that the address belongs to a manager, because the server's certificate
         // must be one's.
-        await createClient(CA, connection.transport).getRootCACertificate({}, { signal, timeoutMs: answerMs });
+        await createClient(CA, connection.transport).getRootCACertificate({}, { signal, timeoutMs: responseTimeoutMs });
         remotes.observe(peer, "good");
         return;
       } catch {

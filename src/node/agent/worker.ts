@@ -88,7 +88,7 @@ export class Worker {
   }
 
   /** Called when a service's task has ended, because its networks may be unused now. */
-  lookAgain(): void {
+  refresh(): void {
     this.#taskWakeup.notify();
   }
 
@@ -102,7 +102,7 @@ export class Worker {
     const until = anySignal(signal, timeout.signal);
     using _forIngress = clock.after(ingressWaitMs, () => timeout.abort());
     using _forAddresses = afterRunningFor(clock, attachmentWaitMs, () => {
-      if (task.networks.some(({ network }) => this.#lacksAddressOn(network))) timeout.abort();
+      if (task.networks.some(({ network }) => this.#needsAddressOn(network))) timeout.abort();
     });
     for (;;) {
       const changed = this.#changed.promise;
@@ -213,7 +213,7 @@ export class Worker {
     }
   }
 
-  #lacksAddressOn(network: Network | undefined): boolean {
+  #needsAddressOn(network: Network | undefined): boolean {
     if (network === undefined || isPredefined(network) || !isOverlay(network)) return false;
     return this.#node?.attachments.some((attachment) => attachment.network?.id === network.id) !== true;
   }

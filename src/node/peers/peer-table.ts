@@ -24,7 +24,7 @@ const startingTable = "weft_starting_table";
  * The table in which each node confirms stopping endpoints that get no new connections from it. Only Weft uses it;
  * other engines relay it.
  */
-const heardTable = "weft_heard_table";
+const drainAckTable = "weft_heard_table";
 /** How engines write "no VIP" (reference: network-data-plane 6). */
 const noVip = "<nil>";
 /** The version of our own fields. They have high numbers, which other engines ignore and relay. */
@@ -80,7 +80,7 @@ class GossipPeerTable implements NodePeerTable {
   readonly #retention: Retention;
   /** The gossip that `reopened` has seen last. */
   #current: Gossip | undefined;
-  readonly #heard = new Map<string, readonly string[]>();
+  readonly #drainAcks = new Map<string, readonly string[]>();
   readonly #syncWaits = new Set<SyncWait>();
   readonly #addresses = new Map<string, IpAddress>();
   /** The gossip that has been asked to join each network, because it refuses a second time. */
@@ -120,7 +120,7 @@ class GossipPeerTable implements NodePeerTable {
   leave(networkId: string): void {
     this.#joined.delete(networkId);
     this.#joining.delete(networkId);
-    this.#heard.delete(networkId);
+    this.#drainAcks.delete(networkId);
     for (const [id, entry] of this.#published) if (entry.networkId === networkId) this.#published.delete(id);
     for (const table of [peerTable, nameTable, startingTable]) {
       this.#feeds.get(`${table}/${networkId}`)?.[Symbol.dispose]();
@@ -209,21 +209,21 @@ class GossipPeerTable implements NodePeerTable {
   }
 
   /** There is one entry for each node and network. */
-  publishHeard(networkId: string, endpoints: readonly string[]): void {
-    this.#heard.set(networkId, endpoints);
+  publishDrainAcks(networkId: string, endpoints: readonly string[]): void {
+    this.#drainAcks.set(networkId, endpoints);
     const gossip = this.#options.gossip();
-    if (gossip !== undefined && this.#joined.has(networkId)) this.#putHeard(gossip, networkId, endpoints);
+    if (gossip !== undefined && this.#joined.has(networkId)) this.#putDrainAcks(gossip, networkId, endpoints);
   }
 
-  #putHeard(gossip: Gossip, networkId: string, endpoints: readonly string[]): void {
-    gossip.amend(heardTable, networkId, gossip.nodeName, Buffer.from(endpoints.join(" ")));
+  #putDrainAcks(gossip: Gossip, networkId: string, endpoints: readonly string[]): void {
+    gossip.amend(drainAckTable, networkId, gossip.nodeName, Buffer.from(endpoints.join(" ")));
   }
 
-  watchHeard(
+  watchDrainAcks(
     networkId: string,
     listener: (node: string, endpoints: readonly string[] | undefined) => void,
   ): Disposable {
-    return this.#watch(heardTable, networkId, ({ owner, kind, value }) =>
+    return this.#watch(drainAckTable, networkId, ({ owner, kind, value }) =>
       listener(owner, kind === "put" ? Buffer.from(value).toString().split(" ") : undefined),
     );
   }
@@ -276,8 +276,8 @@ class GossipPeerTable implements NodePeerTable {
     try {
       for (const { table, networkId: of, key, value } of this.#published.values())
         if (of === networkId) gossip.put(table, networkId, key, value);
-      const heard = this.#heard.get(networkId);
-      if (heard !== undefined) this.#putHeard(gossip, networkId, heard);
+      const acks = this.#drainAcks.get(networkId);
+      if (acks !== undefined) this.#putDrainAcks(gossip, networkId, acks);
     } catch {
       // A closing gossip refuses the join. Whoever waits for it gets the error.
     }

@@ -19,8 +19,8 @@ const route = (kind: WeftRoute_Kind, id: string): Assignment["item"] => {
 function open(records: TaskRecords) {
   const heard: string[] = [];
   const dependencies = new Dependencies(records, silentLog, {
-    hear: (kind, id, told) => heard.push(`${told === undefined ? "-" : "+"}${kind} ${id}`),
-    heardAll: () => heard.push("all"),
+    receive: (kind, id, told) => heard.push(`${told === undefined ? "-" : "+"}${kind} ${id}`),
+    markComplete: () => heard.push("all"),
   });
   return { dependencies, heard };
 }

@@ -18,9 +18,9 @@ export type DependencyKind = "secret" | "config";
 /** Is told what this node's HTTP proxies must know. Its methods are quick and do not throw. */
 export interface RouteListener {
   /** @param data undefined if the manager takes it back. */
-  readonly hear: (kind: "service" | "certificate", id: string, data: Uint8Array | undefined) => void;
+  readonly receive: (kind: "service" | "certificate", id: string, data: Uint8Array | undefined) => void;
   /** Called when the manager has sent its complete list. */
-  readonly heardAll: () => void;
+  readonly markComplete: () => void;
 }
 
 interface Received extends Payload {
@@ -77,7 +77,7 @@ export class Dependencies {
   /** Called when the manager has sent its complete list, so that all others can go. */
   keepOnly(keys: ReadonlySet<string>): void {
     for (const key of [...this.#known.keys()]) if (!keys.has(key)) this.#remove(key);
-    this.#listener?.heardAll();
+    this.#listener?.markComplete();
   }
 
   /** Waits until the secret or config is here. */
@@ -100,7 +100,7 @@ export class Dependencies {
     const received = receivedIn(item);
     if (received === undefined) return undefined;
     this.#known.set(keyOf(item), received);
-    this.#tell(received, received.data);
+    this.#notify(received, received.data);
     this.#changed.resolve();
     this.#changed = Promise.withResolvers<void>();
     return received.config;
@@ -110,14 +110,14 @@ export class Dependencies {
     const known = this.#known.get(key);
     if (known === undefined) return;
     this.#known.delete(key);
-    this.#tell(known, undefined);
+    this.#notify(known, undefined);
     const { config } = known;
     if (config !== undefined) this.#write(() => this.#records.deleteConfig(config.id));
   }
 
-  #tell({ route }: Received, data: Uint8Array | undefined): void {
+  #notify({ route }: Received, data: Uint8Array | undefined): void {
     if (route === undefined) return;
-    this.#listener?.hear(route.kind === WeftRoute_Kind.SERVICE ? "service" : "certificate", route.id, data);
+    this.#listener?.receive(route.kind === WeftRoute_Kind.SERVICE ? "service" : "certificate", route.id, data);
   }
 
   #write(act: () => Promise<void>): void {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import type { Images } from "../../engine/mod.ts";
-import { ensureImage, SilentRegistries } from "./images.ts";
+import { ensureImage, UnreachableRegistries } from "./images.ts";
 
 /** A node that has every image. A pull takes `registry.delayMs` on a clock that only pulls advance. */
 function node(repoDigests: readonly string[] = []) {
@@ -21,7 +21,7 @@ function node(repoDigests: readonly string[] = []) {
   };
   const images = { toRun: async () => ({}), find: async () => ({ repoDigests }), pull } as unknown as Images;
   const clock = { ...systemClock, now: () => nowMs, after };
-  const context = { images, silent: new SilentRegistries(), clock, log: silentLog };
+  const context = { images, silent: new UnreachableRegistries(), clock, log: silentLog };
   const ensure = (image: string, registryAuth = "") =>
     ensureImage(context, { image, registryAuth }, new AbortController().signal);
   return { registry, ensure };

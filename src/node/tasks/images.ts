@@ -3,7 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { type Images, parseImageReference, parseRegistryAuth } from "../../engine/mod.ts";
-import { hasImage } from "./obstacles.ts";
+import { hasImage } from "./prerequisites.ts";
 
 /** A registry that fails later than this counts as silent. Docker Hub gets no more time for a local-only image. */
 const silenceMs = 2000;
@@ -11,7 +11,7 @@ const silenceMs = 2000;
 const cooldownMs = 60_000;
 
 /** When the registry of each image last did not answer. All tasks of the node share this. */
-export class SilentRegistries {
+export class UnreachableRegistries {
   readonly #since = new Map<string, number>();
 
   note(image: string, nowMs: number): void {
@@ -37,7 +37,7 @@ export class SilentRegistries {
 export async function ensureImage(
   context: {
     readonly images: Pick<Images, "toRun" | "find" | "pull">;
-    readonly silent: SilentRegistries;
+    readonly silent: UnreachableRegistries;
     readonly clock: Clock;
     readonly log: Log;
   },

@@ -21,7 +21,7 @@ import { eventually } from "../testing.ts";
 import { adoptContainers } from "./adoption.ts";
 import { Dependencies } from "./dependencies.ts";
 import { FakeEngine } from "./fake-engine.ts";
-import { SilentRegistries } from "./images.ts";
+import { UnreachableRegistries } from "./images.ts";
 import { ServiceTasks } from "./service-tasks.ts";
 import { taskContainer } from "./task-container.ts";
 import { TaskRecords } from "./task-records.ts";
@@ -93,7 +93,7 @@ class Host {
       ensureNetworks: async () => {},
       checkAble: () => {},
       dependencies: new Dependencies(records, silentLog),
-      silent: new SilentRegistries(),
+      silent: new UnreachableRegistries(),
       report: (taskId, status) => this.told.set(taskId, status),
       clock: systemClock,
       log: silentLog,

@@ -14,7 +14,7 @@ import { type TaskStatus, TaskStatusSchema } from "../../wire/gen/swarm_types_pb
 import { adoptContainers } from "./adoption.ts";
 import { Dependencies, type RouteListener } from "./dependencies.ts";
 import type { TaskEngine } from "./engine.ts";
-import { SilentRegistries } from "./images.ts";
+import { UnreachableRegistries } from "./images.ts";
 import { removeLeftovers } from "./leftovers.ts";
 import { StartLimiter } from "./start-limiter.ts";
 import { TaskFiles } from "./task-files.ts";
@@ -48,7 +48,7 @@ export function openServiceTasks(
     ...options,
     records,
     dependencies: new Dependencies(records, options.log, options.routeListener),
-    silent: new SilentRegistries(),
+    silent: new UnreachableRegistries(),
     engine: () => {
       opened ??= open();
       return opened;

@@ -76,15 +76,15 @@ export class TaskLogs {
       subscription.selector?.serviceIds.includes(trafficId) === true
         ? trafficLines(containers.usage, { nodeId, clock }, signal)
         : taskLines(containers, { subscription, nodeId }, signal);
-    let isTold = false;
-    const told = () => {
-      isTold = true;
+    let isReported = false;
+    const report = () => {
+      isReported = true;
     };
     try {
-      await client.publishLogs(inMessages(subscription.id, lines, told), { signal });
+      await client.publishLogs(inMessages(subscription.id, lines, report), { signal });
     } catch (error) {
       // compat: dockerd does not answer a stream that it has read completely.
-      if (!isTold) throw error;
+      if (!isReported) throw error;
     }
   }
 }

@@ -110,7 +110,7 @@ function withoutItsText(name: string, expand: () => string): string {
     return expand();
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
-    const why = "it is invalid, or names something that the container does not have";
-    throw new EngineError("invalid", `cannot expand the template of secret ${name}: ${why}`);
+    const reason = "it is invalid, or names something that the container does not have";
+    throw new EngineError("invalid", `cannot expand the template of secret ${name}: ${reason}`);
   }
 }

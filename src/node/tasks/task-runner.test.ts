@@ -9,12 +9,12 @@ import { EngineError } from "../../base/errors.ts";
 import { silentLog } from "../../base/log.ts";
 import type { ContainerRecord } from "../../engine/mod.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
-import { obstacleGone } from "../../swarm/state/tasks.ts";
+import { unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { Mount_Type, PortConfig_PublishMode, TaskState, type TaskStatus } from "../../wire/gen/swarm_types_pb.ts";
 import { Dependencies } from "./dependencies.ts";
 import { FakeEngine } from "./fake-engine.ts";
-import { SilentRegistries } from "./images.ts";
+import { UnreachableRegistries } from "./images.ts";
 import { StartLimiter } from "./start-limiter.ts";
 import { TaskRecords } from "./task-records.ts";
 import { TaskRunner } from "./task-runner.ts";
@@ -62,7 +62,7 @@ function world(
       ensureNetworks: async () => {},
       checkAble,
       dependencies: new Dependencies(records, silentLog),
-      silent: new SilentRegistries(),
+      silent: new UnreachableRegistries(),
       starts: new StartLimiter(systemClock),
       report: (_id, reported) => {
         told.push(reported);
@@ -207,7 +207,7 @@ test("a rejected task tells when what it lacked is here: its image, and a direct
     await new Promise((resolve) => setImmediate(resolve));
     assert.equal(told.at(-1)?.message, "preparing");
     mkdirSync(source);
-    const last = await heard(({ message }) => message === obstacleGone);
+    const last = await heard(({ message }) => message === unblockedMessage);
     assert.deepEqual([last.state, last.err], [TaskState.REJECTED, err], "the reason stays");
     stop.abort();
   } finally {
@@ -227,7 +227,7 @@ test("a task that waits for its start tells when a container gives its port free
   fake.end("other");
   assert.equal(told.at(-1)?.message, "prepared");
   fake.end("holder");
-  assert.equal((await heard(({ message }) => message === obstacleGone)).state, TaskState.READY);
+  assert.equal((await heard(({ message }) => message === unblockedMessage)).state, TaskState.READY);
   runner.update(withState(runner.task, TaskState.RUNNING));
   await until(TaskState.RUNNING);
   stop.abort();

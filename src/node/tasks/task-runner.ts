@@ -16,7 +16,7 @@ import {
 } from "../../engine/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
 import { isHostPort, protocolOf } from "../../swarm/state/ports.ts";
-import { endedWithHost, obstacleGone } from "../../swarm/state/tasks.ts";
+import { endedWithHost, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { TaskNode } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
@@ -27,8 +27,8 @@ import {
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
 import type { Dependencies } from "./dependencies.ts";
-import { ensureImage, type SilentRegistries } from "./images.ts";
-import { lackIsOver, whenPortIsFree } from "./obstacles.ts";
+import { ensureImage, type UnreachableRegistries } from "./images.ts";
+import { untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
 import type { StartLimiter } from "./start-limiter.ts";
 import { containerOf, taskContainer } from "./task-container.ts";
 import type { TaskFiles } from "./task-files.ts";
@@ -56,7 +56,7 @@ export interface RunnerContext {
   /** @throws {EngineError} if this host cannot join one of the task's networks. */
   readonly checkAble: (task: Task) => void;
   readonly dependencies: Dependencies;
-  readonly silent: SilentRegistries;
+  readonly silent: UnreachableRegistries;
   readonly starts: StartLimiter;
   readonly report: (taskId: string, status: TaskStatus) => void;
   readonly save: (task: Task, status: TaskStatus) => Promise<void>;
@@ -173,7 +173,7 @@ export class TaskRunner {
     await this.#shutDown(signal).finally(this.#stopped.resolve);
     // The run is over, so its secrets are removed although the container is kept.
     (await withSignal(this.#context.engine(), signal)).files.remove(this.#task.id);
-    if (this.#status.state === TaskState.REJECTED) await this.#tellOfRemedy(anySignal(signal, this.#halted.signal));
+    if (this.#status.state === TaskState.REJECTED) await this.#reportUnblocked(anySignal(signal, this.#halted.signal));
     await withSignal(this.#removed.promise, signal);
     await this.#persistently("cannot remove a task's container", signal, () => this.#removeContainer(signal));
   }
@@ -212,7 +212,7 @@ export class TaskRunner {
 
   async #waitForStart(engine: RunnerEngine, container: ContainerRecord, signal: AbortSignal): Promise<void> {
     using _listener = whenPortIsFree(engine.containers, container, () => {
-      void this.#advance(TaskState.READY, obstacleGone); // never rejects
+      void this.#advance(TaskState.READY, unblockedMessage); // never rejects
     });
     while (this.#desired <= TaskState.READY) await withSignal(this.#changed.promise, signal);
   }
@@ -221,13 +221,13 @@ export class TaskRunner {
    * Tells the manager when this host has what a rejected task lacked, so that the manager replaces it at once.
    * Otherwise it does so after a delay.
    */
-  async #tellOfRemedy(signal: AbortSignal): Promise<void> {
+  async #reportUnblocked(signal: AbortSignal): Promise<void> {
     const { engine, node, log } = this.#context;
     try {
       const { images, defaults } = await engine();
       const { spec } = taskContainer(this.#task, { node: node(), defaults: defaults(), files: [] });
-      if (!(await lackIsOver(images, spec, signal))) return;
-      await this.#advance(TaskState.REJECTED, obstacleGone, { err: this.#status.err });
+      if (!(await untilPrerequisitesExist(images, spec, signal))) return;
+      await this.#advance(TaskState.REJECTED, unblockedMessage, { err: this.#status.err });
     } catch (error) {
       if (!signal.aborted) log.info("cannot see what a rejected task lacks", { task: this.#task.id, error });
     }

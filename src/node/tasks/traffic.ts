@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { ContainerTraffic, ContainerUsage } from "../../engine/mod.ts";
 import type { TrafficRow } from "../../swarm/swarm.ts";
-import { ownerOf, TalkLooks, withTalks } from "./talks.ts";
+import { FlowSampler, ownerOf, withFlows } from "./flow-sampler.ts";
 
 export const trafficPeriodMs = 2000;
 
@@ -12,12 +12,12 @@ export async function* measureTraffic(
   signal: AbortSignal,
 ): AsyncGenerator<readonly TrafficRow[]> {
   let before = { counters: await usage.traffic(), atMs: clock.now() };
-  const talks = new TalkLooks(usage);
+  const sampler = new FlowSampler(usage);
   for (;;) {
     await clock.sleep(trafficPeriodMs, signal);
     const now = { counters: await usage.traffic(), atMs: clock.now() };
     const rows = ratesOf(before.counters, now.counters, (now.atMs - before.atMs) / 1000);
-    yield withTalks(rows, await talks.look(now.counters, now.atMs));
+    yield withFlows(rows, await sampler.sample(now.counters, now.atMs));
     before = now;
   }
 }

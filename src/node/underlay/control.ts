@@ -6,13 +6,13 @@ import type { NodeTunnels, SwarmInfo, UnderlayControl } from "../../swarm/swarm.
 import { type HostTunnels, hostTunnelsMessage } from "../../underlay/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import type { Answerer } from "../questions/answer-questions.ts";
+import type { QueryHandler } from "../queries/serve-queries.ts";
 
-const question = JSON.stringify({ kind: "underlay" });
+const query = JSON.stringify({ kind: "underlay" });
 
 /** Adds the managers' question about this host's tunnels to those that a node answers. */
-export function answeringTunnels(here: () => HostTunnels | undefined, other: Answerer): Answerer {
-  return async (text, signal) => (text === question ? JSON.stringify(here() ?? null) : await other(text, signal));
+export function withTunnelQueries(here: () => HostTunnels | undefined, other: QueryHandler): QueryHandler {
+  return async (text, signal) => (text === query ? JSON.stringify(here() ?? null) : await other(text, signal));
 }
 
 /** The tunnels, as users switch and see them. */
@@ -23,12 +23,12 @@ export function underlayControl(parts: {
   readonly hostname: string;
 }): UnderlayControl {
   const { administration, here, info, hostname } = parts;
-  const ask = async ({ id, description, status }: Node): Promise<NodeTunnels> => {
+  const queryTunnels = async ({ id, description, status }: Node): Promise<NodeTunnels> => {
     const node = { nodeId: id, name: description?.hostname ?? id };
     if (status?.state === NodeStatus_State.DOWN) return { ...node, tunnels: null, unknown: "it is down" };
     try {
-      const answer: unknown = JSON.parse(await administration.askNode(id, question));
-      const tunnels = allVisible(hostTunnelsMessage.nullable().parse(answer));
+      const response: unknown = JSON.parse(await administration.queryNode(id, query));
+      const tunnels = allVisible(hostTunnelsMessage.nullable().parse(response));
       return { ...node, tunnels, unknown: tunnels === null ? "it has not opened its tunnels yet" : "" };
     } catch (error) {
       return { ...node, tunnels: null, unknown: allVisible(messageOf(error)) };
@@ -48,7 +48,7 @@ export function underlayControl(parts: {
       const own = tunnels === undefined ? [] : [{ nodeId, name: hostname, tunnels, unknown: "" }];
       if (cluster === undefined) return { isEnabled: tunnels !== undefined, nodes: own };
       if (cluster.weftUnderlay === undefined) return { isEnabled: false, nodes: [] };
-      return { isEnabled: true, nodes: await Promise.all((await administration.nodes()).map(ask)) };
+      return { isEnabled: true, nodes: await Promise.all((await administration.nodes()).map(queryTunnels)) };
     },
   };
 }

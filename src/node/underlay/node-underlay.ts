@@ -9,7 +9,7 @@ import { managerServerName, type NodeCredentials } from "../../swarm/ca/model.ts
 import { dialManager } from "../../swarm/connection.ts";
 import { hostSubnetsOf } from "../../swarm/host-options.ts";
 import type { Joiner, Member } from "../../swarm/membership.ts";
-import { Rounds } from "../../swarm/state/rounds.ts";
+import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import {
   type Directory,
   decodeDirectory,
@@ -26,10 +26,10 @@ import {
   type UnderlayOfferSchema,
 } from "../../wire/gen/underlay_pb.ts";
 import type { ActiveNode } from "../active-node.ts";
+import { type AdvertisedAddresses, advertisedAddresses } from "../advertised-addresses.ts";
 import type { Enrolled } from "../agent/enrolment.ts";
-import { type ToldAddresses, toldAddresses } from "../own-address.ts";
 import type { SwarmOptions } from "../swarm-options.ts";
-import { connectForDatagrams, resolveDoors } from "./doors.ts";
+import { connectForDatagrams, resolveJoinHosts } from "./join-addresses.ts";
 import { type UnderlayRecord, UnderlayRecords } from "./record.ts";
 
 /** The rest of the node, as its tunnels need it. */
@@ -55,14 +55,14 @@ export class NodeUnderlay implements AsyncDisposable {
   readonly #closed: AbortSignal;
   readonly #records: UnderlayRecords;
   readonly #changing = new KeyedMutex();
-  readonly #following: Rounds;
-  readonly #offering: Rounds;
+  readonly #following: ReconcileLoop;
+  readonly #offering: ReconcileLoop;
   #open: { readonly tunnels: Tunnels; record: UnderlayRecord; directory: Directory } | undefined;
   /** The latest directory from a session, until it is followed. */
-  #told: UnderlayDirectory | undefined;
+  #pendingDirectory: UnderlayDirectory | undefined;
   /** The offer that a manager has accepted last. */
   #accepted = "";
-  #doors: readonly IpAddress[] = [];
+  #joinAddresses: readonly IpAddress[] = [];
   #resolvedAt = Number.NEGATIVE_INFINITY;
   /** The credentials of a node that is still joining. */
   #joiner: NodeCredentials | undefined;
@@ -72,8 +72,8 @@ export class NodeUnderlay implements AsyncDisposable {
     this.#owner = owner;
     this.#closed = closed;
     this.#records = new UnderlayRecords(options);
-    this.#following = new Rounds(() => this.#follow(), { ...options, name: "follow the tunnels' directory" });
-    this.#offering = new Rounds(() => this.#offer(), { ...options, name: "enter the tunnels" });
+    this.#following = new ReconcileLoop(() => this.#follow(), { ...options, name: "follow the tunnels' directory" });
+    this.#offering = new ReconcileLoop(() => this.#offer(), { ...options, name: "enter the tunnels" });
   }
 
   /** Undefined if the swarm has no tunnels. */
@@ -81,7 +81,7 @@ export class NodeUnderlay implements AsyncDisposable {
     return this.#open?.tunnels.report();
   }
 
-  get fault(): string {
+  get problem(): string {
     return this.#open?.tunnels.fault ?? "";
   }
 
@@ -98,14 +98,14 @@ export class NodeUnderlay implements AsyncDisposable {
    * @throws {EngineError | ConnectError} if this host cannot have them; the managers have removed the node then.
    */
   async join(
-    { addresses, remoteAddresses: doors }: Joiner,
+    { addresses, remoteAddresses: joinAddresses }: Joiner,
     { identity: { nodeId }, credentials: own, underlayAt }: Enrolled,
     signal: AbortSignal,
   ): Promise<void> {
     if (underlayAt === undefined) return;
     await this.remove();
     this.#joiner = own;
-    const told = await toldAddresses({ addresses, managers: [{ nodeId: "", address: underlayAt }] });
+    const advertised = await advertisedAddresses({ addresses, managers: [{ nodeId: "", address: underlayAt }] });
     const { transport, close } = dialManager(underlayAt, {
       kind: "root",
       rootPem: own.rootPem,
@@ -116,19 +116,24 @@ export class NodeUnderlay implements AsyncDisposable {
     const enter = (offer: Offer) =>
       createClient(Underlay, transport).enter({ ...offer, isJoining: true }, { signal, timeoutMs: callMs });
     await this.#changing.run("", async () => {
-      const first = { nodeId, doors, privateKey: newPrivateKey(this.#options.random), directory: await enter({}) };
+      const first = {
+        nodeId,
+        doors: joinAddresses,
+        privateKey: newPrivateKey(this.#options.random),
+        directory: await enter({}),
+      };
       await this.#openWith(first, { isChangingOver: false });
       const open = this.#open;
       if (open === undefined) return;
-      const fault = open.tunnels.fault || this.#subnetFault(open.directory);
-      if (fault !== "") {
-        await enter({ fault }).catch(() => {}); // it answers with the same fault
+      const problem = open.tunnels.fault || this.#subnetProblem(open.directory);
+      if (problem !== "") {
+        await enter({ fault: problem }).catch(() => {}); // it answers with the same fault
         throw new EngineError(
           "unsupported",
-          `cannot join, because this swarm connects its hosts by WireGuard tunnels: ${fault}`,
+          `cannot join, because this swarm connects its hosts by WireGuard tunnels: ${problem}`,
         );
       }
-      await this.#take(await enter(this.#offerOf(told)));
+      await this.#take(await enter(this.#offerOf(advertised)));
       crashPoint("swarm.tunnels-entered");
     });
     await this.#untilManager(anySignal(signal, this.#options.clock.timeout(firstTunnelMs))).catch(() =>
@@ -137,17 +142,17 @@ export class NodeUnderlay implements AsyncDisposable {
   }
 
   /** Called with each message of a session. */
-  tell(directory: UnderlayDirectory): void {
-    if (directory.settings === undefined && this.#open === undefined && this.#told === undefined) return;
-    this.#told = directory;
-    this.#following.ring();
+  setDirectory(directory: UnderlayDirectory): void {
+    if (directory.settings === undefined && this.#open === undefined && this.#pendingDirectory === undefined) return;
+    this.#pendingDirectory = directory;
+    this.#following.trigger();
   }
 
   /** Called when the node or its host may have other addresses, or the node another role. */
-  lookAgain(): void {
+  refresh(): void {
     if (this.#open === undefined) return;
     this.#open.tunnels.set(this.#settingOf(this.#open.directory));
-    this.#offering.ring();
+    this.#offering.trigger();
   }
 
   /** This node's tunnel address, if only tunnels reach it. */
@@ -164,11 +169,11 @@ export class NodeUnderlay implements AsyncDisposable {
    * The `host:port` of a manager inside the tunnels, for a node that only they reach. Its session then survives a change
    * of its host's address. Undefined for other nodes, and while that tunnel does not work.
    */
-  wayTo(nodeId: string): { readonly address: string; readonly isAlive: boolean } | undefined {
-    const way = this.hiddenAddress === undefined ? undefined : this.#open?.tunnels.wayTo(nodeId);
-    if (way === undefined) return undefined;
-    const { address, managerAddress } = way.manager;
-    return { address: formatHostPort(address, Number(managerAddress.split(":").at(-1))), isAlive: way.isAlive };
+  pathTo(nodeId: string): { readonly address: string; readonly isAlive: boolean } | undefined {
+    const path = this.hiddenAddress === undefined ? undefined : this.#open?.tunnels.pathTo(nodeId);
+    if (path === undefined) return undefined;
+    const { address, managerAddress } = path.manager;
+    return { address: formatHostPort(address, Number(managerAddress.split(":").at(-1))), isAlive: path.isAlive };
   }
 
   /** Takes the connection of a node that cannot send UDP. */
@@ -179,7 +184,7 @@ export class NodeUnderlay implements AsyncDisposable {
 
   /** Removes the tunnels and their key. */
   async remove(): Promise<void> {
-    this.#told = undefined;
+    this.#pendingDirectory = undefined;
     await this.#changing.run("", () => this.#remove());
   }
 
@@ -195,31 +200,31 @@ export class NodeUnderlay implements AsyncDisposable {
 
   async #follow(): Promise<void> {
     await this.#changing.run("", async () => {
-      const [told, member] = [this.#told, this.#owner.member()];
-      if (told === undefined || member === undefined || this.#closed.aborted) return;
+      const [advertised, member] = [this.#pendingDirectory, this.#owner.member()];
+      if (advertised === undefined || member === undefined || this.#closed.aborted) return;
       if (this.#open === undefined) {
-        const doors = member.role === "manager" ? [] : member.managers.map(({ address }) => address);
+        const joinAddresses = member.role === "manager" ? [] : member.managers.map(({ address }) => address);
         const record = {
           nodeId: member.nodeId,
-          doors,
+          doors: joinAddresses,
           privateKey: newPrivateKey(this.#options.random),
-          directory: told,
+          directory: advertised,
         };
-        if (told.settings !== undefined) await this.#records.save(record);
+        if (advertised.settings !== undefined) await this.#records.save(record);
         await this.#openWith(record, { isChangingOver: true });
-      } else await this.#take(told);
-      if (this.#told === told) this.#told = undefined;
+      } else await this.#take(advertised);
+      if (this.#pendingDirectory === advertised) this.#pendingDirectory = undefined;
     });
-    this.#offering.ring();
+    this.#offering.trigger();
   }
 
-  async #take(told: UnderlayDirectory): Promise<void> {
-    const [open, directory] = [this.#open, decodeDirectory(told)];
+  async #take(advertised: UnderlayDirectory): Promise<void> {
+    const [open, directory] = [this.#open, decodeDirectory(advertised)];
     if (directory === undefined) return await this.#remove();
-    if (open === undefined || equals(UnderlayDirectorySchema, told, open.record.directory)) return;
+    if (open === undefined || equals(UnderlayDirectorySchema, advertised, open.record.directory)) return;
     open.directory = directory;
     open.tunnels.set(this.#settingOf(directory));
-    const record = { ...open.record, directory: told };
+    const record = { ...open.record, directory: advertised };
     await this.#records.save(record);
     open.record = record;
   }
@@ -230,7 +235,7 @@ export class NodeUnderlay implements AsyncDisposable {
     this.#open = undefined;
     this.#accepted = "";
     this.#joiner = undefined;
-    this.#doors = [];
+    this.#joinAddresses = [];
     this.#resolvedAt = Number.NEGATIVE_INFINITY;
   }
 
@@ -245,16 +250,16 @@ export class NodeUnderlay implements AsyncDisposable {
         if (credentials === undefined) throw new Error("this node has no certificate at the moment");
         return await connectForDatagrams(
           manager,
-          { directory: this.#open?.directory ?? directory, doors: record.doors, credentials },
+          { directory: this.#open?.directory ?? directory, joinAddresses: record.doors, credentials },
           signal,
         );
       },
     });
     this.#open = { tunnels, record, directory };
-    let { fault } = tunnels;
+    let { fault: problem } = tunnels;
     tunnels.looked.listen(() => {
-      if (fault !== "" && tunnels.fault === "") this.#offering.ring();
-      fault = tunnels.fault;
+      if (problem !== "" && tunnels.fault === "") this.#offering.trigger();
+      problem = tunnels.fault;
       this.#owner.node()?.followTunnels();
       if (!tunnels.reachesManager) void this.#resolve(record.doors); // never rejects
     });
@@ -268,19 +273,19 @@ export class NodeUnderlay implements AsyncDisposable {
       address: isUnspecified(listen.address) ? undefined : listen.address,
       port: listen.portHostOrder,
     };
-    return { directory, doors: this.#doors, manager };
+    return { directory, joinAddresses: this.#joinAddresses, manager };
   }
 
-  async #resolve(doors: readonly string[]): Promise<void> {
+  async #resolve(joinAddresses: readonly string[]): Promise<void> {
     const { clock } = this.#options;
     if (clock.now() - this.#resolvedAt < resolveEveryMs) return;
     // A name server that does not answer gets one question at a time.
     this.#resolvedAt = Number.POSITIVE_INFINITY;
-    const found = await resolveDoors(doors);
+    const found = await resolveJoinHosts(joinAddresses);
     this.#resolvedAt = clock.now();
-    if (found.length === 0 || found.join() === this.#doors.join()) return;
-    this.#doors = found;
-    this.lookAgain();
+    if (found.length === 0 || found.join() === this.#joinAddresses.join()) return;
+    this.#joinAddresses = found;
+    this.refresh();
   }
 
   /** Tells a manager this node's key and addresses, if they have changed. */
@@ -303,7 +308,7 @@ export class NodeUnderlay implements AsyncDisposable {
     }
   }
 
-  #offerOf({ advertiseAddress, dataPathAddress }: ToldAddresses): Offer {
+  #offerOf({ advertiseAddress, dataPathAddress }: AdvertisedAddresses): Offer {
     const open = this.#open;
     return open === undefined
       ? {}
@@ -314,7 +319,7 @@ export class NodeUnderlay implements AsyncDisposable {
         };
   }
 
-  #subnetFault({ subnet }: Directory): string {
+  #subnetProblem({ subnet }: Directory): string {
     const clash = hostSubnetsOf(this.#options).find((route) => route.prefix > 1 && overlaps(route, subnet));
     return clash === undefined
       ? ""

@@ -75,8 +75,8 @@ export class EtcdClient implements Disposable {
     try {
       for await (const response of this.#watch.watch(requests(), { signal, headers: onlyWithLeader })) {
         if (response.canceled) {
-          const why = response.cancelReason || `revision ${revision} is compacted`;
-          throw new ConnectError(`etcd ended the watch: ${why}`, Code.Aborted);
+          const reason = response.cancelReason || `revision ${revision} is compacted`;
+          throw new ConnectError(`etcd ended the watch: ${reason}`, Code.Aborted);
         }
         if (response.events.length > 0) yield response.events;
       }

@@ -17,8 +17,8 @@ test("a member is not started by an etcd that would misread its data, and says s
     const shared = { program, directory, name: "one", onRemoved: () => {}, clock: systemClock, log: silentLog };
     await using member = new EtcdMember(shared);
     member.run({ state: "existing", token: "t", members: ["one"] });
-    while (member.fault === "") await sleep(10);
-    assert.match(member.fault, /etcd 3\.6\.4 cannot use the data of etcd 3\.5\.16: install etcd 3\.5\.26/);
+    while (member.problem === "") await sleep(10);
+    assert.match(member.problem, /etcd 3\.6\.4 cannot use the data of etcd 3\.5\.16: install etcd 3\.5\.26/);
     assert.equal(member.isRunning, false);
   } finally {
     rmSync(directory, { recursive: true });

@@ -13,11 +13,11 @@ import { checkUpgrade } from "./upgrade.ts";
 
 const readyMs = 60_000;
 const statusMs = 10_000;
-const lookMs = 50;
+const checkIntervalMs = 50;
 const endMs = 10_000;
 const restartMs = 500;
-const lookForEtcdMs = 5000;
-const lastWords = 5;
+const missingProgramRetryMs = 5000;
+const keptLogLines = 5;
 
 export interface EtcdMemberOptions {
   /** The program's path, or its name in PATH. */
@@ -59,9 +59,9 @@ export class EtcdMember implements AsyncDisposable {
   #exited: Promise<void> = Promise.resolve();
   #isEnding = false;
   #again: Disposable | undefined;
-  readonly #words: string[] = [];
+  readonly #lastLines: string[] = [];
   #isBeginning = false;
-  #fault = "";
+  #problem = "";
   #version: string | undefined;
 
   constructor(options: EtcdMemberOptions) {
@@ -86,8 +86,8 @@ export class EtcdMember implements AsyncDisposable {
   /**
    * The reason why this host's etcd is not started: it is missing, or has the wrong version. Empty if there is none.
    */
-  get fault(): string {
-    return this.#fault;
+  get problem(): string {
+    return this.#problem;
   }
 
   /** The version of etcd that runs here, or ran last. */
@@ -121,11 +121,11 @@ export class EtcdMember implements AsyncDisposable {
         await client.maintenance.status({}, { signal, timeoutMs: statusMs });
         return;
       } catch {
-        await this.#options.clock.sleep(lookMs, signal);
+        await this.#options.clock.sleep(checkIntervalMs, signal);
       }
       if (!this.isRunning && this.#again === undefined) break;
     }
-    throw new EngineError("unavailable", `etcd does not start: ${this.#words.join(" / ") || "it says nothing"}`);
+    throw new EngineError("unavailable", `etcd does not start: ${this.#lastLines.join(" / ") || "it says nothing"}`);
   }
 
   /**
@@ -170,13 +170,13 @@ export class EtcdMember implements AsyncDisposable {
       const version = await checkEtcd(program);
       await checkUpgrade(directory, version);
       this.#version = version;
-      this.#fault = "";
+      this.#problem = "";
       if (!this.#isEnding) this.#spawn(cluster);
     } catch (error) {
-      const fault = messageOf(error);
-      if (fault !== this.#fault) log.error("etcd is not started", { error: fault });
-      this.#fault = fault;
-      if (!this.#isEnding) this.#beginAfter(lookForEtcdMs, cluster);
+      const problem = messageOf(error);
+      if (problem !== this.#problem) log.error("etcd is not started", { error: problem });
+      this.#problem = problem;
+      if (!this.#isEnding) this.#beginAfter(missingProgramRetryMs, cluster);
     } finally {
       this.#isBeginning = false;
     }
@@ -216,7 +216,7 @@ export class EtcdMember implements AsyncDisposable {
         // compat: etcd ends with this code when it learns that it was removed from the cluster, and at each start after
         // that.
         if (code === 0) return onRemoved();
-        log.error("etcd has ended; starting it again", { code, words: this.#words });
+        log.error("etcd has ended; starting it again", { code, words: this.#lastLines });
         this.#beginAfter(restartMs, cluster);
       };
       child.on("error", () => onEnd(null));
@@ -225,8 +225,8 @@ export class EtcdMember implements AsyncDisposable {
   }
 
   #note(text: string): void {
-    this.#words.push(...text.split("\n").filter((line) => line !== ""));
-    this.#words.splice(0, this.#words.length - lastWords);
+    this.#lastLines.push(...text.split("\n").filter((line) => line !== ""));
+    this.#lastLines.splice(0, this.#lastLines.length - keptLogLines);
   }
 }
 
@@ -255,7 +255,7 @@ function flagsOf(
     "--auto-compaction-mode=periodic",
     `--auto-compaction-retention=${history}`,
     `--quota-backend-bytes=${quotaBytes}`,
-    // etcd's own check is not needed, because manager/quorum/seats.ts looks which members are alive before it changes
+    // etcd's own check is not needed, because manager/quorum/voters.ts looks which members are alive before it changes
     // them.
     "--strict-reconfig-check=false",
     // A member sends nothing while it syncs its disk or waits for the processor. With the default of 1 s, the members

@@ -18,13 +18,13 @@ type Version = readonly [number, number, number];
  * @throws {EngineError} `unavailable` if there is none, or if its version is refused; the message says what to install.
  */
 export async function checkEtcd(program: string): Promise<string> {
-  let told: string;
+  let output: string;
   try {
-    told = (await promisify(execFile)(program, ["--version"], { timeout: 10_000 })).stdout;
+    output = (await promisify(execFile)(program, ["--version"], { timeout: 10_000 })).stdout;
   } catch (cause) {
     throw new EngineError("unavailable", `no etcd was found: ${remedy}`, { cause });
   }
-  const match = /etcd Version: (\d+)\.(\d+)\.(\d+)/.exec(told);
+  const match = /etcd Version: (\d+)\.(\d+)\.(\d+)/.exec(output);
   if (match === null) throw new EngineError("unavailable", `${program} is not etcd: ${remedy}`);
   const version = [Number(match[1]), Number(match[2]), Number(match[3])] as const;
   if (isOlder(version, oldest) || (!isOlder(version, faulty.from) && !isOlder(faulty.to, version))) {

@@ -37,7 +37,7 @@ export interface SharedStoreOptions {
 }
 
 /** Where the valid records are: in this host's own store, or in etcd. */
-type Home =
+type Location =
   | { readonly kind: "here" }
   /** `term` is the revision by which this host got the right to write; undefined: it may not write. */
   | { readonly kind: "etcd"; readonly client: EtcdClient; readonly term: bigint | undefined };
@@ -64,7 +64,7 @@ export class SharedStore implements Store {
    * written together with them.
    */
   onCopy: (changes: readonly Change[]) => Promise<readonly Change[]> = async () => [];
-  #home: Home = { kind: "here" };
+  #location: Location = { kind: "here" };
   /** The revision of etcd up to which the copy is complete. */
   #copied = 0n;
   /** Cancels the write in progress. */
@@ -75,7 +75,7 @@ export class SharedStore implements Store {
   }
 
   get isHere(): boolean {
-    return this.#home.kind === "here";
+    return this.#location.kind === "here";
   }
 
   get(key: string): Promise<Entry | undefined> {
@@ -97,13 +97,13 @@ export class SharedStore implements Store {
   /** Resolves when the copy here has the changes too. `ifRevision` only works for this host's own records. */
   commit(changes: readonly Change[]): Promise<number> {
     return this.#commits.run("", async () => {
-      const home = this.#home;
-      if (home.kind === "here") return await this.#options.local.commit(changes);
-      if (home.term === undefined) throw this.#options.unwritten();
+      const location = this.#location;
+      if (location.kind === "here") return await this.#options.local.commit(changes);
+      if (location.term === undefined) throw this.#options.unwritten();
       const { ownKey } = this.#options;
       const revision = await this.#write(
-        home.client,
-        home.term,
+        location.client,
+        location.term,
         changes.filter(({ key }) => key !== ownKey),
       );
       await this.#arrived(revision);
@@ -114,7 +114,7 @@ export class SharedStore implements Store {
 
   /** From now on the valid records are in etcd, and this host only reads them. */
   follow(client: EtcdClient): void {
-    this.#home = { kind: "etcd", client, term: undefined };
+    this.#location = { kind: "etcd", client, term: undefined };
   }
 
   /**
@@ -122,17 +122,21 @@ export class SharedStore implements Store {
    * copy here has everything that others wrote.
    */
   async lead(term: bigint, signal: AbortSignal): Promise<void> {
-    const home = this.#home;
-    if (home.kind === "here") throw new EngineError("internal", "nothing is shared yet");
+    const location = this.#location;
+    if (location.kind === "here") throw new EngineError("internal", "nothing is shared yet");
     const { versionKey, clock } = this.#options;
-    const { kvs } = await hedged({ clock }, (call) => home.client.kv.range({ key: encode(versionKey) }, call), signal);
+    const { kvs } = await hedged(
+      { clock },
+      (call) => location.client.kv.range({ key: encode(versionKey) }, call),
+      signal,
+    );
     await withSignal(this.#arrived(kvs[0]?.modRevision ?? 1n), signal);
-    this.#home = { ...home, term };
+    this.#location = { ...location, term };
   }
 
   /** From now on writes fail, including those in progress. */
   resign(): void {
-    if (this.#home.kind === "etcd") this.#home = { ...this.#home, term: undefined };
+    if (this.#location.kind === "etcd") this.#location = { ...this.#location, term: undefined };
     this.#writing?.abort();
     for (const waiting of this.#waiting) {
       if (!waiting.isOfLeader) continue;
@@ -163,7 +167,7 @@ export class SharedStore implements Store {
       }
       await settle();
       this.#copied = revision;
-      this.#home = { kind: "etcd", client, term };
+      this.#location = { kind: "etcd", client, term };
     });
   }
 
@@ -171,10 +175,10 @@ export class SharedStore implements Store {
    * From now on the copy here has the valid records.
    * @param settle decides this for good.
    */
-  async moveHome(settle: () => Promise<unknown>): Promise<void> {
+  async moveToLocal(settle: () => Promise<unknown>): Promise<void> {
     await this.#commits.run("", async () => {
       await settle();
-      this.#home = { kind: "here" };
+      this.#location = { kind: "here" };
       this.#copied = 0n;
     });
   }
@@ -183,8 +187,8 @@ export class SharedStore implements Store {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
     let isCompared = false;
-    while (!signal.aborted && this.#home.kind === "etcd") {
-      const { client } = this.#home;
+    while (!signal.aborted && this.#location.kind === "etcd") {
+      const { client } = this.#location;
       try {
         if (!isCompared) await this.#copyAll(client, signal);
         isCompared = true;
@@ -237,7 +241,7 @@ export class SharedStore implements Store {
 
   async #copy(changes: readonly Change[]): Promise<void> {
     // A host that writes the changes itself knows them already.
-    const own = this.#home.kind === "etcd" && this.#home.term === undefined ? await this.onCopy(changes) : [];
+    const own = this.#location.kind === "etcd" && this.#location.term === undefined ? await this.onCopy(changes) : [];
     await this.#options.local.commit([...own, ...changes]);
   }
 
@@ -294,7 +298,7 @@ export class SharedStore implements Store {
   }
 
   #isLeading(term: bigint): boolean {
-    return this.#home.kind === "etcd" && this.#home.term === term;
+    return this.#location.kind === "etcd" && this.#location.term === term;
   }
 }
 

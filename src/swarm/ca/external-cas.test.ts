@@ -15,7 +15,7 @@ import { createRootRequest } from "./cross-sign-request.ts";
 import { ExternalCas } from "./external-cas.ts";
 import type { Authority, Identity, NodeCredentials } from "./model.ts";
 import { createCertificateRequest } from "./request.ts";
-import { verifyCrossSigned, verifySignedNode } from "./signed-elsewhere.ts";
+import { verifyCrossSigned, verifySignedNode } from "./verify-external.ts";
 
 const run = promisify(execFile);
 const sources = { clock: systemClock, random: systemRandom };
@@ -29,7 +29,7 @@ let own: Pick<NodeCredentials, "chainPem" | "keyPem">;
 let server: Server;
 let url: string;
 let answer: { readonly status: number; readonly body: string };
-let asked: { readonly body: string; readonly isKnown: boolean };
+let requested: { readonly body: string; readonly isKnown: boolean };
 
 async function issue(by: Authority, to: Identity = identity) {
   const { csrPem, keyPem } = await createCertificateRequest();
@@ -76,7 +76,7 @@ before(async () => {
       const chunks: Buffer[] = [];
       request.on("data", (chunk: Buffer) => chunks.push(chunk));
       request.on("end", () => {
-        asked = { body: Buffer.concat(chunks).toString(), isKnown: (request.socket as TLSSocket).authorized };
+        requested = { body: Buffer.concat(chunks).toString(), isKnown: (request.socket as TLSSocket).authorized };
         response.writeHead(answer.status).end(answer.body);
       });
     },
@@ -102,8 +102,8 @@ describe("an external CA", () => {
   it("is shown the manager's certificate, told the subject and names, and its certificate is taken", async () => {
     const signed = await sign({ success: true, result: { certificate: "PEM" }, errors: [], messages: [] });
     assert.equal(text(signed), "PEM");
-    assert.ok(asked.isKnown);
-    const { certificate_request, ...rest } = JSON.parse(asked.body);
+    assert.ok(requested.isKnown);
+    const { certificate_request, ...rest } = JSON.parse(requested.body);
     assert.match(certificate_request, /^-----BEGIN CERTIFICATE REQUEST-----/);
     assert.deepEqual(rest, {
       subject: { CN: "x", names: [{ OU: "swarm-worker", O: "c" }] },
@@ -152,8 +152,8 @@ describe("what an external CA has signed", () => {
     const { csrPem, chainPem } = await issue(authority);
     const rootPem = authority.certificatePem;
     verifySignedNode(chainPem, { csrPem, identity, rootPem }, now);
-    const refused = (pem: Uint8Array, why: RegExp) =>
-      assert.throws(() => verifySignedNode(pem, { csrPem, identity, rootPem }, now), why);
+    const refused = (pem: Uint8Array, reason: RegExp) =>
+      assert.throws(() => verifySignedNode(pem, { csrPem, identity, rootPem }, now), reason);
     refused((await issue(authority)).chainPem, /is not for the key of the request/);
     const signed = async (by: Authority, to: Identity) =>
       await signNodeCertificate(by, { csrPem, identity: to, validityMs: 3_600_000 }, sources);

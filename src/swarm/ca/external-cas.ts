@@ -4,11 +4,11 @@ import { connect as tlsConnect } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { NodeCredentials } from "./model.ts";
-import { isForeignCertificate } from "./tls-faults.ts";
+import { isForeignCertificate } from "./tls-errors.ts";
 
 // Reference: swarm-control-plane 3.5.
 const callTimeoutMs = 5000;
-const maxAnswerBytes = 256 * 1024;
+const maxResponseBytes = 256 * 1024;
 const shownBytes = 300;
 
 /** The request to CFSSL's `sign`. It only uses the key of the CSR. */
@@ -110,20 +110,20 @@ export class ExternalCas {
     const timeout = this.#options.clock.timeout(callTimeoutMs);
     const until = AbortSignal.any([signal, timeout]);
     const { promise, resolve, reject } = Promise.withResolvers<string>();
-    const asking = httpsRequest(url, {
+    const request = httpsRequest(url, {
       method: "POST",
       agent: false,
       signal: until,
       headers: { "Content-Type": "application/json", "Content-Length": Buffer.byteLength(body) },
       ...this.#tls(trustPem),
     });
-    asking.on("error", reject);
-    asking.once("response", (response) => {
+    request.on("error", reject);
+    request.once("response", (response) => {
       const chunks: Buffer[] = [];
       let length = 0;
       response.on("data", (chunk: Buffer) => {
         length += chunk.length;
-        if (length > maxAnswerBytes) asking.destroy(new Error(`its answer is over ${maxAnswerBytes / 1024} KiB`));
+        if (length > maxResponseBytes) request.destroy(new Error(`its answer is over ${maxResponseBytes / 1024} KiB`));
         else chunks.push(chunk);
       });
       response.on("error", reject);
@@ -133,7 +133,7 @@ export class ExternalCas {
         else reject(new Error(`it answered ${response.statusCode}: ${text.slice(0, shownBytes).trim()}`));
       });
     });
-    asking.end(body);
+    request.end(body);
     try {
       return await promise;
     } catch (error) {
@@ -159,10 +159,10 @@ export function shownUrl(text: string): string {
   return `${protocol}//${host}${pathname}`;
 }
 
-function certificateIn(answer: string): Uint8Array {
+function certificateIn(response: string): Uint8Array {
   let parsed: unknown;
   try {
-    parsed = JSON.parse(answer);
+    parsed = JSON.parse(response);
   } catch {
     throw new Error("its answer is not JSON");
   }
@@ -172,8 +172,8 @@ function certificateIn(answer: string): Uint8Array {
     errors?: readonly { message?: unknown }[] | null;
   };
   if (success !== true || typeof result !== "object" || result === null) {
-    const why = Array.isArray(errors) ? errors.map(({ message }) => String(message)).join("; ") : "";
-    throw new Error(`it refused: ${why === "" ? "no reason given" : why.slice(0, shownBytes)}`);
+    const reason = Array.isArray(errors) ? errors.map(({ message }) => String(message)).join("; ") : "";
+    throw new Error(`it refused: ${reason === "" ? "no reason given" : reason.slice(0, shownBytes)}`);
   }
   if (typeof result.certificate !== "string") throw new Error("its answer contains no certificate");
   return new TextEncoder().encode(result.certificate);

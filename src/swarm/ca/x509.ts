@@ -25,7 +25,7 @@ const curves: Readonly<Record<string, { readonly namedCurve: string; readonly ha
   secp384r1: { namedCurve: "P-384", hash: "SHA-384" },
   secp521r1: { namedCurve: "P-521", hash: "SHA-512" },
 };
-const leastRsaBits = 2048;
+const minRsaBits = 2048;
 
 /**
  * A signing key in any of the usual PEM forms, with its algorithm (reference: swarm-control-plane 3.1).
@@ -58,7 +58,7 @@ export function parsePrivateKey(pem: Secret<string>): KeyObject {
 export function signingAlgorithmOf(key: KeyObject) {
   const curve = curves[key.asymmetricKeyDetails?.namedCurve ?? ""];
   if (key.asymmetricKeyType === "ec" && curve !== undefined) return { name: "ECDSA", ...curve };
-  if (key.asymmetricKeyType === "rsa" && (key.asymmetricKeyDetails?.modulusLength ?? 0) >= leastRsaBits) {
+  if (key.asymmetricKeyType === "rsa" && (key.asymmetricKeyDetails?.modulusLength ?? 0) >= minRsaBits) {
     return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
   }
   throw new EngineError(

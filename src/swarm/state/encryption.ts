@@ -6,7 +6,7 @@ import type { Network, Node } from "../../wire/gen/swarm_objects_pb.ts";
  * (`engine.labels.weft.encryption!=none`).
  */
 export const encryptionLabel = "weft.encryption";
-export const encryptionFaultLabel = "weft.encryption.fault";
+export const encryptionProblemLabel = "weft.encryption.fault";
 
 /**
  * Whether the network is encrypted. The option counts if it is present, whatever its value (reference:
@@ -21,7 +21,7 @@ export function isWindows({ description }: Node): boolean {
 }
 
 /** Why the node cannot encrypt, according to itself; undefined if it can. */
-export function faultOf({ description }: Node): string | undefined {
+export function encryptionProblemOf({ description }: Node): string | undefined {
   const labels = description?.engine?.labels ?? {};
-  return labels[encryptionLabel] === "none" ? (labels[encryptionFaultLabel] ?? "it does not say why") : undefined;
+  return labels[encryptionLabel] === "none" ? (labels[encryptionProblemLabel] ?? "it does not say why") : undefined;
 }

@@ -17,7 +17,7 @@ export interface FixedAddresses {
  * every write of the labels makes them anew.
  */
 const indexKey = "weft.fixed-addresses";
-const mostAddresses = 1000;
+const maxAddresses = 1000;
 
 export function fixedAddressesOf(annotations: Annotations | undefined): readonly FixedAddresses[] {
   const entries = annotations?.indices ?? [];
@@ -94,7 +94,7 @@ export function parseAddressList(text: string): readonly IpAddress[] {
     }
     const count = ipToBigInt(last) - ipToBigInt(first) + 1n;
     if (count < 1n) throw new SyntaxError(`range ${JSON.stringify(part)} ends before it begins`);
-    if (count + BigInt(addresses.length) > mostAddresses) throw new SyntaxError(`more than ${mostAddresses} addresses`);
+    if (count + BigInt(addresses.length) > maxAddresses) throw new SyntaxError(`more than ${maxAddresses} addresses`);
     for (let at = 0n; at < count; at++) addresses.push(ipFromBigInt(ipToBigInt(first) + at, familyOf(first)));
   }
   const twice = addresses.find((address, at) => addresses.indexOf(address) !== at);

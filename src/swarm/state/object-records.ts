@@ -53,7 +53,7 @@ export type SwarmObject = { [K in Kind]: { readonly kind: K; readonly object: Ob
  * The records of a swarm that was kept elsewhere. Its objects keep their versions and times.
  * @param index the number of the last write there.
  */
-export function recordsOfKept(objects: readonly SwarmObject[], index: bigint, seal: Seal): readonly Change[] {
+export function recordsOfImported(objects: readonly SwarmObject[], index: bigint, seal: Seal): readonly Change[] {
   return [
     ...objects.map(({ kind, object }): Change => {
       const key = keyOfObject(kind, object.id);
@@ -76,7 +76,7 @@ export function decodeIndex(value: Uint8Array): bigint {
 }
 
 /** The object that a key stands for; undefined for other records. */
-export function placeOf(key: string): { readonly kind: Kind; readonly id: string } | undefined {
+export function parseObjectKey(key: string): { readonly kind: Kind; readonly id: string } | undefined {
   const [, kind = "", id] = key.split("/");
   return id !== undefined && Object.hasOwn(schemas, kind) ? { kind: kind as Kind, id } : undefined;
 }

@@ -7,6 +7,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { type Change, keyOf, type Seal, type Store, type StoreEvent } from "../../store/mod.ts";
 import { type Cluster, type Meta, MetaSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { VersionSchema } from "../../wire/gen/swarm_types_pb.ts";
+import { AddressQuarantine } from "./address-quarantine.ts";
 import { type Claim, claimsOf, releasedBy } from "./claims.ts";
 import { ClaimIndex, ownersOf, TaskIndex } from "./indexes.ts";
 import {
@@ -18,12 +19,11 @@ import {
   keyOfObject,
   kindNames,
   type Objects,
-  placeOf,
+  parseObjectKey,
   prefix,
   schemas,
   versionKey,
 } from "./object-records.ts";
-import { RestingAddresses } from "./resting-addresses.ts";
 import type { Sealing } from "./swarm-keys.ts";
 
 export type { Kind, Objects, SwarmObject } from "./object-records.ts";
@@ -46,7 +46,7 @@ export interface ClaimsView extends View {
   /** Whether anybody holds the claim. Stops at the first holder. */
   isHeld(claim: Claim): boolean;
   /** Whether a free address was in use so recently that hosts may still send to its last holder. */
-  isResting(address: Claim): boolean;
+  isQuarantined(address: Claim): boolean;
 }
 
 export interface Holder {
@@ -113,7 +113,7 @@ export class ObjectStore implements ClaimsView, Disposable {
   readonly #tables: Tables;
   readonly #tasks = new TaskIndex();
   readonly #claims = new ClaimIndex();
-  readonly #resting: RestingAddresses;
+  readonly #quarantine: AddressQuarantine;
   readonly #queue: PendingWrite[] = [];
   readonly #watching: Disposable;
   /** The records that are being written, by key. They need not be decoded when the store tells of them. */
@@ -131,8 +131,8 @@ export class ObjectStore implements ClaimsView, Disposable {
     for (const kind of kindNames) {
       for (const object of this.list(kind)) this.#claims.put(kind, undefined, object);
     }
-    this.#resting = new RestingAddresses(options.clock);
-    this.#watching = options.store.watch(`${prefix}/`, (events) => this.#hear(events));
+    this.#quarantine = new AddressQuarantine(options.clock);
+    this.#watching = options.store.watch(`${prefix}/`, (events) => this.#onEvents(events));
   }
 
   /** @throws {DecodeError} if a record is damaged or encrypted with another key. */
@@ -148,13 +148,14 @@ export class ObjectStore implements ClaimsView, Disposable {
       let index = 0n;
       for (const { key, value } of entries) {
         if (key === versionKey) index = decodeIndex(value);
-        const place = placeOf(key);
-        if (place !== undefined) tables[place.kind].set(place.id, decodeRecord(place.kind, key, value, options.seal));
+        const parsed = parseObjectKey(key);
+        if (parsed !== undefined)
+          tables[parsed.kind].set(parsed.id, decodeRecord(parsed.kind, key, value, options.seal));
       }
       // There is no pause here, so that the new store hears every later change.
       if (isOld) continue;
       const objects = new ObjectStore(options, tables, index);
-      for (const { key } of entries) objects.#resting.hear(key, "put");
+      for (const { key } of entries) objects.#quarantine.observe(key, "put");
       return objects;
     }
   }
@@ -195,8 +196,8 @@ export class ObjectStore implements ClaimsView, Disposable {
     return this.#claims.holders(claim).size > 0;
   }
 
-  isResting(address: Claim): boolean {
-    return this.#resting.has(address);
+  isQuarantined(address: Claim): boolean {
+    return this.#quarantine.has(address);
   }
 
   /** The cluster object. There is exactly one, called `default`. */
@@ -231,7 +232,7 @@ export class ObjectStore implements ClaimsView, Disposable {
   async #commit(writes: readonly PendingWrite[]): Promise<void> {
     const batch = new Overlay();
     const { edits } = batch;
-    const results: { readonly done: Deferred<unknown>; readonly tell: () => void }[] = [];
+    const results: { readonly done: Deferred<unknown>; readonly notify: () => void }[] = [];
     let index = this.#index;
     let sealing: Sealing | undefined;
     for (const [at, { act, sealing: wanted, done }] of writes.entries()) {
@@ -240,15 +241,20 @@ export class ObjectStore implements ClaimsView, Disposable {
         break;
       }
       const stamp = { index: index + 1n, now: this.#clock.wall() };
-      const committed = { tables: this.#tables, tasks: this.#tasks, claims: this.#claims, resting: this.#resting };
+      const committed = {
+        tables: this.#tables,
+        tasks: this.#tasks,
+        claims: this.#claims,
+        quarantine: this.#quarantine,
+      };
       const draft = new DraftView(committed, batch, stamp);
       try {
         const value = act(draft);
-        results.push({ done, tell: () => done.resolve(value) });
+        results.push({ done, notify: () => done.resolve(value) });
       } catch (error) {
         // A refusal such as "not found" may rest on earlier writes of the batch, which can still fail.
         if (edits.size === 0) done.reject(error);
-        else results.push({ done, tell: () => done.reject(error) });
+        else results.push({ done, notify: () => done.reject(error) });
         continue;
       }
       if (draft.own.edits.size === 0) continue;
@@ -267,19 +273,19 @@ export class ObjectStore implements ClaimsView, Disposable {
     }
     crashPoint("swarm.commit");
     sealing?.adopt();
-    for (const { tell } of results) tell();
+    for (const { notify } of results) notify();
   }
 
-  #hear(events: readonly StoreEvent[]): void {
+  #onEvents(events: readonly StoreEvent[]): void {
     const changes: ObjectChange[] = [];
     for (const event of events) {
       const key = keyOf(event);
-      this.#resting.hear(key, event.kind);
+      this.#quarantine.observe(key, event.kind);
       if (key === versionKey && event.kind === "put") this.#index = decodeIndex(event.entry.value);
-      const place = placeOf(key);
-      if (place === undefined) continue;
-      const after = event.kind === "put" ? this.#objectIn(place.kind, key, event.entry.value) : undefined;
-      changes.push(this.#apply({ ...place, after }));
+      const parsed = parseObjectKey(key);
+      if (parsed === undefined) continue;
+      const after = event.kind === "put" ? this.#objectIn(parsed.kind, key, event.entry.value) : undefined;
+      changes.push(this.#apply({ ...parsed, after }));
     }
     if (changes.length > 0) this.changes.emit(changes);
   }
@@ -302,7 +308,7 @@ export class ObjectStore implements ClaimsView, Disposable {
     });
     this.#sent = sent;
     const released = [...edits.values()].flatMap(({ kind, id, after }) => releasedBy(kind, this.get(kind, id), after));
-    return [...records, ...this.#resting.changesFor(released), ...(sealing?.changes ?? []), indexRecord(index)];
+    return [...records, ...this.#quarantine.changesFor(released), ...(sealing?.changes ?? []), indexRecord(index)];
   }
 
   #apply(edit: Edit): ObjectChange {
@@ -346,7 +352,7 @@ interface Committed {
   readonly tables: Tables;
   readonly tasks: TaskIndex;
   readonly claims: ClaimIndex;
-  readonly resting: RestingAddresses;
+  readonly quarantine: AddressQuarantine;
 }
 
 class DraftView implements Draft {
@@ -410,10 +416,10 @@ class DraftView implements Draft {
     return false;
   }
 
-  isResting(address: Claim): boolean {
-    const { claims, resting } = this.#committed;
+  isQuarantined(address: Claim): boolean {
+    const { claims, quarantine } = this.#committed;
     // A free address that has a committed holder was released by this write, or by an earlier one of its batch.
-    return resting.has(address) || claims.holders(address).size > 0;
+    return quarantine.has(address) || claims.holders(address).size > 0;
   }
 
   edited(): readonly ObjectChange[] {

@@ -50,9 +50,9 @@ function serviceDifferences(before: Service, after: Service): Attributes {
 }
 
 function nodeDifferences(before: Node, after: Node): Attributes {
-  const availabilityOf = ({ spec }: Node) => wordOf(NodeSpec_Availability, spec?.availability ?? 0);
-  const stateOf = ({ status }: Node) => wordOf(NodeStatus_State, status?.state ?? 0);
-  const roleOf = ({ role }: Node) => wordOf(NodeRole, role);
+  const availabilityOf = ({ spec }: Node) => enumName(NodeSpec_Availability, spec?.availability ?? 0);
+  const stateOf = ({ status }: Node) => enumName(NodeStatus_State, status?.state ?? 0);
+  const roleOf = ({ role }: Node) => enumName(NodeRole, role);
   return {
     ...difference("availability", availabilityOf(before), availabilityOf(after)),
     ...difference("role", roleOf(before), roleOf(after)),
@@ -67,7 +67,7 @@ function nodeDifferences(before: Node, after: Node): Attributes {
 function taskAttributes(before: Task | undefined, after: Task | undefined): Attributes {
   const { serviceId = "", nodeId = "" } = after ?? before ?? {};
   const stateOf = (task: Task | undefined) =>
-    task === undefined ? undefined : wordOf(TaskState, task.status?.state ?? TaskState.NEW);
+    task === undefined ? undefined : enumName(TaskState, task.status?.state ?? TaskState.NEW);
   return { service: serviceId, node: nodeId, ...difference("state", stateOf(before), stateOf(after)) };
 }
 
@@ -85,11 +85,11 @@ function replicasOf({ spec }: Service): string | undefined {
 }
 
 function updateStateOf({ updateStatus }: Service): string | undefined {
-  return updateStatus === undefined ? undefined : wordOf(UpdateStatus_UpdateState, updateStatus.state);
+  return updateStatus === undefined ? undefined : enumName(UpdateStatus_UpdateState, updateStatus.state);
 }
 
 /** The name of a value in Docker's spelling, such as `rollback_started`. */
-function wordOf(values: Readonly<Record<string, number>>, value: number): string | undefined {
+function enumName(values: Readonly<Record<string, number>>, value: number): string | undefined {
   return Object.keys(values)
     .find((name) => values[name] === value)
     ?.toLowerCase();

@@ -1,7 +1,7 @@
 import { EngineError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 import { aesSeal, type Change, KeyRing, type Seal, type Store } from "../../store/mod.ts";
-import type { RingGift } from "./ring-gift.ts";
+import type { KeyBundle } from "./key-bundle.ts";
 import type { UnlockKey } from "./unlock-key.ts";
 
 const recordKey = "swarm/keys";
@@ -22,7 +22,7 @@ export interface SwarmKeysOptions {
 }
 
 /** New keys for a write of objects and all later ones. The other managers get them too. */
-export interface Sealing extends RingGift {
+export interface Sealing extends KeyBundle {
   /** Encrypts the records of this write. */
   readonly seal: Seal;
   /** Changes that are written to disk in the same commit. */
@@ -79,9 +79,9 @@ export class SwarmKeys {
    * Takes the keys that another manager gave to this node, so that it can become one of several. Replaces the stored
    * keys.
    */
-  static async receive(options: SwarmKeysOptions, gift: RingGift): Promise<SwarmKeys> {
+  static async receive(options: SwarmKeysOptions, bundle: KeyBundle): Promise<SwarmKeys> {
     const keys = new SwarmKeys(options, { ring: new KeyRing([]), known: "node", isProvisional: false });
-    await options.store.commit([keys.take(gift)]);
+    await options.store.commit([keys.take(bundle)]);
     return keys;
   }
 
@@ -115,13 +115,13 @@ export class SwarmKeys {
    * The keys that another manager needs to open the swarm's records. @param unlockKey the swarm's unlock key, if it
    * locks its managers.
    */
-  gift(unlockKey: UnlockKey | undefined): RingGift {
+  exportKeys(unlockKey: UnlockKey | undefined): KeyBundle {
     const kind = this.#isProvisional ? "new" : "shown";
     return { ring: this.seal, lock: unlockKey === undefined ? { kind: "none" } : { kind, key: unlockKey } };
   }
 
   /** Takes over the keys that the leader has made. @returns the record to store together with what they encrypt. */
-  take({ ring, lock }: RingGift): Change {
+  take({ ring, lock }: KeyBundle): Change {
     const before = this.#known;
     const openers: readonly Opener[] =
       lock.kind === "none" ? ["node"] : lock.kind === "shown" ? [lock.key] : [lock.key, before];
@@ -149,7 +149,7 @@ export class SwarmKeys {
    * Makes the write that changes the lock. It adds a new key, because an old copy of the record opens everything that
    * was encrypted so far.
    */
-  #sealing(openers: readonly Opener[], known: Opener, lock: RingGift["lock"]): Sealing {
+  #sealing(openers: readonly Opener[], known: Opener, lock: KeyBundle["lock"]): Sealing {
     const next = this.seal.with(this.#options.random.bytes(ringKeyBytes));
     return {
       seal: next,

@@ -10,7 +10,7 @@ export function stateOf(task: Task): TaskState {
  * The message of a node about a task that could not start, when the obstacle is gone. Managers of other releases
  * recognise it, so the text must stay.
  */
-export const obstacleGone = "what prevented the start is gone";
+export const unblockedMessage = "what prevented the start is gone";
 
 /** The message of a node about a task that it found ended after a reboot. This text must stay for the same reason. */
 export const endedWithHost = "ended with its host";

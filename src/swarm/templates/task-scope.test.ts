@@ -28,7 +28,7 @@ for (const [text, expected] of [
   test(`template ${text}`, () => assert.equal(expandTemplate(text, scope), expected));
 }
 
-for (const [text, why] of [
+for (const [text, reason] of [
   ["{{.Task.Slot", /unclosed action/],
   ["{{.Task.None}}", /can't evaluate field None/],
   ["{{.Service}}", /not a text/],
@@ -41,7 +41,7 @@ for (const [text, why] of [
   test(`template ${text} is refused`, () =>
     assert.throws(
       () => expandTemplate(text, scope),
-      (error) => hasCode(error, "invalid") && why.test(error.message),
+      (error) => hasCode(error, "invalid") && reason.test(error.message),
     ));
 }
 

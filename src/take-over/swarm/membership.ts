@@ -2,12 +2,12 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { EngineError, messageOf } from "../../base/errors.ts";
-import type { KeptMember } from "../../node/mod.ts";
+import type { ImportedMember } from "../../node/mod.ts";
 import { identityOf, parseBundle } from "../../swarm/ca/chain.ts";
 import type { Identity } from "../../swarm/ca/model.ts";
 
 /** A dockerd's membership in a swarm, without what is encrypted. */
-export interface DockerMember extends Pick<KeptMember, "addresses" | "dataPathPort" | "managers"> {
+export interface DockerMember extends Pick<ImportedMember, "addresses" | "dataPathPort" | "managers"> {
   readonly identity: Identity;
   readonly chainPem: Uint8Array;
   readonly rootPem: Uint8Array;

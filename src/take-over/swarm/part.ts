@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError, hasCode } from "../../base/errors.ts";
-import { type KeptMember, storeKeptMember } from "../../node/mod.ts";
+import { type ImportedMember, storeImportedMember } from "../../node/mod.ts";
 import type { SwarmObject } from "../../swarm/state/objects.ts";
 import { unlockKeyOf } from "../../swarm/state/unlock-key.ts";
 import type { DockerHost, Finding, Part } from "../parts.ts";
@@ -35,17 +35,17 @@ export const swarmPart: Part = {
     const { role, nodeId } = member.identity;
     const { keyPem } = openNodeKey(member.keyFile, docker.unlockKey);
     const { chainPem, rootPem, addresses, dataPathPort, managers } = member;
-    const kept: KeptMember = {
+    const kept: ImportedMember = {
       ...{ nodeId, role, addresses, managers },
       ...(dataPathPort !== undefined && { dataPathPort }),
       credentials: { keyPem, chainPem, rootPem },
     };
     const options = { ...state, dataRoot: state.directory };
-    if (role === "worker") return await storeKeptMember(options, kept);
+    if (role === "worker") return await storeImportedMember(options, kept);
     const records = await readRecords(docker, member, signal);
     const obstacle = obstacleIn(records, nodeId);
     if (obstacle !== undefined) throw new EngineError("conflict", obstacle);
-    await storeKeptMember(options, { ...kept, managers: [], records: continued(records) });
+    await storeImportedMember(options, { ...kept, managers: [], records: continued(records) });
   },
   async madeSince(docker, weft, signal) {
     const member = await readMembership(directoryOf(docker));
@@ -56,7 +56,7 @@ export const swarmPart: Part = {
 };
 
 /** The records as Weft's manager goes on with them. */
-function continued({ objects, index }: ManagerRecords): NonNullable<KeptMember["records"]> {
+function continued({ objects, index }: ManagerRecords): NonNullable<ImportedMember["records"]> {
   const [cluster] = objects.flatMap(({ kind, object }) => (kind === "cluster" ? [object] : []));
   if (cluster === undefined) throw new EngineError("internal", "a manager's records without their cluster");
   // dockerd's manager writes the cluster anew whenever it has rotated the network keys. So the next rotation does not

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Talk } from "../../api/mod.ts";
+import type { TrafficFlow } from "../../api/mod.ts";
 import { linesOf } from "./lines.ts";
 import { TrafficBook } from "./traffic.ts";
 import { emptyWorld, heard, indexOf } from "./world.ts";
@@ -20,7 +20,7 @@ const world = [
 ].reduce(heard, emptyWorld);
 const talk = { port: 5432, isServed: false, open: 2, ended: 3, silent: 0, received: 10, sent: 90 };
 
-function told(rows: readonly (readonly [owner: string, talk: Talk])[], nowMs = 0) {
+function told(rows: readonly (readonly [owner: string, talk: TrafficFlow])[], nowMs = 0) {
   const book = new TrafficBook();
   book.hear(
     { nodeId: "n", rows: rows.map(([owner, one]) => ({ owner, network: "net", received: 0, sent: 0, talks: [one] })) },

@@ -1,4 +1,4 @@
-import type { NodeTraffic, Talk } from "../../api/mod.ts";
+import type { NodeTraffic, TrafficFlow } from "../../api/mod.ts";
 
 /** Traffic in bytes a second. */
 export interface Flow {
@@ -7,7 +7,7 @@ export interface Flow {
 }
 
 /** The connections of one owner with one address of a network, added up over all nodes. */
-export interface Spoken extends Talk {
+export interface Spoken extends TrafficFlow {
   readonly owner: string;
   readonly network: string;
 }
@@ -88,7 +88,7 @@ export function flowOn(owner: string, network: string): string {
 
 const nothing = { open: 0, ended: 0, silent: 0, received: 0, sent: 0 };
 
-function addedUp(one: Talk, other: Talk): Talk {
+function addedUp(one: TrafficFlow, other: TrafficFlow): TrafficFlow {
   return {
     ...one,
     open: one.open + other.open,

@@ -37,7 +37,7 @@ export type NodeQuestion = Message<"weft.NodeQuestion"> & {
   id: string;
 
   /**
-   * JSON; see doctor/path/questions.ts.
+   * JSON; see doctor/path/queries.ts.
    *
    * @generated from field: string text = 2;
    */

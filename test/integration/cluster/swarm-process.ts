@@ -37,7 +37,7 @@ await using swarm = await openSwarm(
   {
     ...{ dataRoot, store, log, seal: aesSeal(new Uint8Array(32).fill(1)), clock: systemClock, random: systemRandom },
     kernel: {
-      ...{ links: () => [eth0], routes: () => [], securityFault: () => undefined },
+      ...{ links: () => [eth0], routes: () => [], securityProblem: () => undefined },
       watchAddresses: () => ({ [Symbol.dispose]: () => {} }),
     },
     networks: () => networks as unknown as NodeNetworks,

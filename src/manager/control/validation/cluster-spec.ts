@@ -7,7 +7,7 @@ const nanosecondsPerHour = 3_600_000_000_000n;
 /**
  * The shortest heartbeat period. With a shorter one, nodes would do nothing but send heartbeats, and be called dead.
  */
-const leastHeartbeatNs = 100_000_000n;
+const minHeartbeatNs = 100_000_000n;
 
 /**
  * Checks the settings of a swarm, at its init and in updates. Zero means the default.
@@ -21,7 +21,7 @@ export function checkClusterSpec(spec: ClusterSpec): void {
   if (expiryNs !== 0n && expiryNs < nanosecondsPerHour) throw invalid("minimum certificate expiry time is: 1h0m0s"); // compat:
   const heartbeatNs = nanosecondsOf(spec.dispatcher?.heartbeatPeriod);
   if (heartbeatNs < 0n) throw invalid("heartbeat time period cannot be a negative duration"); // compat:
-  if (heartbeatNs !== 0n && heartbeatNs < leastHeartbeatNs) {
+  if (heartbeatNs !== 0n && heartbeatNs < minHeartbeatNs) {
     throw invalid("heartbeat time period cannot be less than 100ms");
   }
   for (const { url } of spec.caConfig?.externalCas ?? []) refusingInvalid(() => parseCaUrl(url));

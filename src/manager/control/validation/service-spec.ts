@@ -5,9 +5,9 @@ import { checkContainerSpec } from "./container-spec.ts";
 import { checkEndpointSpec } from "./endpoint-spec.ts";
 import { invalid, isNegative, unknown } from "./refusals.ts";
 
-const mostReplicas = 100_000n;
-const leastNanoCpus = 1_000_000n;
-const leastMemoryBytes = 4n * 1024n * 1024n;
+const maxReplicas = 100_000n;
+const minNanoCpus = 1_000_000n;
+const minMemoryBytes = 4n * 1024n * 1024n;
 
 /**
  * Checks that only need the spec, in swarmkit's order and words. Pure.
@@ -51,11 +51,11 @@ function checkResources(resources: ResourceRequirements | undefined): void {
 }
 
 function checkAmounts({ nanoCpus, memoryBytes }: Resources): void {
-  if (nanoCpus !== 0n && nanoCpus < leastNanoCpus) {
+  if (nanoCpus !== 0n && nanoCpus < minNanoCpus) {
     const cpus = shortFloat(Number(nanoCpus) / 1e9);
-    throw invalid(`invalid cpu value ${cpus}: Must be at least ${shortFloat(Number(leastNanoCpus) / 1e9)}`); // compat:
+    throw invalid(`invalid cpu value ${cpus}: Must be at least ${shortFloat(Number(minNanoCpus) / 1e9)}`); // compat:
   }
-  if (memoryBytes !== 0n && memoryBytes < leastMemoryBytes) {
+  if (memoryBytes !== 0n && memoryBytes < minMemoryBytes) {
     throw invalid(`invalid memory value ${memoryBytes}: Must be at least 4MiB`); // compat:
   }
 }
@@ -69,11 +69,11 @@ function shortFloat(value: number): string {
 function checkMode({ mode, update }: ServiceSpec): void {
   switch (mode.case) {
     case "replicated":
-      if (mode.value.replicas > mostReplicas) throw invalid(`Number of replicas must be at most ${mostReplicas}`);
+      if (mode.value.replicas > maxReplicas) throw invalid(`Number of replicas must be at most ${maxReplicas}`);
       return;
     case "replicatedJob":
-      if (mode.value.maxConcurrent > mostReplicas) {
-        throw invalid(`Maximum concurrent jobs must be at most ${mostReplicas}`);
+      if (mode.value.maxConcurrent > maxReplicas) {
+        throw invalid(`Maximum concurrent jobs must be at most ${maxReplicas}`);
       }
       break;
     case "globalJob":

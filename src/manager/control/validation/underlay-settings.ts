@@ -25,22 +25,22 @@ export function settingsFor(
     used,
   }: { readonly cluster: Cluster; readonly managers: readonly string[]; readonly used: readonly string[] },
 ): UnderlaySettings {
-  const refuse = (why: string) => new EngineError("invalid", `cannot switch the tunnels on: ${why}`);
+  const refuse = (reason: string) => new EngineError("invalid", `cannot switch the tunnels on: ${reason}`);
   const before = cluster.weftUnderlay;
   const now = before ?? defaults;
   const { port = now.port, fallbackPort = now.fallbackPort, allowsPartial = now.allowsPartial } = request;
-  const asked = tryParseCidr(request.subnet ?? now.subnet);
-  const isUsable = asked?.prefix === subnetPrefix && familyOf(asked.address) === 4;
-  if (!isUsable || isSpecial(networkOf(asked).address)) {
+  const requested = tryParseCidr(request.subnet ?? now.subnet);
+  const isUsable = requested?.prefix === subnetPrefix && familyOf(requested.address) === 4;
+  if (!isUsable || isSpecial(networkOf(requested).address)) {
     throw refuse(
       `the subnet is "${request.subnet}", expected an IPv4 /${subnetPrefix} such as 10.250.0.0/${subnetPrefix}`,
     );
   }
-  const subnet = formatCidr(networkOf(asked));
+  const subnet = formatCidr(networkOf(requested));
   if (before !== undefined && subnet !== before.subnet) {
     throw refuse(`they are on, with the subnet ${before.subnet}. For another one, run 'weft underlay disable' first`);
   }
-  const clash = used.find((text) => before === undefined && overlaps(asked, tryParseCidr(text) ?? asked));
+  const clash = used.find((text) => before === undefined && overlaps(requested, tryParseCidr(text) ?? requested));
   if (clash !== undefined)
     throw refuse(`their subnet ${subnet} overlaps ${clash}, which is in use: choose another with --subnet`);
   const six = managers.find((address) => address.startsWith("["));

@@ -75,8 +75,8 @@ function checkBridge(spec: NetworkSpec): void {
  */
 function ownershipOf(kernel: Pick<Kernel, "links">, network: Network, defaults: BridgeDefaults): BridgeOwnership {
   const name = bridgeName(network, defaults);
-  const { bridgeName: asked } = parseBridgeOptions(network.spec.options);
-  const device = asked === undefined ? undefined : kernel.links("host").find((link) => link.name === name);
+  const { bridgeName: requested } = parseBridgeOptions(network.spec.options);
+  const device = requested === undefined ? undefined : kernel.links("host").find((link) => link.name === name);
   if (device === undefined || device.isOurs) return { isOurs: true, addresses: [] };
   if (device.type !== "bridge") {
     throw new EngineError("forbidden", `existing interface ${name} is not a bridge`); // compat:

@@ -9,7 +9,7 @@ import {
 } from "../../../base/ip.ts";
 import type { KernelObject, Netns } from "../../../kernel/mod.ts";
 import { hostElement, joined, quoted } from "../../firewall/host-table.ts";
-import { asksForSourceGuard, type GuardedPort } from "../../firewall/source-guard.ts";
+import { type GuardedPort, hasSourceGuard } from "../../firewall/source-guard.ts";
 import type { Endpoint, Network, PortBinding } from "../../model.ts";
 import { endpointSysctls } from "../endpoint-options.ts";
 import { isGatewayBridge } from "./gateway-bridge.ts";
@@ -99,7 +99,7 @@ function hostProtection(network: Network, name: string, { hasIpv6 }: BridgeDefau
 export function guardedPort(network: Network, endpoint: Endpoint, bridge: BridgeOwnership): GuardedPort | undefined {
   const port = vethName(endpoint.id);
   const { icc } = parseBridgeOptions(network.spec.options);
-  if (!icc || isGatewayBridge(network) || asksForSourceGuard(network.spec)) {
+  if (!icc || isGatewayBridge(network) || hasSourceGuard(network.spec)) {
     return { ns: "host", port, checks: "unprivileged" };
   }
   // On a user's own bridge, only the port tells a container's router advertisement from a real router's.

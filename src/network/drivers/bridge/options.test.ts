@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { IpAddress } from "../../../base/ip.ts";
 import type { PortPublish } from "../../model.ts";
 import { testEndpoint, testNetwork } from "../../testing.ts";
-import { endpointOptionFaults, endpointSysctls } from "../endpoint-options.ts";
+import { endpointOptionErrors, endpointSysctls } from "../endpoint-options.ts";
 import { parseBridgeOptions } from "./options.ts";
 import { splitRouted } from "./routed-ports.ts";
 
@@ -64,10 +64,10 @@ test("endpoint options: settings of the interface by either spelling, others ref
     { key: "net.ipv6.conf.ifname.a.b", value: "1" },
   ]);
   for (const text of ["foo", "net.ipv4.conf.eth0.x=1", "net.core.conf.IFNAME.x=1", "net.ipv4.conf.IFNAME=1"]) {
-    assert.equal(endpointOptionFaults({ [key]: text }).length, 1, text);
+    assert.equal(endpointOptionErrors({ [key]: text }).length, 1, text);
   }
-  assert.deepEqual(endpointOptionFaults({ "com.docker.network.endpoint.ifname": "wan0" }), []);
+  assert.deepEqual(endpointOptionErrors({ "com.docker.network.endpoint.ifname": "wan0" }), []);
   for (const name of ["lo", "a/b", "more-than-fifteen"]) {
-    assert.equal(endpointOptionFaults({ "com.docker.network.endpoint.ifname": name }).length, 1, name);
+    assert.equal(endpointOptionErrors({ "com.docker.network.endpoint.ifname": name }).length, 1, name);
   }
 });

@@ -13,8 +13,8 @@ export function ipvlanDriver(options: { readonly kernel: Kernel }): Driver {
     {
       name: "ipvlan",
       parse: parseIpvlanOptions,
-      conflict(asked, other) {
-        const { parent } = parseIpvlanOptions(asked);
+      conflict(requested, other) {
+        const { parent } = parseIpvlanOptions(requested);
         return `network ${dummyName("ipvlan", other.id)} is already using parent interface ${parent}`; // compat:
       },
       link(network, endpoint, parent) {

@@ -20,17 +20,17 @@ export function parseIpvlanOptions(options: NetworkSpec["options"]): IpvlanOptio
     const text = `option macvlan_mode=${options["macvlan_mode"]} is not one of the ipvlan driver: use -d macvlan, or -o ipvlan_mode with l2, l3 or l3s`;
     throw new EngineError("invalid", text);
   }
-  const asked = { mode: options["ipvlan_mode"] ?? "", flag: options["ipvlan_flag"] ?? "" };
-  const mode = asked.mode === "" ? "l2" : modes.find((one) => one === asked.mode);
+  const requested = { mode: options["ipvlan_mode"] ?? "", flag: options["ipvlan_flag"] ?? "" };
+  const mode = requested.mode === "" ? "l2" : modes.find((one) => one === requested.mode);
   if (mode === undefined) {
     // compat:
-    const text = `requested ipvlan mode '${asked.mode}' is not valid, 'l2' mode is the ipvlan driver default`;
+    const text = `requested ipvlan mode '${requested.mode}' is not valid, 'l2' mode is the ipvlan driver default`;
     throw new EngineError("invalid", text);
   }
-  const flag = asked.flag === "" ? "bridge" : flags.find((one) => one === asked.flag);
+  const flag = requested.flag === "" ? "bridge" : flags.find((one) => one === requested.flag);
   if (flag === undefined) {
     // compat:
-    const text = `requested ipvlan flag '${asked.flag}' is not valid, 'bridge' is the ipvlan driver default`;
+    const text = `requested ipvlan flag '${requested.flag}' is not valid, 'bridge' is the ipvlan driver default`;
     throw new EngineError("invalid", text);
   }
   return { parent: parseParent("ipvlan", options), mode, flag, mtuBytes: parseLinkMtu(options) };

@@ -12,8 +12,8 @@ export function macvlanDriver(options: { readonly kernel: Kernel }): Driver {
     {
       name: "macvlan",
       parse: parseMacvlanOptions,
-      conflict(asked, other) {
-        const { parent, mode } = parseMacvlanOptions(asked);
+      conflict(requested, other) {
+        const { parent, mode } = parseMacvlanOptions(requested);
         // compat: both texts
         if (mode === "passthru") {
           return `cannot use mode passthru, macvlan network ${other.id} is already using parent interface ${parent}`;

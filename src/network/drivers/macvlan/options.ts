@@ -23,11 +23,11 @@ export function parseMacvlanOptions(options: NetworkSpec["options"]): MacvlanOpt
     const text = `option ipvlan_mode=${options["ipvlan_mode"]} is not one of the macvlan driver: use -d ipvlan -o ipvlan_mode=${options["ipvlan_mode"]}`;
     throw new EngineError("invalid", text);
   }
-  const asked = options["macvlan_mode"] ?? "";
-  const mode = asked === "" ? "bridge" : modes.find((one) => one === asked);
+  const requested = options["macvlan_mode"] ?? "";
+  const mode = requested === "" ? "bridge" : modes.find((one) => one === requested);
   if (mode === undefined) {
     // compat:
-    const text = `requested macvlan mode '${asked}' is not valid, 'bridge' mode is the macvlan driver default`;
+    const text = `requested macvlan mode '${requested}' is not valid, 'bridge' mode is the macvlan driver default`;
     throw new EngineError("invalid", text);
   }
   return { parent: parseParent("macvlan", options), mode, mtuBytes: parseLinkMtu(options) };

@@ -10,7 +10,7 @@ import {
   macFromBytes,
 } from "../../../base/ip.ts";
 import type { KernelObject, Netns } from "../../../kernel/mod.ts";
-import { asksForSourceGuard, type GuardedPort } from "../../firewall/source-guard.ts";
+import { type GuardedPort, hasSourceGuard } from "../../firewall/source-guard.ts";
 import type { Endpoint, IpamPool, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
 import { ipv6Pool } from "./ipv6.ts";
@@ -112,7 +112,7 @@ function vethName(endpoint: Endpoint): string {
  * for other addresses, whatever its capabilities.
  */
 export function guardedPort(network: Network, endpoint: Endpoint, netnsDirectory: string): GuardedPort | undefined {
-  if (!network.spec.ingress && !asksForSourceGuard(network.spec)) return undefined;
+  if (!network.spec.ingress && !hasSourceGuard(network.spec)) return undefined;
   const checks = network.spec.ingress ? "all" : "unprivileged";
   return { ns: overlayNamespace(network, netnsDirectory), port: vethName(endpoint), checks };
 }

@@ -309,7 +309,7 @@ test("what cannot be joined leaves nothing behind", async () => {
     outside.driver.join(network(), endpoint("e1", "10.0.1.5/24"), "/x", signal),
     /no data path address/,
   );
-  const { driver, units, told } = world({ refuse: (unit) => unit.startsWith("endpoint/") });
+  const { driver, units, told: keys } = world({ refuse: (unit) => unit.startsWith("endpoint/") });
   const no = endpoint("e1", "10.0.2.5/24");
   await assert.rejects(driver.join(network(), no, "/x", signal), /no matching subnet for IP "10.0.2.5\/24"/);
   await assert.rejects(
@@ -326,7 +326,7 @@ test("what cannot be joined leaves nothing behind", async () => {
     [...units.keys()].filter((unit) => unit !== "overlay/tuning"),
     [],
   );
-  assert.deepEqual(told, ["join abc"]);
+  assert.deepEqual(keys, ["join abc"]);
 });
 
 test("several subnets: a bridge and a tunnel each, and routes from one to the others", async () => {

@@ -160,7 +160,7 @@ class Overlays implements OverlayDriver {
     await installed.programmer.clear(signal);
     await installed.security?.stop();
     installed.isUp = false;
-    this.#encryption.lookAgain();
+    this.#encryption.refresh();
     await this.#bringUp(installed, dataPath, signal);
     for (const peer of published.values()) this.#publish(installed, { ...peer, vtep: dataPath.address });
     this.#deps.log.info("tunnels start at another address", { network: network.id, address: dataPath.address });
@@ -243,10 +243,10 @@ class Overlays implements OverlayDriver {
   #usable(network: Network, peer: OverlayPeer, warn: Log["warn"]): OverlayPeer | undefined {
     const own = this.#deps.swarm().dataPath?.address;
     if (peer.vtep === own) return undefined;
-    const fault = faultOf(subnetsOf(network), peer, own === undefined ? undefined : familyOf(own));
-    if (fault === undefined) return peer;
+    const problem = problemOf(subnetsOf(network), peer, own === undefined ? undefined : familyOf(own));
+    if (problem === undefined) return peer;
     warn("ignoring a peer record", {
-      fault,
+      fault: problem,
       endpoint: peer.endpointId,
       address: formatCidr(peer.address),
       mac: peer.mac,
@@ -430,7 +430,7 @@ const sweepRetryMs = 15_000;
 type DataPath = NonNullable<SwarmNetworks["dataPath"]>;
 
 /** Why a peer's record cannot be programmed; undefined if it can. */
-function faultOf(subnets: readonly Subnet[], peer: OverlayPeer, family: 4 | 6 | undefined): string | undefined {
+function problemOf(subnets: readonly Subnet[], peer: OverlayPeer, family: 4 | 6 | undefined): string | undefined {
   if (subnetFor(subnets, peer.address) === undefined) return "its address is in none of the network's subnets";
   if (((macToBytes(peer.mac)[0] as number) & 1) !== 0) return "its hardware address is a group address";
   if (isUnspecified(peer.vtep) || isMulticast(peer.vtep)) return "its tunnel endpoint is no host's address";

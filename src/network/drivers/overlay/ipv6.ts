@@ -5,14 +5,14 @@ import type { IpamPool, Network } from "../../model.ts";
 import { parseOverlayOptions } from "./options.ts";
 
 /** Linux switches IPv6 off on a link with a smaller MTU (RFC 8200 s5). */
-const leastMtuBytes = 1280;
+const minMtuBytes = 1280;
 
 const firstPool = ({ pools }: Network, family: 4 | 6) =>
   pools.find(({ subnet }) => familyOf(subnet.address) === family);
 
 /** Whether the overlay's MTU is large enough for IPv6. */
 export function carriesIpv6(network: Network): boolean {
-  return parseOverlayOptions(network.spec.options).mtuBytes >= leastMtuBytes;
+  return parseOverlayOptions(network.spec.options).mtuBytes >= minMtuBytes;
 }
 
 /** The overlay's IPv6 subnet; undefined if it has none, or cannot carry IPv6. */

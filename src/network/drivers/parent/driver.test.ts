@@ -6,8 +6,8 @@ import type { Endpoint, Network, NetworkSpec } from "../../model.ts";
 import { testEndpoint, testNetwork, testSpec } from "../../testing.ts";
 import { ipvlanDriver } from "../ipvlan/ipvlan.ts";
 import { macvlanDriver } from "../macvlan/macvlan.ts";
+import { parentAttachmentOf } from "./attachment.ts";
 import { parseSubInterface } from "./parent.ts";
-import { wireOf } from "./wire.ts";
 
 const signal = new AbortController().signal;
 const path = "/run/wmv/c1";
@@ -23,7 +23,7 @@ function endpoint(on: Network): Endpoint {
 
 async function kernelWithEth0(): Promise<FakeKernel> {
   const kernel = openFakeKernel();
-  kernel.addStrangersLink("host", "eth0");
+  kernel.addForeignLink("host", "eth0");
   await kernel.reconcile("sandbox/s1", [{ kind: "netns", path }], signal);
   return kernel;
 }
@@ -117,7 +117,7 @@ test("a sub-interface is made once, shared, found again by another process, and 
 
 test("a sub-interface that was there before stays; a parent that is not there is refused", async () => {
   const kernel = await kernelWithEth0();
-  kernel.addStrangersLink("host", "eth0.60");
+  kernel.addForeignLink("host", "eth0.60");
   const driver = ipvlanDriver({ kernel });
   const own = network("own", "ipvlan", { parent: "eth0.60" });
   await driver.ensureNetwork(own, signal);
@@ -137,7 +137,7 @@ test("without a parent a network stands on a dummy of its own and is closed", as
   const closed = network("closed", "macvlan", {});
   await driver.ensureNetwork(closed, signal);
   assert.deepEqual(names(kernel), [`dm-${closed.id.slice(0, 12)}`, "eth0", "lo"]);
-  assert.equal(wireOf(closed)?.isClosed, true);
+  assert.equal(parentAttachmentOf(closed)?.isClosed, true);
   await driver.removeNetwork(closed, signal);
   assert.deepEqual(names(kernel), ["eth0", "lo"]);
 });
@@ -163,9 +163,9 @@ test("join() makes the interface, leave() takes it; a parent that has gone is na
   });
 });
 
-test("wireOf() tells who routes and who shares the parent's hardware address", () => {
+test("parentAttachmentOf() tells who routes and who shares the parent's hardware address", () => {
   const wire = (driver: "macvlan" | "ipvlan", options: NetworkSpec["options"]) =>
-    wireOf(network("n", driver, { parent: "eth0", ...options }));
+    parentAttachmentOf(network("n", driver, { parent: "eth0", ...options }));
   assert.deepEqual(wire("macvlan", {}), { isClosed: false, isRouted: false, sharesMac: false });
   assert.deepEqual(wire("macvlan", { macvlan_mode: "passthru" }), {
     isClosed: false,
@@ -174,5 +174,5 @@ test("wireOf() tells who routes and who shares the parent's hardware address", (
   });
   assert.deepEqual(wire("ipvlan", {}), { isClosed: false, isRouted: false, sharesMac: true });
   assert.deepEqual(wire("ipvlan", { ipvlan_mode: "l3s" }), { isClosed: false, isRouted: true, sharesMac: true });
-  assert.equal(wireOf(testNetwork("b")), undefined);
+  assert.equal(parentAttachmentOf(testNetwork("b")), undefined);
 });

@@ -11,8 +11,8 @@ import {
 import type { Endpoint, Network, NetworkSpec } from "../../model.ts";
 import { interfaceObjects } from "../bridge/desired.ts";
 import type { Driver } from "../driver.ts";
+import { hasRouter } from "./attachment.ts";
 import { dummyName, type ParentDriverName, parseSubInterface } from "./parent.ts";
-import { hasRouter } from "./wire.ts";
 
 /** The parts in which macvlan and ipvlan differ. */
 interface ParentDriverKind {

@@ -106,14 +106,14 @@ export function createEndpointBody(endpoint: Endpoint, ports: RemotePorts): unkn
   };
 }
 
-interface EndpointAnswer {
+interface EndpointResponse {
   readonly ipv4: Cidr | undefined;
   readonly ipv6: Cidr | undefined;
   readonly mac: MacAddress | undefined;
 }
 
 /** Reads what the plugin chose. It may only fill in what was not given. @throws {EngineError} `internal`. */
-export function decodeEndpoint(json: unknown, asked: EndpointAnswer): EndpointAnswer {
+export function decodeEndpoint(json: unknown, requested: EndpointResponse): EndpointResponse {
   const fields = ((json as { Interface?: unknown }).Interface ?? {}) as Readonly<Record<string, unknown>>;
   const take = <T>(key: string, before: T | undefined, parse: (text: string) => T | undefined): T | undefined => {
     const text = fields[key];
@@ -127,14 +127,14 @@ export function decodeEndpoint(json: unknown, asked: EndpointAnswer): EndpointAn
     return value;
   };
   return {
-    ipv4: take("Address", asked.ipv4, tryParseCidr),
-    ipv6: take("AddressIPv6", asked.ipv6, tryParseCidr),
-    mac: take("MacAddress", asked.mac, tryParseMac),
+    ipv4: take("Address", requested.ipv4, tryParseCidr),
+    ipv6: take("AddressIPv6", requested.ipv6, tryParseCidr),
+    mac: take("MacAddress", requested.mac, tryParseMac),
   };
 }
 
 /** How the endpoint gets into the sandbox. */
-export interface JoinAnswer {
+export interface JoinResponse {
   /** The interface in the host's namespace; undefined if the plugin needs none. */
   readonly source: string | undefined;
   /** The prefix of the interface's name in the sandbox, such as `eth` for ethN, unless a whole name is given. */
@@ -148,7 +148,7 @@ export interface JoinAnswer {
 }
 
 /** @throws {EngineError} `internal`. */
-export function decodeJoin(json: unknown): JoinAnswer {
+export function decodeJoin(json: unknown): JoinResponse {
   const fields = json as Readonly<Record<string, unknown>>;
   const names = (fields["InterfaceName"] ?? {}) as Readonly<Record<string, unknown>>;
   const source = interfaceName("SrcName", names["SrcName"]);
@@ -164,7 +164,7 @@ export function decodeJoin(json: unknown): JoinAnswer {
   };
 }
 
-function decodeRoute(json: unknown): JoinAnswer["routes"][number] {
+function decodeRoute(json: unknown): JoinResponse["routes"][number] {
   const fields = (json ?? {}) as Readonly<Record<string, unknown>>;
   const destination = tryParseCidr(String(fields["Destination"] ?? ""));
   if (destination === undefined) throw bad("Join", "StaticRoutes.Destination", fields["Destination"]);

@@ -13,7 +13,7 @@ import {
   decodeCapabilities,
   decodeEndpoint,
   decodeJoin,
-  type JoinAnswer,
+  type JoinResponse,
   portOptions,
 } from "./codec.ts";
 import { type RemoteEndpoint, remoteEndpointCodec } from "./records.ts";
@@ -91,18 +91,19 @@ export class RemoteDrivers {
         wantsGateways: async (options, signal) => {
           if (!(await capabilitiesOf(signal)).checksGateways) return () => true;
           const body = { Options: { "com.docker.network.generic": options } };
-          const answer = (await call("GwAllocCheck", body, signal)) as {
+          const response = (await call("GwAllocCheck", body, signal)) as {
             readonly SkipIPv4?: unknown;
             readonly SkipIPv6?: unknown;
           };
-          return (family) => (family === 4 ? answer.SkipIPv4 : answer.SkipIPv6) !== true;
+          return (family) => (family === 4 ? response.SkipIPv4 : response.SkipIPv6) !== true;
         },
         createNetwork: async (network, signal) => {
           await call("CreateNetwork", createNetworkBody(network), signal);
         },
         prepare: (endpoint, options, signal) => this.#prepare(name, { endpoint, ...options }, signal),
-        hasWayOut: (endpointId) => this.#hasWayOut(endpointId),
-        setWayOut: (endpoint, wayOut, signal) => this.#setWayOut(name, endpoint, wayOut, signal),
+        providesGateway: (endpointId) => this.#providesGateway(endpointId),
+        setExternalConnectivity: (endpoint, connectivity, signal) =>
+          this.#setExternalConnectivity(name, endpoint, connectivity, signal),
       },
     };
   }
@@ -129,11 +130,11 @@ export class RemoteDrivers {
 
   async #prepare(
     name: string,
-    asked: RemotePrepare & { readonly endpoint: Endpoint },
+    requested: RemotePrepare & { readonly endpoint: Endpoint },
     signal: AbortSignal,
   ): Promise<Endpoint> {
     const { plugins } = this.#deps;
-    const { endpoint } = asked;
+    const { endpoint } = requested;
     const call = (method: string, body: unknown) => plugins.call(name, `NetworkDriver.${method}`, body, "Err", signal);
     const ids = { NetworkID: endpoint.networkId, EndpointID: endpoint.id };
     const record = { endpointId: endpoint.id, networkId: endpoint.networkId, plugin: name };
@@ -141,13 +142,13 @@ export class RemoteDrivers {
     crashPoint("remote.creating");
     try {
       const wanted = { ipv4: endpoint.ipv4, ipv6: endpoint.ipv6, mac: endpoint.request.mac };
-      const made = decodeEndpoint(await call("CreateEndpoint", createEndpointBody(endpoint, asked.ports)), wanted);
-      const options = { ...endpoint.request.driverOptions, ...portOptions(asked.ports) };
-      const join = decodeJoin(await call("Join", { ...ids, SandboxKey: asked.namespacePath, Options: options }));
+      const made = decodeEndpoint(await call("CreateEndpoint", createEndpointBody(endpoint, requested.ports)), wanted);
+      const options = { ...endpoint.request.driverOptions, ...portOptions(requested.ports) };
+      const join = decodeJoin(await call("Join", { ...ids, SandboxKey: requested.namespacePath, Options: options }));
       await this.#save({ ...record, phase: { kind: "joined", join, isWayOut: false } });
       crashPoint("remote.joined");
       const { mac = endpoint.mac, ipv4, ipv6 } = made;
-      const interfaceName = join.source === undefined ? "" : (join.name ?? asked.interfaceName(join.prefix));
+      const interfaceName = join.source === undefined ? "" : (join.name ?? requested.interfaceName(join.prefix));
       return { ...endpoint, ipv4, ipv6, mac, gateway: join.gateway, gateway6: join.gateway6, interfaceName };
     } catch (error) {
       await this.#release([endpoint.id]);
@@ -174,7 +175,7 @@ export class RemoteDrivers {
     await this.#deps.kernel.reconcile(`endpoint/${endpoint.id}`, objects, signal);
   }
 
-  #hasWayOut(endpointId: string): boolean {
+  #providesGateway(endpointId: string): boolean {
     const phase = this.#endpoints.get(endpointId)?.phase;
     if (phase?.kind !== "joined") return false;
     const { join } = phase;
@@ -185,25 +186,25 @@ export class RemoteDrivers {
   /**
    * compat: tells the driver of the gateway endpoint, with the ports, and again when it is not the gateway any more.
    */
-  async #setWayOut(
+  async #setExternalConnectivity(
     name: string,
     endpoint: Endpoint,
-    wayOut: { readonly isWayOut: boolean; readonly ports: RemotePorts },
+    connectivity: { readonly isWayOut: boolean; readonly ports: RemotePorts },
     signal: AbortSignal,
   ): Promise<void> {
     const record = this.#endpoints.get(endpoint.id);
-    if (record?.phase.kind !== "joined" || record.phase.isWayOut === wayOut.isWayOut) return;
-    const method = wayOut.isWayOut ? "ProgramExternalConnectivity" : "RevokeExternalConnectivity";
+    if (record?.phase.kind !== "joined" || record.phase.isWayOut === connectivity.isWayOut) return;
+    const method = connectivity.isWayOut ? "ProgramExternalConnectivity" : "RevokeExternalConnectivity";
     const ids = { NetworkID: endpoint.networkId, EndpointID: endpoint.id };
-    const body = wayOut.isWayOut ? { ...ids, Options: portOptions(wayOut.ports) } : ids;
+    const body = connectivity.isWayOut ? { ...ids, Options: portOptions(connectivity.ports) } : ids;
     try {
       await this.#deps.plugins.call(name, `NetworkDriver.${method}`, body, "Err", signal);
     } catch (error) {
       // compat: a driver without it has nothing to do.
       if (!(error instanceof MethodMissing)) throw error;
     }
-    await this.#save({ ...record, phase: { ...record.phase, isWayOut: wayOut.isWayOut } });
-    if (wayOut.isWayOut) await this.#readInfo(name, ids, signal);
+    await this.#save({ ...record, phase: { ...record.phase, isWayOut: connectivity.isWayOut } });
+    if (connectivity.isWayOut) await this.#readInfo(name, ids, signal);
   }
 
   /** Reads other facts from the plugin, for the log only. */
@@ -226,7 +227,7 @@ export class RemoteDrivers {
   async #release(endpointIds: readonly string[]): Promise<void> {
     const records = endpointIds.flatMap((id) => this.#endpoints.get(id) ?? []);
     if (records.length === 0) return;
-    const draft = this.#deps.outbox.draft(records.flatMap(farewell));
+    const draft = this.#deps.outbox.draft(records.flatMap(teardownCalls));
     const deletions = records.map((record) => this.#records.deleteChange(record.endpointId));
     await this.#deps.store.commit([...draft.changes, ...deletions]);
     for (const record of records) this.#endpoints.delete(record.endpointId);
@@ -241,7 +242,7 @@ export class RemoteDrivers {
 }
 
 /** The calls to the plugin at the end of an endpoint, in order. */
-function farewell({ plugin, networkId, endpointId, phase }: RemoteEndpoint): readonly PluginMessage[] {
+function teardownCalls({ plugin, networkId, endpointId, phase }: RemoteEndpoint): readonly PluginMessage[] {
   const methods = [
     ...(phase.kind === "joined" && phase.isWayOut ? ["RevokeExternalConnectivity"] : []),
     ...(phase.kind === "joined" ? ["Leave"] : []),
@@ -252,7 +253,11 @@ function farewell({ plugin, networkId, endpointId, phase }: RemoteEndpoint): rea
 }
 
 /** The objects that bring the plugin's interface into the sandbox, with its addresses and routes. Pure. */
-export function endpointObjects(endpoint: Endpoint, join: JoinAnswer, namespacePath: string): readonly KernelObject[] {
+export function endpointObjects(
+  endpoint: Endpoint,
+  join: JoinResponse,
+  namespacePath: string,
+): readonly KernelObject[] {
   if (join.source === undefined) return [];
   const ns: Netns = { path: namespacePath };
   const link = endpoint.interfaceName;

@@ -1,5 +1,5 @@
 import type { RecordCodec } from "../../../store/mod.ts";
-import type { JoinAnswer } from "./codec.ts";
+import type { JoinResponse } from "./codec.ts";
 
 /**
  * The progress of a plugin's endpoint, `remote-endpoint/<id>`. Written before each call that changes it, so that a
@@ -11,7 +11,7 @@ export interface RemoteEndpoint {
   readonly plugin: string;
   readonly phase:
     | { readonly kind: "creating" }
-    | { readonly kind: "joined"; readonly join: JoinAnswer; readonly isWayOut: boolean };
+    | { readonly kind: "joined"; readonly join: JoinResponse; readonly isWayOut: boolean };
 }
 
 export const remoteEndpointCodec: RecordCodec<RemoteEndpoint> = {

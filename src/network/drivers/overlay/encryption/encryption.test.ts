@@ -36,7 +36,7 @@ test("states follow this host's address, one network after another, and no devic
   world.driver.setKeys(keysAt(10));
   for (const net of [one, two]) {
     await world.join(net, 5);
-    await world.tell(net, `on ${net.id}`, b, 20);
+    await world.setPeer(net, `on ${net.id}`, b, 20);
   }
   assert.deepEqual(world.security(), settledFor(b, 10));
   world.address = other(77);
@@ -54,26 +54,26 @@ test("states are there for hosts with endpoints of networks that have one here, 
   world.driver.setKeys(keysAt(10));
   await world.driver.ensureNetwork(one, signal);
   await world.driver.ensureNetwork(two, signal);
-  await world.tell(one, "e1", b, 20);
+  await world.setPeer(one, "e1", b, 20);
   assert.deepEqual(world.security(), [], "no endpoint here");
   await world.join(one, 5);
   assert.deepEqual(world.security(), settledFor(b, 10));
-  await world.tell(two, "e2", c, 20);
+  await world.setPeer(two, "e2", c, 20);
   assert.deepEqual(world.security(), settledFor(b, 10), "the other network has no endpoint here");
   await world.join(two, 5);
-  await world.tell(two, "e3", b, 21);
-  await world.tell(one, "self", here, 22);
+  await world.setPeer(two, "e3", b, 21);
+  await world.setPeer(one, "self", here, 22);
   assert.deepEqual(world.security(), inOrder([...settledFor(b, 10), ...settledFor(c, 10)]));
-  await world.tell(one, "e1", undefined);
+  await world.setPeer(one, "e1", undefined);
   assert.deepEqual(
     world.security(),
     inOrder([...settledFor(b, 10), ...settledFor(c, 10)]),
     "the other network needs it",
   );
-  await world.tell(two, "e3", undefined);
+  await world.setPeer(two, "e3", undefined);
   assert.deepEqual(world.security(), settledFor(c, 10));
-  await world.tell(one, "e4", b, 30);
-  await world.tell(one, "e5", c, 30);
+  await world.setPeer(one, "e4", b, 30);
+  await world.setPeer(one, "e5", c, 30);
   assert.deepEqual(world.entries(one), [b], "two say they have the address, and the first is believed");
   await world.driver.removeNetwork(two, signal);
   assert.deepEqual(world.security(), inOrder([...settledFor(b, 10), ...settledFor(c, 10)]), "both are understood");
@@ -86,8 +86,8 @@ test("a peer's states are there before its forwarding entry; what the kernel ref
   world.driver.setKeys(keysAt(10));
   await world.join(one, 5);
   world.refuses = (unit) => unit === `security/${b}`;
-  await world.tell(one, "e1", b, 20);
-  await world.tell(one, "e2", c, 21);
+  await world.setPeer(one, "e1", b, 20);
+  await world.setPeer(one, "e2", c, 21);
   assert.deepEqual(world.entries(one), [c]);
   assert.deepEqual(world.security(), settledFor(c, 10));
   assert.match((await world.driver.encryption()).networks[0]?.peers[0]?.reason ?? "", /the kernel refused: no room/);
@@ -101,10 +101,10 @@ test("a change costs what it changes", async () => {
   await using world = await EncryptedWorld.open();
   world.driver.setKeys(keysAt(10));
   await world.join(one, 5);
-  for (let i = 0; i < 50; i++) await world.tell(one, `e${i}`, other(20 + i), 20 + i);
+  for (let i = 0; i < 50; i++) await world.setPeer(one, `e${i}`, other(20 + i), 20 + i);
   const units: string[] = [];
   world.onStep = (unit) => void units.push(unit.split("/")[0] as string);
-  await world.tell(one, "e7", undefined);
+  await world.setPeer(one, "e7", undefined);
   // Each step is reported before and after it. The states go when nothing points to their host any more.
   assert.deepEqual(units, ["peer", "peer", "peer", "peer", "security", "security"]);
 });
@@ -113,7 +113,7 @@ test("a rotation makes before it breaks: the policy always leads to a state that
   await using world = await EncryptedWorld.open();
   world.driver.setKeys(keysAt(10));
   await world.join(one, 5);
-  await world.tell(one, "e1", b, 20);
+  await world.setPeer(one, "e1", b, 20);
   for (const time of [11, 12, 13, 17, 18]) {
     world.driver.setKeys(keysAt(time));
     await world.settle();
@@ -130,7 +130,7 @@ test("keys of another swarm that go by the same numbers take the place of the ot
   await using world = await EncryptedWorld.open();
   world.driver.setKeys(keysAt(10));
   await world.join(one, 5);
-  await world.tell(one, "e1", b, 20);
+  await world.setPeer(one, "e1", b, 20);
   const seen: number[] = [];
   world.onStep = () => void seen.push(world.security().length);
   world.driver.setKeys(keysAt(10, 99));
@@ -143,8 +143,8 @@ test("after a restart the states stay until the keys are known and the networks 
   await using world = await EncryptedWorld.open();
   world.driver.setKeys(keysAt(10));
   await world.join(one, 5);
-  await world.tell(one, "e1", b, 20);
-  await world.tell(one, "e2", c, 21);
+  await world.setPeer(one, "e1", b, 20);
+  await world.setPeer(one, "e2", c, 21);
   const before = world.security();
   await world.restart();
   await world.join(one, 5);
@@ -155,7 +155,7 @@ test("after a restart the states stay until the keys are known and the networks 
   const report = await world.driver.encryption();
   assert.deepEqual(report.keyTags, []);
   // Host c was gone in the meantime, and the keys have been rotated.
-  await world.tell(one, "e1", b, 20);
+  await world.setPeer(one, "e1", b, 20);
   world.driver.setKeys(keysAt(11));
   await world.settle();
   for (const object of before) assert.ok(world.security().includes(object) || object.startsWith("policy"), object);
@@ -168,7 +168,7 @@ test("what an earlier life left goes at once when no container of it is alive", 
   await using world = await EncryptedWorld.open();
   world.driver.setKeys(keysAt(10));
   await world.join(one, 5);
-  await world.tell(one, "e1", b, 20);
+  await world.setPeer(one, "e1", b, 20);
   await world.restart();
   await world.driver.ensureNetwork(one, signal);
   await world.driver.recovered();
@@ -197,7 +197,7 @@ test("without keys a container of an earlier life is taken over and a new one wa
 test("a host that cannot encrypt refuses before anything is made, and says what is missing and what to do", async () => {
   await using world = await EncryptedWorld.open();
   world.driver.setKeys(keysAt(10));
-  world.kernel.setSecurityFault("the kernel has no ESP: module esp4 is missing");
+  world.kernel.setSecurityProblem("the kernel has no ESP: module esp4 is missing");
   await assert.rejects(
     world.join(one, 5),
     /cannot join encrypted network "secret1": the kernel has no ESP: module esp4 is missing; load the missing module here, run it on another node, or use/,
@@ -209,7 +209,7 @@ test("a host that cannot encrypt refuses before anything is made, and says what 
 test("the report names networks, peers and what they lack", async () => {
   await using world = await EncryptedWorld.open();
   await world.driver.ensureNetwork(one, signal);
-  await world.tell(one, "e1", b, 20);
+  await world.setPeer(one, "e1", b, 20);
   assert.deepEqual(
     (await world.driver.encryption()).networks[0]?.peers,
     [],
@@ -283,7 +283,7 @@ test("whatever comes in whatever order: never a device or entry without guards, 
     await using world = await EncryptedWorld.open();
     const networks = [1, 2, 3].map((number) => network(number, { isPlain: number === 3 }));
     const joined = new Set<string>();
-    const told = new Map<string, readonly [number, string]>();
+    const keys = new Map<string, readonly [number, string]>();
     let time = 10;
     world.onStep = () => world.checkGuards(networks);
     const netOf = (number: number) => networks[number - 1] as (typeof networks)[number];
@@ -292,7 +292,7 @@ test("whatever comes in whatever order: never a device or entry without guards, 
       await world.after(15_000);
       await world.after(30_000);
       const wanted = new Set<string>();
-      for (const [key, [number, vtep]] of told) {
+      for (const [key, [number, vtep]] of keys) {
         assert.ok(key !== "");
         if (number !== 3 && vtep !== here && [...joined].some((one) => one.startsWith(`${number} `))) wanted.add(vtep);
       }
@@ -318,13 +318,13 @@ test("whatever comes in whatever order: never a device or entry without guards, 
           break;
         case "tell": {
           const vtep = act.host === 1 ? here : other(act.host);
-          told.set(`${act.network} ${act.endpoint}`, [act.network, vtep]);
-          await world.tell(netOf(act.network), `e${act.endpoint}`, parseIp(vtep), act.endpoint);
+          keys.set(`${act.network} ${act.endpoint}`, [act.network, vtep]);
+          await world.setPeer(netOf(act.network), `e${act.endpoint}`, parseIp(vtep), act.endpoint);
           break;
         }
         case "silence":
-          told.delete(`${act.network} ${act.endpoint}`);
-          await world.tell(netOf(act.network), `e${act.endpoint}`, undefined);
+          keys.delete(`${act.network} ${act.endpoint}`);
+          await world.setPeer(netOf(act.network), `e${act.endpoint}`, undefined);
           break;
         case "rotate":
           time += act.by;
@@ -344,9 +344,9 @@ test("whatever comes in whatever order: never a device or entry without guards, 
           for (const net of networks) await world.driver.ensureNetwork(net, signal);
           await world.driver.recovered();
           await world.kernel.sweep("/x/netns", signal);
-          for (const [key, [number, vtep]] of told) {
+          for (const [key, [number, vtep]] of keys) {
             const last = Number(key.split(" ")[1]);
-            await world.tell(netOf(number), `e${last}`, parseIp(vtep), last);
+            await world.setPeer(netOf(number), `e${last}`, parseIp(vtep), last);
           }
           world.driver.setKeys(keysAt(time));
           await settledNow();

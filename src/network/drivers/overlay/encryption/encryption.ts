@@ -9,7 +9,7 @@ import type { Endpoint, Network } from "../../../model.ts";
 import type { OverlayHost } from "../desired.ts";
 import { securityMark, securityObjects } from "./desired.ts";
 import { HostPairs } from "./host-pairs.ts";
-import { contradicts, isLingering, type KeyRing, keyBytes, ringOf, settled, succeed } from "./key-ring.ts";
+import { contradicts, isLingering, type KeyRing, keyBytes, ringOf, rotateRing, settled } from "./key-ring.ts";
 import type { EncryptionKey, EncryptionReport } from "./model.ts";
 import { NetworkSecurity } from "./network-security.ts";
 import { encryptionReport } from "./report.ts";
@@ -74,14 +74,14 @@ export class Encryption {
     }
     const next = ringOf(keys);
     if (next === undefined) {
-      const fault = `none of the keys has ${keyBytes} bytes`;
-      this.#deps.log.error("cannot use the keys of encrypted networks", { fault, keys: keys.length });
+      const problem = `none of the keys has ${keyBytes} bytes`;
+      this.#deps.log.error("cannot use the keys of encrypted networks", { fault: problem, keys: keys.length });
       return;
     }
     if (this.#ring !== undefined && contradicts(this.#ring, next)) {
       this.#generation += 1;
       this.#ring = next;
-    } else this.#ring = succeed(this.#ring, next);
+    } else this.#ring = rotateRing(this.#ring, next);
     this.#keysSinceMs = this.#deps.clock.wall().getTime();
     this.#haveKeys.resolve();
     this.#pairs.markAll();
@@ -113,8 +113,8 @@ export class Encryption {
    */
   async admit(network: Network, endpoint: Endpoint, namespacePath: string, signal: AbortSignal): Promise<void> {
     const dataPath = this.#deps.dataPath();
-    const fault = this.#deps.kernel.securityFault("host", dataPath && familyOf(dataPath.address));
-    if (fault !== undefined) throw cannotEncrypt(network.spec.name, fault);
+    const problem = this.#deps.kernel.securityProblem("host", dataPath && familyOf(dataPath.address));
+    if (problem !== undefined) throw cannotEncrypt(network.spec.name, problem);
     if (this.#ring !== undefined || this.#isThere(namespacePath, endpoint.interfaceName)) return;
     // During a start nobody has told the keys yet. Endpoints that cannot be created now are asked for again later.
     if (this.#isRecovered) {
@@ -190,7 +190,7 @@ export class Encryption {
   }
 
   /** Called when this host has a new address, so that every pair of states has to change. */
-  lookAgain(): void {
+  refresh(): void {
     this.#pairs.markAll();
   }
 
@@ -222,9 +222,9 @@ const keysWaitMs = 5000;
 const sweepRetryMs = 15_000;
 
 /** The answer of a host that cannot encrypt: what the kernel lacks, and what to do about it. */
-export function cannotEncrypt(networkName: string, fault: string): EngineError {
+export function cannotEncrypt(networkName: string, problem: string): EngineError {
   const remedy =
     'load the missing module here, run it on another node, or use a network made without "--opt encrypted"';
-  const message = `cannot join encrypted network ${JSON.stringify(networkName)}: ${fault}; ${remedy}`;
+  const message = `cannot join encrypted network ${JSON.stringify(networkName)}: ${problem}; ${remedy}`;
   return new EngineError("unsupported", message);
 }

@@ -24,7 +24,7 @@ export interface KeyRing {
  * The most old keys that stay. With several rotations a minute a slow node is soon two behind and should still be
  * understood.
  */
-const mostLingering = 4;
+const maxLingeringKeys = 4;
 
 /**
  * The ring for a list of keys in any order. Sorted by Lamport time, the second oldest sends (reference:
@@ -44,15 +44,15 @@ export function ringOf(told: readonly EncryptionKey[]): KeyRing | undefined {
  * `next`, plus keys of the old ring that stay for a while: removed ones still decrypt, and former senders finish what
  * they began.
  */
-export function succeed(before: KeyRing | undefined, next: KeyRing): KeyRing {
+export function rotateRing(before: KeyRing | undefined, next: KeyRing): KeyRing {
   if (before === undefined) return next;
   const without = (keys: readonly RingKey[], others: readonly RingKey[]) =>
     keys.filter(({ tag }) => others.every((other) => other.tag !== tag));
   return {
     keys: next.keys,
-    senders: [...next.senders, ...without(before.senders, next.senders)].slice(0, 1 + mostLingering),
+    senders: [...next.senders, ...without(before.senders, next.senders)].slice(0, 1 + maxLingeringKeys),
     // The newest keys are kept, because they are the most likely to be in use.
-    retired: without([...before.retired, ...before.keys], next.keys).slice(-mostLingering),
+    retired: without([...before.retired, ...before.keys], next.keys).slice(-maxLingeringKeys),
   };
 }
 

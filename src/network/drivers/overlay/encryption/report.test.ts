@@ -34,7 +34,7 @@ async function report(
   ]);
   return encryptionReport({
     kernel: {
-      securityFault: () => undefined,
+      securityProblem: () => undefined,
       securityAssociations: () => associations,
       nftCounters: async () => counters,
     },
@@ -87,7 +87,7 @@ test("without keys the states of an earlier life count, and without those it is 
   const before = [association(here, 8, { addedAt: 50 }), sending(), ...receiving({ packets: 1n })];
   const late = await report(before, { ring: undefined });
   assert.deepEqual(late.keyTags, []);
-  const told = { ring: undefined };
+  const keys = { ring: undefined };
   assert.equal(late.networks[0]?.peers[0]?.sendSpi, spiOf(here, 9, peer));
-  assert.match((await reasonOf([], told)) ?? "", /no keys from the manager yet/);
+  assert.match((await reasonOf([], keys)) ?? "", /no keys from the manager yet/);
 });

@@ -9,7 +9,7 @@ import type { KeyRing } from "./key-ring.ts";
 import type { EncryptedNetwork, EncryptedPeer, EncryptionReport } from "./model.ts";
 
 interface ReportInput {
-  readonly kernel: Pick<Kernel, "securityFault" | "securityAssociations" | "nftCounters">;
+  readonly kernel: Pick<Kernel, "securityProblem" | "securityAssociations" | "nftCounters">;
   readonly dataPath: OverlayHost["dataPath"] | undefined;
   readonly ring: KeyRing | undefined;
   readonly keysSinceMs: number | undefined;
@@ -22,8 +22,8 @@ interface ReportInput {
 /** Compares what should exist with what the kernel has, and adds its counters. */
 export async function encryptionReport(input: ReportInput): Promise<EncryptionReport> {
   const { kernel, dataPath, ring, keysSinceMs } = input;
-  const fault = kernel.securityFault("host", dataPath && familyOf(dataPath.address));
-  const isUsed = fault === undefined && input.networks.some(({ isUp }) => isUp);
+  const problem = kernel.securityProblem("host", dataPath && familyOf(dataPath.address));
+  const isUsed = problem === undefined && input.networks.some(({ isUp }) => isUp);
   const associations = isUsed ? kernel.securityAssociations("host", securityMark) : [];
   const table = dataPath && { family: guardFamily(dataPath), name: guardTable };
   const counters = isUsed && table !== undefined ? await kernel.nftCounters("host", table) : new Map();
@@ -43,7 +43,7 @@ export async function encryptionReport(input: ReportInput): Promise<EncryptionRe
       stoppedIn: stopped(stoppedSets.in),
     };
   });
-  return { fault, keyTags: ring?.keys.map(({ tag }) => tag) ?? [], keysSinceMs, networks };
+  return { fault: problem, keyTags: ring?.keys.map(({ tag }) => tag) ?? [], keysSinceMs, networks };
 }
 
 type ByPair = ReadonlyMap<string, readonly SecurityAssociation[]>;
@@ -61,7 +61,7 @@ function peerOf(
   const now = ring === undefined ? sending.toSorted((a, b) => b.addedAt - a.addedAt)[0] : bySpi(sending, pair, ring);
   const sent = totalOf(sending);
   const received = totalOf(receiving);
-  const reason = whyNot({ now, sent, received, receiving, pair, ring, refusal: refusalOf(vtep) });
+  const reason = reasonNotEncrypted({ now, sent, received, receiving, pair, ring, refusal: refusalOf(vtep) });
   return {
     vtep,
     isEncrypted: reason === undefined,
@@ -103,7 +103,7 @@ function totalOf(associations: readonly SecurityAssociation[]): Total {
 /** With so many frames sent and none received, something is wrong. */
 const enoughSent = 5n;
 
-function whyNot(found: {
+function reasonNotEncrypted(found: {
   readonly now: SecurityAssociation | undefined;
   readonly sent: Total;
   readonly received: Total;

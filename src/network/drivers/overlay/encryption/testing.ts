@@ -130,7 +130,7 @@ export class EncryptedWorld implements AsyncDisposable {
   }
 
   /** Gossip tells of a remote endpoint, or that it is gone. */
-  async tell(net: Network, id: string, vtep: IpAddress | undefined, last = 0): Promise<void> {
+  async setPeer(net: Network, id: string, vtep: IpAddress | undefined, last = 0): Promise<void> {
     const address = { address: parseIp(`${net.pools[0]?.subnet.address.replace(/0$/, "")}${last}`), prefix: 24 };
     const peer: OverlayPeer | undefined = vtep && { endpointId: id, address, mac: macFromIpv4(address.address), vtep };
     this.#listeners.get(net.id)?.(id, peer);
@@ -229,7 +229,7 @@ export class EncryptedWorld implements AsyncDisposable {
       reconcile: (...args) => this.#reconcile(kernel, ...args),
       sweepPeers: (...args) => kernel.sweepPeers(...args),
       sweepSecurity: (...args) => kernel.sweepSecurity(...args),
-      securityFault: (ns) => kernel.securityFault(ns),
+      securityProblem: (ns) => kernel.securityProblem(ns),
       tableError: (table) => kernel.tableError(table),
       securityAssociations: (ns, reqid) => kernel.securityAssociations(ns, reqid),
       nftCounters: (ns, table) => kernel.nftCounters(ns, table),

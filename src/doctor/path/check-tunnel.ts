@@ -1,0 +1,295 @@
+import { shell } from "../../base/foreign-text.ts";
+import { withoutPath } from "../host/underlay.ts";
+import type { Finding } from "../model.ts";
+import { smallProbeBytes } from "../probes.ts";
+import type { Reach } from "./queries.ts";
+import { bad, type End, ok, type Path, type Step, untested } from "./step.ts";
+
+const maxClocksApartMs = 10_000;
+
+/** Checks that the two hosts have a path for their WireGuard tunnel. */
+export function hasTunnel({ from, to }: Path): Step {
+  const name = "WireGuard tunnel";
+  const peer = from.underlay?.peers.find(({ address }) => address === to.dataPath);
+  if (from.underlay === undefined || peer === undefined) return untested(name);
+  if (peer.path !== "none") return ok(name, `${peer.path} ${peer.via}`.trim());
+  const { code, what, evidence, remedy } = withoutPath(from.node, from.underlay.port, peer);
+  return bad(name, code, { what, evidence, remedy, node: from.node });
+}
+
+export function hasRoute({ from, to, shared, trip }: Path): Step {
+  const name = "route through the tunnel";
+  const path = trip?.reach.way;
+  if (path === undefined || path === null || shared === undefined || from.node === to.node) return untested(name);
+  const { address, networkName } = shared.to;
+  const common = { node: from.node, network: networkName };
+  if (path.mac === null || path.host === null) {
+    return bad(name, "WEFT202", {
+      ...common,
+      what: `${from.node} does not know on which host ${address} (${to.container.name}) is`,
+      evidence: [
+        `neighbour entry: ${path.mac ?? "none"}; its host: ${path.host ?? "none"}`,
+        "nodes exchange this by gossip on port 7946",
+      ],
+      remedy: `allow TCP and UDP 7946 between ${from.node} and ${to.node}, both ways`,
+    });
+  }
+  if (to.dataPath !== null && path.host !== to.dataPath) {
+    return bad(name, "WEFT203", {
+      ...common,
+      what: `${from.node} looks for ${address} (${to.container.name}) on ${path.host}, but it is on ${to.dataPath}`,
+      evidence: [`${to.node}'s data path address is ${to.dataPath}`],
+      remedy: `restart weftd on ${from.node}; containers keep running`,
+    });
+  }
+  return ok(name, `${address} is behind ${path.host}`);
+}
+
+export function usesSamePort({ from, to, shared }: Path): Step {
+  const name = "VXLAN port";
+  if (shared?.from.driver !== "overlay" || from.node === to.node) return untested(name);
+  if (from.dataPort === 0 || to.dataPort === 0) return untested(name);
+  if (from.dataPort === to.dataPort) return ok(name, `UDP ${from.dataPort}`);
+  return bad(name, "WEFT411", {
+    what: `${from.node} uses UDP ${from.dataPort} for VXLAN, but ${to.node} uses ${to.dataPort}`,
+    evidence: ["all nodes of a swarm must use the same port, which they get from the manager"],
+    remedy:
+      "docker info on the manager shows the right port; restart weftd on the node with the wrong one, or let it join again",
+    node: to.node,
+    network: shared.to.networkName,
+  });
+}
+
+export function isEncrypted({ from, to, shared, trip }: Path): Step {
+  const name = "encryption";
+  if (trip === undefined || shared === undefined) return untested(name);
+  const { sealFault } = trip.reach;
+  if (sealFault === null) return ok(name, "not in the way");
+  return bad(name, "WEFT504", {
+    what: `no traffic from ${from.node} to ${to.node} on encrypted network "${shared.to.networkName}": ${sealFault}`,
+    evidence: [],
+    remedy: "run weft doctor encryption on both hosts",
+    node: from.node,
+    network: shared.to.networkName,
+  });
+}
+
+/** Whether an earlier check already explains why packets get lost. */
+function isExplained(path: Path): boolean {
+  return [hasTunnel, hasRoute, isEncrypted, hasValidChecksums, keepsAddress].some(
+    (judge) => judge(path).finding !== undefined,
+  );
+}
+
+/** A loss of packets that `a` sends and `b` does not get. */
+interface Loss {
+  readonly a: End;
+  readonly b: End;
+  /** The numbers of packets that left `a` and arrived at `b`; undefined if both are on one host. */
+  readonly sent: number | undefined;
+  readonly came: number | undefined;
+  readonly refused: Reach["refused"];
+  readonly isReturn: boolean;
+}
+
+/** Where probes of this size get lost; undefined if they come back. */
+function lossOf({ from, to, trip }: Path, size: number): Loss | undefined {
+  if (trip === undefined || trip.reach.answered.includes(size)) return undefined;
+  const { reach, heard } = trip;
+  return heard.sizes.includes(size)
+    ? { a: to, b: from, sent: heard.frames?.out, came: reach.frames?.in, refused: reach.refused, isReturn: true }
+    : { a: from, b: to, sent: reach.frames?.out, came: heard.frames?.in, refused: heard.refused, isReturn: false };
+}
+
+/**
+ * Checks that packets are not damaged. Network cards compute the checksums, and some do it wrong for packets inside a
+ * tunnel.
+ */
+export function hasValidChecksums(path: Path): Step {
+  const name = "checksums";
+  const { shared, trip } = path;
+  if (trip === undefined || shared === undefined) return untested(name);
+  const { reach, heard } = trip;
+  const isSilent = reach.connections.some(({ outcome }) => outcome === "silent");
+  const loss =
+    lossOf(path, smallProbeBytes) ??
+    lossOf(path, Math.max(...reach.sent)) ??
+    // Some cards only damage TCP packets, so a connection without an answer counts too.
+    (isSilent ? { a: path.from, b: path.to, refused: heard.refused } : undefined);
+  if (loss === undefined || loss.refused.damaged === 0) return ok(name, "no packet was damaged");
+  const { a, b, refused } = loss;
+  return bad(name, "WEFT206", {
+    what: `packets from ${a.node} arrive damaged at ${b.node}, which drops them`,
+    evidence: [`${refused.damaged} packets with a wrong checksum within a second (InCsumErrors)`],
+    remedy: `on ${a.node}, for the network card towards ${b.node}: ethtool -K eth0 tx-checksum-ip-generic off; on VMware, newer virtual hardware also solves it`,
+    node: a.node,
+    network: shared.to.networkName,
+  });
+}
+
+/** Checks that the packets of tunnels come from the addresses that the nodes advertise. */
+export function keepsAddress(path: Path): Step {
+  const name = "VXLAN addresses";
+  const { from, to, shared, trip } = path;
+  if (trip === undefined || shared === undefined || from.node === to.node) return untested(name);
+  if (lossOf(path, smallProbeBytes) === undefined) return ok(name, "not in the way");
+  const seen = [
+    { a: from, b: to, source: trip.heard.frames?.strangers[0] },
+    { a: to, b: from, source: trip.reach.frames?.strangers[0] },
+  ].find(({ source }) => source !== undefined);
+  if (seen === undefined) return ok(name, "packets come from the right addresses");
+  const { a, b, source } = seen;
+  const common = {
+    evidence: [`${b.node} gets ${a.node}'s packets from ${source}, and sends its own to ${a.dataPath}`],
+    node: a.node,
+    network: shared.to.networkName,
+  };
+  if (a.addresses.some((own) => own === source)) {
+    return bad(name, "WEFT205", {
+      ...common,
+      what: `${a.node} sends VXLAN packets from ${source}, but advertises ${a.dataPath}`,
+      remedy: `on ${a.node}: find the masquerade or snat rule with nft list ruleset, and exclude UDP ${a.dataPort} from it; or let the node join again with --data-path-addr ${source}`,
+    });
+  }
+  return bad(name, "WEFT211", {
+    ...common,
+    what: `${a.node} is seen as ${source}, but advertises ${a.dataPath}: there is NAT between it and ${b.node}`,
+    remedy: `let ${a.node} join again with --advertise-addr ${source}, if other nodes reach that address. Otherwise, and for encrypted networks, connect the hosts by tunnels: weft underlay enable`,
+  });
+}
+
+/** Checks whether small probes arrive and come back, and if not, where they get lost. */
+export function carries(path: Path): Step {
+  const name = "packets";
+  const { from, to, shared, trip } = path;
+  if (trip === undefined || shared === undefined || isExplained(path)) return untested(name);
+  const loss = lossOf(path, smallProbeBytes);
+  if (loss === undefined) return ok(name, "arrive, and answers come back");
+  const { a, b, sent, came } = loss;
+  if (from.node === to.node || sent === undefined || came === undefined) return bad(name, ...lostInside(path, loss));
+  const evidence = [`${a.node} sent ${sent} VXLAN packets to ${b.node}, and ${came} arrived`];
+  if (loss.isReturn) evidence.push(`the other direction works: ${b.node} to ${a.node}`);
+  const common = { evidence, node: a.node, network: shared.to.networkName };
+  if (sent > 0 && came === 0) return bad(name, ...lostBetween(path, loss, common));
+  if (came > 0 && loss.refused.undecrypted > 0) {
+    return bad(name, "WEFT502", {
+      ...common,
+      what: `${b.node} cannot decrypt packets from ${a.node}: it has another key or none`,
+      evidence: [...evidence, `${loss.refused.undecrypted} of them matched no key on ${b.node} (/proc/net/xfrm_stat)`],
+      remedy: `restart weftd on ${b.node}, which asks for the keys again; containers keep running. weft doctor encryption on both hosts compares their keys`,
+      node: b.node,
+    });
+  }
+  const culprit = sent === 0 ? a : b;
+  const what = shared.from.isEncrypted ? "IP protocol 50" : `UDP ${a.dataPort}`;
+  return bad(name, "WEFT304", {
+    ...common,
+    what:
+      sent === 0
+        ? `${a.node} sends no VXLAN packets: its own firewall drops them`
+        : `VXLAN packets arrive at ${b.node}, but its own firewall drops them`,
+    remedy: `on ${culprit.node}: find the rule with nft list ruleset, and allow ${what} ${sent === 0 ? "out to" : "in from"} ${(sent === 0 ? b : a).dataPath ?? "the other host"}`,
+    node: culprit.node,
+  });
+}
+
+type Verdict = Parameters<typeof bad> extends [string, ...infer Rest] ? Rest : never;
+
+function lostInside({ shared }: Path, { a, b }: Loss): Verdict {
+  const network = shared?.to.networkName ?? "";
+  const what = `packets from ${a.container.name} do not arrive at ${b.container.name}, on network "${network}" of ${a.node}`;
+  const common = { node: a.node, network };
+  const evidence = ["UDP packets left one container and did not reach the other"];
+  if (shared?.from.driver === "bridge" && a.filtersBridged && !shared.from.isClosed) {
+    return [
+      "WEFT303",
+      {
+        ...common,
+        what: `${what}: the host's firewall sees them and drops them`,
+        evidence: [...evidence, "net.bridge.bridge-nf-call-iptables is 1, so its rules apply within a bridge too"],
+        remedy: `on ${a.node}: sysctl -w net.bridge.bridge-nf-call-iptables=0, unless something there needs it; or let the rule accept packets that stay on one bridge (nft list ruleset)`,
+      },
+    ];
+  }
+  const remedy = shared?.from.isClosed
+    ? `the network forbids it (enable_icc=false): connect both to another network, ${shell`docker network connect NETWORK ${b.container.name}`}`
+    : "check weft firewall, and firewall rules inside the containers";
+  return ["WEFT215", { ...common, what, evidence, remedy }];
+}
+
+type Common = Pick<Finding, "evidence" | "node" | "network">;
+
+function lostBetween({ shared, isOtherPortOpen }: Path, { a, b }: Loss, common: Common): Verdict {
+  const [source, target] = [a.dataPath ?? a.node, b.dataPath ?? b.node];
+  const where = `from ${source} to ${target}, in cloud firewalls and security groups too`;
+  if (shared?.from.isEncrypted) {
+    return [
+      "WEFT501",
+      {
+        ...common,
+        what: `encrypted packets leave ${a.node} but never arrive at ${b.node}: something between them drops IPsec`,
+        remedy: `allow IP protocol 50 (ESP; a protocol, not a port) ${where}`,
+      },
+    ];
+  }
+  const port = a.dataPort;
+  const evidence = [...common.evidence];
+  if (isOtherPortOpen) evidence.push(`another UDP port gets through, so only port ${port} is blocked`);
+  if (isOtherPortOpen && [a, b].some(({ vendor }) => /vmware/i.test(vendor))) {
+    return [
+      "WEFT207",
+      {
+        ...common,
+        evidence: [...evidence, "this is a VMware machine, and VMware NSX uses this port for its own tunnels"],
+        what: `VXLAN packets leave ${a.node} but never arrive at ${b.node}: the hypervisor keeps UDP ${port} for itself`,
+        remedy: "use another port; this needs a new swarm: docker swarm init --data-path-port 7789",
+      },
+    ];
+  }
+  return [
+    "WEFT204",
+    {
+      ...common,
+      evidence,
+      what: `VXLAN packets leave ${a.node} but never arrive at ${b.node}: something between them drops them`,
+      remedy: `allow UDP ${port} ${where}`,
+    },
+  ];
+}
+
+export function carriesLarge(path: Path): Step {
+  const name = "large packets";
+  const { from, to, shared, trip } = path;
+  if (trip === undefined || shared === undefined || isExplained(path)) return untested(name);
+  if (!trip.reach.answered.includes(smallProbeBytes)) return untested(name);
+  const largest = Math.max(...trip.reach.sent);
+  if (trip.reach.answered.includes(largest)) return ok(name, `${largest} bytes arrive, and answers come back`);
+  const [a, b] = trip.heard.sizes.includes(largest) ? [to, from] : [from, to];
+  return bad(name, "WEFT208", {
+    what: `packets of ${largest} bytes do not get from ${a.node} to ${b.node}, but smaller ones do`,
+    evidence: [`network "${shared.to.networkName}" has an MTU of ${shared.from.mtuBytes}, and VXLAN adds 50 bytes`],
+    remedy: `raise the MTU between the hosts, or create the network with a smaller one: docker network create --opt com.docker.network.driver.mtu=${shared.from.mtuBytes - 100} …`,
+    node: a.node,
+    network: shared.to.networkName,
+  });
+}
+
+/**
+ * Checks that the clocks agree, because certificates and tokens are only valid for a time. A small difference does not
+ * count, because the question needs some time to arrive.
+ */
+export function clocksAgree({ from, to }: Path): Step {
+  const name = "clocks";
+  if (from.clockMs === 0 || to.clockMs === 0 || from.node === to.node) return untested(name);
+  const apartMs = to.clockMs - from.clockMs;
+  if (Math.abs(apartMs) < maxClocksApartMs) return ok(name, "agree");
+  const [ahead, behind] = apartMs > 0 ? [to, from] : [from, to];
+  const seconds = Math.round(Math.abs(apartMs) / 1000);
+  const step = bad(name, "WEFT401", {
+    what: `the clocks of ${behind.node} and ${ahead.node} differ by ${seconds} s`,
+    evidence: [`${ahead.node} is ahead`, "certificates outside their time of validity are refused"],
+    remedy: "run an NTP client on both hosts: timedatectl set-ntp true",
+    node: behind.node,
+  });
+  return { ...step, finding: step.finding && { ...step.finding, severity: "warning" } };
+}

@@ -1,0 +1,117 @@
+import { shell } from "../../base/foreign-text.ts";
+import type { Check, Finding } from "../model.ts";
+import { balances, hasSourcePorts, listens } from "./check-application.ts";
+import { findsName, knowsAll, queriesDirectly } from "./check-names.ts";
+import {
+  carries,
+  carriesLarge,
+  clocksAgree,
+  hasRoute,
+  hasTunnel,
+  hasValidChecksums,
+  isEncrypted,
+  keepsAddress,
+  usesSamePort,
+} from "./check-tunnel.ts";
+import type { DescribedContainer } from "./queries.ts";
+import { bad, type End, named, ok, type Path, type Step, untested } from "./step.ts";
+
+/**
+ * Makes all checks of the way between two containers, each after those on which it depends. The first finding explains
+ * later ones; the findings after it have evidence of their own. Pure.
+ */
+export function diagnosePath(path: Path): { readonly findings: readonly Finding[]; readonly checks: readonly Check[] } {
+  const steps = [
+    runs(path.from),
+    runs(path.to),
+    sharesNetwork(path),
+    hasInterface(path, "from"),
+    hasInterface(path, "to"),
+    ...(path.from.underlay === undefined ? [] : [hasTunnel(path)]),
+    findsName(path),
+    queriesDirectly(path),
+    hasRoute(path),
+    knowsAll(path),
+    usesSamePort(path),
+    isEncrypted(path),
+    hasValidChecksums(path),
+    keepsAddress(path),
+    carries(path),
+    carriesLarge(path),
+    hasSourcePorts(path),
+    listens(path),
+    balances(path),
+    clocksAgree(path),
+  ];
+  return {
+    findings: steps.flatMap(({ finding }) => finding ?? []),
+    checks: steps.map(({ name, seen, finding }) =>
+      finding !== undefined
+        ? { name, outcome: "problem", detail: finding.what }
+        : seen === undefined
+          ? { name, outcome: "untested", detail: "does not apply, or an earlier problem prevents it" }
+          : { name, outcome: "ok", detail: seen },
+    ),
+  };
+}
+
+/** The network that both containers are on. An overlay is preferred. Pure. */
+export function sharedNetwork(from: DescribedContainer, to: DescribedContainer): Path["shared"] {
+  const pairs = from.endpoints.flatMap((one) => {
+    const other = to.endpoints.find(({ network }) => network === one.network);
+    return other === undefined || one.networkName === "ingress" ? [] : [{ from: one, to: other }];
+  });
+  return pairs.find((pair) => pair.from.driver === "overlay") ?? pairs[0];
+}
+
+function runs(end: End): Step {
+  const name = `${end.container.name} runs`;
+  const { isRunning, health, id } = end.container;
+  if (!isRunning) {
+    return bad(name, "WEFT603", {
+      what: `${named(end)} is not running`,
+      evidence: [],
+      remedy: `${shell`docker start ${end.container.name}`}; docker logs shows why it ended; for a service: docker service ps --no-trunc`,
+      node: end.node,
+    });
+  }
+  if (health === "starting" || health === "unhealthy") {
+    return bad(name, "WEFT603", {
+      what: `${named(end)} is ${health === "starting" ? "not healthy yet" : "unhealthy"}, so it gets no traffic for its service's name`,
+      evidence: [],
+      remedy: `docker inspect --format '{{json .State.Health}}' ${id.slice(0, 12)} shows what its health check says`,
+      node: end.node,
+    });
+  }
+  return ok(name, health === "none" ? "running" : "running and healthy");
+}
+
+function sharesNetwork({ from, to, shared }: Path): Step {
+  const name = "common network";
+  if (shared !== undefined) return ok(name, shared.from.networkName);
+  if (!from.container.isRunning || !to.container.isRunning) return untested(name);
+  const networksOf = ({ container }: End) =>
+    container.endpoints.map(({ networkName }) => networkName).join(", ") || "none that connects containers";
+  const first = from.container.endpoints[0]?.networkName ?? "NETWORK";
+  return bad(name, "WEFT604", {
+    what: `${named(from)} and ${named(to)} share no network`,
+    evidence: [`networks of ${from.container.name}: ${networksOf(from)}`, `of ${to.container.name}: ${networksOf(to)}`],
+    remedy: `${shell`docker network connect ${first} ${to.container.name}`}; for a service: ${shell`docker service update --network-add ${first} SERVICE`}`,
+    node: to.node,
+  });
+}
+
+function hasInterface(path: Path, which: "from" | "to"): Step {
+  const end = path[which];
+  const name = `interface of ${end.container.name}`;
+  const endpoint = path.shared?.[which];
+  if (endpoint === undefined) return untested(name);
+  if (endpoint.isUp) return ok(name, `${endpoint.address}, MTU ${endpoint.mtuBytes}`);
+  return bad(name, "WEFT212", {
+    what: `the interface of ${named(end)} on network "${endpoint.networkName}" is down or has lost its address`,
+    evidence: [`its address should be ${endpoint.address}`],
+    remedy: `${shell`docker restart ${end.container.name}`}; something in the container or on ${end.node} changed its interface`,
+    node: end.node,
+    network: endpoint.networkName,
+  });
+}

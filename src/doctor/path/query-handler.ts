@@ -1,0 +1,231 @@
+import { EngineError } from "../../base/errors.ts";
+import { newHexId } from "../../base/ids.ts";
+import type { IpAddress } from "../../base/ip.ts";
+import type { Log } from "../../base/log.ts";
+import type { Random } from "../../base/random.ts";
+import type { Netns } from "../../kernel/mod.ts";
+import type { NetworkInspector, Networks, Sandbox } from "../../network/mod.ts";
+import { type Listener, listenForProbes, sendProbes, smallProbeBytes, tryConnection } from "../probes.ts";
+import { type DescribeOptions, describeHost, endpointOf } from "./describe.ts";
+import { countFrames } from "./frame-counter.ts";
+import { readConnectionsTo } from "./listeners.ts";
+import { type Query, querySchema, type Reach, type Received } from "./queries.ts";
+import { type Refusals, readRefusals, since } from "./refusals.ts";
+
+export interface QueryHandlerOptions extends DescribeOptions {
+  readonly networks: Pick<Networks, "sandbox" | "encryption" | "list">;
+  readonly examiner: NetworkInspector;
+  readonly random: Random;
+  readonly log: Log;
+}
+
+type QueryOf<K extends Query["kind"]> = Extract<Query, { kind: K }>;
+
+/** A listener ends after this time, because the doctor that asked for it may not ask again. */
+const listenForMs = 15_000;
+/** The number of examinations that one host takes part in at the same time. */
+const maxListening = 16;
+const resolveMs = 1000;
+
+interface Ear {
+  readonly listener: Listener;
+  /** The process of the container that listens; undefined for the host itself. */
+  readonly pid: number | undefined;
+  readonly refusedBefore: Refusals;
+  readonly frames: Awaited<ReturnType<typeof countFrames>> | undefined;
+  readonly timer: Disposable;
+}
+
+/**
+ * Answers questions about containers on this host. Everything that it sets up for an examination is removed, even if
+ * the other host does not ask again.
+ */
+export class QueryHandler implements AsyncDisposable {
+  readonly #options: QueryHandlerOptions;
+  readonly #ears = new Map<string, Ear>();
+
+  constructor(options: QueryHandlerOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * @param text JSON from another host.
+   * @throws {EngineError} for a question that this release does not know.
+   */
+  async handle(text: string, signal: AbortSignal): Promise<string> {
+    const parsed = querySchema.safeParse(JSON.parse(text));
+    if (!parsed.success)
+      throw new EngineError("unsupported", "this node's version of Weft does not support this check");
+    return JSON.stringify(await this.reply(parsed.data, signal));
+  }
+
+  async reply(query: Query, signal: AbortSignal): Promise<object> {
+    switch (query.kind) {
+      case "look":
+        return await describeHost(this.#options, query.term);
+      case "listen":
+        return await this.#listen(query, signal);
+      case "reach":
+        return await this.#reach(query, signal);
+      case "heard":
+        return await this.#received(query.ticket);
+      case "open":
+        return await this.#open();
+      case "try":
+        return await this.#try(query, signal);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#ears.keys()].map((ticket) => this.#forget(ticket)));
+  }
+
+  async #listen(query: QueryOf<"listen">, signal: AbortSignal) {
+    const { sandbox, endpoint, pid } = this.#find(query);
+    const ticket = newHexId(this.#options.random).slice(0, 16);
+    const inner = query.from === undefined ? undefined : ([query.from, endpoint.address] as const);
+    const frames = await this.#countFrames(ticket, { ...query, inner }, signal);
+    const ear = { pid, frames, refusedBefore: await readRefusals(pid) };
+    return await this.#hear(ticket, { path: sandbox.netnsPath }, endpoint.address, ear);
+  }
+
+  async #open() {
+    const address = this.#options.dataPath()?.address;
+    if (address === undefined) throw new EngineError("unavailable", "this node is not in a swarm");
+    const ear = { pid: undefined, frames: undefined, refusedBefore: { damaged: 0, undecrypted: 0 } };
+    return await this.#hear(newHexId(this.#options.random).slice(0, 16), "host", address, ear);
+  }
+
+  async #hear(ticket: string, ns: Netns, address: IpAddress, ear: Omit<Ear, "listener" | "timer">) {
+    const { kernel, clock } = this.#options;
+    try {
+      if (this.#ears.size >= maxListening)
+        throw new EngineError("exhausted", "too many checks at the same time; try again");
+      const listener = listenForProbes(kernel, { ns, address, ticket });
+      const timer = clock.after(listenForMs, () => void this.#forget(ticket)); // `#forget` logs its own failure
+      this.#ears.set(ticket, { ...ear, listener, timer });
+      return { ticket, port: listener.port };
+    } catch (error) {
+      await ear.frames?.stop();
+      throw error;
+    }
+  }
+
+  async #try(
+    { address, port, ticket }: QueryOf<"try">,
+    signal: AbortSignal,
+  ): Promise<{ readonly isAnswered: boolean }> {
+    const { kernel, clock } = this.#options;
+    const probe = { ns: "host", address, port, ticket, sizes: [smallProbeBytes] } as const;
+    return { isAnswered: (await sendProbes(kernel, probe, clock, signal)).length > 0 };
+  }
+
+  async #reach(query: QueryOf<"reach">, signal: AbortSignal): Promise<Reach> {
+    const { kernel, examiner, clock, networks } = this.#options;
+    const { address, ticket, probePort: port, name, targets, peer } = query;
+    const { sandbox, endpoint, pid } = this.#find(query);
+    const ns = { path: sandbox.netnsPath };
+    const sizes = [smallProbeBytes, endpoint.mtuBytes];
+    const inner = [address, endpoint.address] as const;
+    const frames = await this.#countFrames(`${ticket}-out`, { ...query, inner }, signal);
+    const refusedBefore = await readRefusals(pid);
+    try {
+      const [resolved, answered, connections] = await Promise.all([
+        name === "" ? undefined : this.#resolve(sandbox, { name, own: endpoint.names[0] ?? name }, signal),
+        sendProbes(kernel, { ns, address, port, ticket, sizes }, clock, signal),
+        Promise.all(targets.map(async (to) => ({ ...to, outcome: await tryConnection(kernel, ns, to) }))),
+      ]);
+      const path = peer === null ? undefined : examiner.pathTo(query.network, address);
+      const { networks: sealed } = await networks.encryption();
+      const seal = sealed.find(({ id }) => id === query.network)?.peers.find(({ vtep }) => vtep === peer);
+      return {
+        ...(resolved === undefined ? {} : { resolved }),
+        way: path === undefined ? null : { mac: path.mac ?? null, host: path.vtep ?? null },
+        sealFault: seal === undefined || seal.isEncrypted ? null : (seal.reason ?? "not encrypted"),
+        sent: sizes,
+        answered: [...answered],
+        connections: connections.map((one) => ({
+          ...one,
+          outcome: one.outcome === "crowded" ? "silent" : one.outcome,
+        })),
+        crowded: await Promise.all(
+          connections
+            .filter(({ outcome }) => outcome === "crowded")
+            .map(async (to) => ({
+              address: to.address,
+              port: to.port,
+              connections: await readConnectionsTo(pid, to),
+            })),
+        ),
+        frames: (await frames?.read()) ?? null,
+        refused: since(refusedBefore, await readRefusals(pid)),
+      };
+    } finally {
+      await frames?.stop();
+    }
+  }
+
+  /** @returns null if the container's resolver does not answer at all; undefined if the container cannot ask. */
+  async #resolve(
+    sandbox: Sandbox,
+    { name, own }: { readonly name: string; readonly own: string },
+    signal: AbortSignal,
+  ): Promise<IpAddress[] | null | undefined> {
+    const { examiner, clock } = this.#options;
+    const until = AbortSignal.any([signal, clock.timeout(resolveMs)]);
+    const [found, itself] = await Promise.all([name, own].map((one) => examiner.resolve(sandbox, one, until)));
+    if (found !== undefined) return [...found];
+    if (itself === undefined) return null;
+    // The resolver passes unknown names on to outside servers, which may be silent until the time is over. An immediate
+    // failure means that the question could not be sent, because all source ports are in use.
+    return until.aborted ? [] : undefined;
+  }
+
+  async #received(ticket: string): Promise<Received> {
+    const ear = this.#ears.get(ticket);
+    if (ear === undefined) throw new EngineError("not-found", "nobody listens for these probes any more");
+    const frames = (await ear.frames?.read()) ?? null;
+    const sizes = [...ear.listener.sizes];
+    const refused = ear.pid === undefined ? ear.refusedBefore : since(ear.refusedBefore, await readRefusals(ear.pid));
+    await this.#forget(ticket);
+    return { sizes, frames, refused };
+  }
+
+  async #forget(ticket: string): Promise<void> {
+    const ear = this.#ears.get(ticket);
+    this.#ears.delete(ticket);
+    ear?.timer[Symbol.dispose]();
+    ear?.listener[Symbol.dispose]();
+    await ear?.frames?.stop().catch((error: unknown) => {
+      this.#options.log.warn("a table of the doctor is left behind until weftd restarts", { ticket, error });
+    });
+  }
+
+  async #countFrames(
+    ticket: string,
+    {
+      peer,
+      network,
+      inner,
+    }: Pick<QueryOf<"listen">, "peer" | "network"> & { readonly inner: readonly [IpAddress, IpAddress] | undefined },
+    signal: AbortSignal,
+  ) {
+    const { kernel, networks, dataPath } = this.#options;
+    const portHostOrder = dataPath()?.portHostOrder;
+    if (peer === null || portHostOrder === undefined) return undefined;
+    const isEncrypted = (await networks.encryption()).networks.some(({ id }) => id === network);
+    return await countFrames(kernel, { ticket, peer, portHostOrder, isSealed: isEncrypted, inner }, signal);
+  }
+
+  #find({ container, network }: { readonly container: string; readonly network: string }) {
+    const record = this.#options.containers.list().find(({ id }) => id === container);
+    const sandbox = record?.sandboxId === undefined ? undefined : this.#options.networks.sandbox(record.sandboxId);
+    const found = sandbox?.endpoints.find(({ networkId }) => networkId === network);
+    const endpoint =
+      sandbox === undefined || found === undefined ? undefined : endpointOf(this.#options.kernel, sandbox, found);
+    if (record?.state.kind !== "running" || sandbox === undefined || endpoint === undefined) {
+      throw new EngineError("not-found", `container ${container} is no longer on that network`);
+    }
+    return { sandbox, endpoint, pid: record.state.pid };
+  }
+}

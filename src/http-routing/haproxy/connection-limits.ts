@@ -1,0 +1,28 @@
+import type { ProxySettings } from "./settings.ts";
+
+export interface ConnectionLimits {
+  /** With more connections to a port than this, those of each address are counted. */
+  readonly crowd: number;
+  /** How many of these further connections one address may have. */
+  readonly fromOneAddress: number;
+}
+
+/**
+ * HAProxy has room for about 50,000 connections, so one address cannot take the places of all others. Where services get
+ * TLS as it is, each connection by TLS takes two.
+ */
+export const connectionLimits: ConnectionLimits = { crowd: 15_000, fromOneAddress: 5_000 };
+
+/** The table in which the connections are counted. */
+export const connectionTable = `backend clients
+  stick-table type ipv6 size 100k expire 1m store conn_cur`;
+
+/**
+ * A frontend's rules against too many connections from one address. They are closed at once. Proxies that the
+ * administrator trusts may have any number, because they bring many clients. Pure.
+ */
+export function connectionLimitRules({ trusted }: ProxySettings, { crowd, fromOneAddress }: ConnectionLimits): string {
+  const isOther = trusted.length === 0 ? "" : ` !{ src ${trusted.join(" ")} }`;
+  return `tcp-request connection track-sc0 src table clients if { fe_conn gt ${crowd} }${isOther}
+  tcp-request connection reject if { sc0_conn_cur gt ${fromOneAddress} }`;
+}

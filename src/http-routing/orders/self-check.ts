@@ -1,0 +1,70 @@
+import { request } from "node:http";
+
+/** The address at which a node takes requests of clients and of the authority. */
+export interface ProxyNode {
+  readonly address: string;
+  readonly port: number;
+}
+
+/** Whether an authority would get the right answer for a name, according to our own nodes. */
+export type SelfCheckResult =
+  | { readonly kind: "open" }
+  /** All nodes that can be reached answer something else. */
+  | { readonly kind: "shut"; readonly reason: string }
+  /**
+   * Only some nodes give the right answer, or none can be reached from here. An authority may get the answer all the
+   * same.
+   */
+  | { readonly kind: "unsure" };
+
+const responseTimeoutMs = 5000;
+/** The most nodes to ask. The others learn of new names at the same time. */
+const maxNodes = 10;
+const token = "own-path";
+
+/**
+ * Asks our nodes what an authority would ask (RFC 8555 section 8.3), because authorities count each wrong answer, and
+ * proxies hear of a new name a little later than the manager. A proxy answers every question for the names that it
+ * knows.
+ * @param thumbprint the account's thumbprint.
+ */
+export async function checkChallengePath(
+  nodes: readonly ProxyNode[],
+  { name, thumbprint }: { readonly name: string; readonly thumbprint: string },
+  signal: AbortSignal,
+): Promise<SelfCheckResult> {
+  const answers = await Promise.all(nodes.slice(0, maxNodes).map((node) => probe(node, name, signal)));
+  signal.throwIfAborted();
+  const found = answers.flatMap((response, index) => (response === undefined ? [] : { ...response, at: nodes[index] }));
+  const wrong = found.filter(({ status, text }) => status !== 200 || text !== `${token}.${thumbprint}`);
+  const [first] = wrong;
+  if (first === undefined) return { kind: found.length === 0 ? "unsure" : "open" };
+  if (wrong.length < found.length) return { kind: "unsure" };
+  const at = `${first.at?.address}:${first.at?.port}`;
+  return { kind: "shut", reason: `${at} answers the certificate authority's request with status ${first.status}` };
+}
+
+interface Reply {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** Asks one node; undefined if nobody answers there. */
+function probe({ address, port }: ProxyNode, name: string, signal: AbortSignal): Promise<Reply | undefined> {
+  return new Promise((resolve) => {
+    const path = `/.well-known/acme-challenge/${token}`;
+    const until = AbortSignal.any([signal, AbortSignal.timeout(responseTimeoutMs)]);
+    const options = { host: address, port, path, headers: { host: name }, agent: false, signal: until } as const;
+    const outgoing = request(options, (reply) => {
+      let text = "";
+      reply.setEncoding("utf8");
+      reply.on("data", (chunk: string) => {
+        text = `${text}${chunk}`.slice(0, 1000);
+      });
+      reply.on("error", () => resolve(undefined));
+      reply.on("end", () => resolve({ status: reply.statusCode ?? 0, text }));
+    });
+    outgoing.on("error", () => resolve(undefined));
+    outgoing.end();
+  });
+}

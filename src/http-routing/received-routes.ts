@@ -1,0 +1,95 @@
+import { Hub } from "../base/async.ts";
+import { messageOf } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
+import { byEnd, type ProxyCertificate, readCertificate } from "./certificates.ts";
+import type { Refusal } from "./haproxy/refusal.ts";
+import type { RoutedService } from "./model.ts";
+import { decodeService } from "./node-messages.ts";
+
+/** The services with routes and the certificates, as a manager has told this node. */
+export class ReceivedRoutes {
+  readonly changes = new Hub<void>();
+  readonly #log: Log;
+  readonly #services = new Map<string, RoutedService>();
+  readonly #certificates = new Map<string, ProxyCertificate>();
+  /** Services (as they were told) and ids of certificates that HAProxy has refused. */
+  readonly #refused = new Set<string>();
+  #isComplete = false;
+
+  constructor(log: Log) {
+    this.#log = log;
+  }
+
+  /** Takes what a manager sends. `data` is undefined when the manager takes it back. */
+  receive(kind: "service" | "certificate", id: string, data: Uint8Array | undefined): void {
+    if (kind === "certificate") this.#receiveCertificate(id, data);
+    else this.#receiveService(id, data);
+    this.changes.emit();
+  }
+
+  /** Called when a manager has told everything. Until then, certificates from before a restart of weftd count. */
+  markComplete(): void {
+    if (this.#isComplete) return;
+    this.#isComplete = true;
+    this.changes.emit();
+  }
+
+  get isComplete(): boolean {
+    return this.#isComplete;
+  }
+
+  get(serviceId: string): RoutedService | undefined {
+    return this.#services.get(serviceId);
+  }
+
+  services(): Iterable<RoutedService> {
+    return this.#services.values();
+  }
+
+  /** All certificates, those that are valid for longer first. Of two for one name, the first counts. */
+  certificates(): readonly ProxyCertificate[] {
+    return [...this.#certificates.values()].sort(byEnd);
+  }
+
+  /** Leaves out what HAProxy has refused. A service is tried again when a manager tells of a change to it. */
+  leaveOut({ services, certificates }: Refusal): void {
+    for (const [id, reason] of services) {
+      const service = this.#services.get(id);
+      if (service === undefined) continue;
+      this.#refused.add(JSON.stringify(service));
+      this.#services.delete(id);
+      this.#log.error("HAProxy refuses what a service asks for, so it is not served", {
+        service: service.name,
+        reason,
+      });
+      this.changes.emit();
+    }
+    for (const [id, reason] of certificates) {
+      this.#refused.add(id);
+      if (!this.#certificates.delete(id)) continue;
+      this.#log.error("HAProxy refuses a certificate, so it is not used", { secret: id, reason });
+      this.changes.emit();
+    }
+  }
+
+  #receiveService(id: string, data: Uint8Array | undefined): void {
+    this.#services.delete(id);
+    if (data === undefined) return;
+    try {
+      const service = decodeService(data);
+      if (!this.#refused.has(JSON.stringify(service))) this.#services.set(id, service);
+    } catch (error) {
+      this.#log.error("cannot serve a service by HTTP", { service: id, reason: messageOf(error) });
+    }
+  }
+
+  #receiveCertificate(id: string, data: Uint8Array | undefined): void {
+    this.#certificates.delete(id);
+    if (data === undefined || this.#refused.has(id)) return;
+    try {
+      this.#certificates.set(id, readCertificate(id, data));
+    } catch (error) {
+      this.#log.warn("cannot use a certificate for HTTPS", { secret: id, reason: messageOf(error) });
+    }
+  }
+}

@@ -1,0 +1,78 @@
+import type { ClaimsView } from "../../swarm/state/objects.ts";
+import { stateOf } from "../../swarm/state/tasks.ts";
+import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
+import { hasEndpoint } from "../allocator/services.ts";
+import { networksWanted } from "../allocator/tasks.ts";
+import { Filters } from "../scheduler/filters.ts";
+import type { NodeLoads } from "../scheduler/node-loads.ts";
+import { Placement } from "../scheduler/place.ts";
+import type { Plan, ServiceView, Step } from "./model.ts";
+import { loadsOf } from "./rebalance.ts";
+import type { ClusterView } from "./rebalances.ts";
+import { slotsOf } from "./slots.ts";
+
+/**
+ * With start-first a new task may need something that exists only once and that the old task holds: a port of the node,
+ * a reservation, or the last address. If nothing else keeps it waiting, the old task is stopped first.
+ */
+export function planResourceRelease(view: ServiceView, objects: ClaimsView, everything: () => ClusterView): Plan {
+  const steps: Step[] = [];
+  let reason = "";
+  for (const { live } of slotsOf(view)) {
+    const refused = live.find((task) => stateOf(task) <= TaskState.PENDING && (task.status?.err ?? "") !== "");
+    const holders = live.filter((task) => stateOf(task) >= TaskState.ASSIGNED && stateOf(task) <= TaskState.RUNNING);
+    if (refused === undefined || holders.length === 0) continue;
+    if (stateOf(refused) === TaskState.NEW && !isMissingAddress(view.service, objects, { refused, holders })) continue;
+    const { nodes, tasks } = everything();
+    if (!areBlocking(loadsOf(nodes, tasks), { ...refused, ...endpointOf(view.service) }, holders)) continue;
+    reason = refused.status?.err ?? "";
+    for (const task of holders) steps.push({ kind: "desire", task, state: TaskState.SHUTDOWN });
+  }
+  const { updateStatus } = view.service;
+  const isInProgress =
+    updateStatus?.state === UpdateStatus_UpdateState.UPDATING ||
+    updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
+  if (steps.length > 0 && isInProgress) {
+    const [doing = ""] = updateStatus.message.split(explanation);
+    steps.push({ kind: "status", status: { ...updateStatus, message: `${doing}${explanation}${reason}` } });
+  }
+  return { steps, recheckMs: undefined };
+}
+
+const explanation = "; old tasks are stopped first, as no new one can start beside them: ";
+
+interface Queue {
+  readonly refused: Task;
+  readonly holders: readonly Task[];
+}
+
+/**
+ * Whether only an address is missing. Everything else that the task needs is available, so one released address is
+ * enough.
+ */
+function isMissingAddress(service: Service, objects: ClaimsView, { refused, holders }: Queue): boolean {
+  if (!hasEndpoint(objects, service)) return false;
+  const held = new Set(holders.flatMap(({ networks }) => networks.map(({ network }) => network?.id)));
+  return networksWanted(objects, refused, service).every((id) => held.has(id));
+}
+
+/** Whether a node could take the task without these tasks, and none can with them. Restores the loads. */
+function areBlocking(loads: NodeLoads, refused: Task, holders: readonly Task[]): boolean {
+  if (stateOf(refused) === TaskState.PENDING && hasNode(loads, refused)) return false;
+  for (const { id } of holders) loads.setTask(id, undefined);
+  const isFree = hasNode(loads, refused);
+  for (const task of holders) loads.setTask(task.id, task);
+  return isFree;
+}
+
+function hasNode(loads: NodeLoads, task: Task): boolean {
+  if (task.nodeId === "") return new Placement(task, loads.all()).next(task) !== undefined;
+  const load = loads.get(task.nodeId);
+  return load !== undefined && new Filters(task).fits(load);
+}
+
+/** The service's endpoint for a task. Its addresses count as given. */
+function endpointOf({ endpoint }: Service): Pick<Task, "endpoint"> {
+  return endpoint === undefined ? {} : { endpoint };
+}

@@ -1,0 +1,215 @@
+import { create } from "@bufbuild/protobuf";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { Code, ConnectError } from "@connectrpc/connect";
+import { anySignal, withSignal } from "../../base/async.ts";
+import type { Clock, Instant } from "../../base/clock.ts";
+import type { Log } from "../../base/log.ts";
+import { Scope } from "../../base/scope.ts";
+import type { NodeCredentials } from "../../swarm/ca/model.ts";
+import { isForeignCertificate } from "../../swarm/ca/tls-errors.ts";
+import { knownManagers } from "../../swarm/other-managers.ts";
+import type { ManagerPeer } from "../../swarm/remotes.ts";
+import { formerManagers } from "../../swarm/state/former-managers.ts";
+import type { ObjectStore } from "../../swarm/state/objects.ts";
+import { type Epoch as EpochResponse, EpochSchema } from "../../wire/gen/managers_pb.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
+import type { LeaderTerm } from "../control/leadership.ts";
+import { type AssessedReport, decideEpoch, type Epoch, type EpochReport, queryEpoch } from "./epochs.ts";
+
+const responseTimeoutMs = 2000;
+const againMs = 2000;
+/** How long an answer counts after the manager stopped answering. */
+const validMs = 3 * (responseTimeoutMs + againMs);
+
+interface Silent {
+  readonly manager: ManagerPeer;
+  readonly problem: string;
+}
+
+export interface EpochMonitorOptions {
+  readonly objects: Pick<ObjectStore, "cluster" | "get" | "list">;
+  readonly nodeId: string;
+  /** `host:port` where this manager is reached now. The others may know an older address. */
+  readonly address: string;
+  /** The managers that work together with this one now, by node. */
+  readonly alive: () => ReadonlyMap<string, string>;
+  /** Who leads this group of managers, and how long it has had a leader. */
+  readonly leader: () => LeaderTerm | undefined;
+  readonly ledForMs: () => number;
+  readonly credentials: () => NodeCredentials;
+  /** Called once, when the swarm goes on with that manager and without this one. */
+  readonly onSuccessor: (manager: ManagerPeer) => void;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * Finds out whether a person has made another manager go on alone, and tells the managers that were left behind. While
+ * managers that belong together are apart, each asks the others again and again, and names the address where it can be
+ * reached itself: one way that works is enough. Only answers that a manager proves with its certificate count.
+ */
+export class EpochMonitor implements AsyncDisposable {
+  readonly #options: EpochMonitorOptions;
+  readonly #scope: Scope;
+  readonly #reports = new Map<string, EpochReport & { readonly at: Instant; readonly isMistaken: boolean }>();
+  /** Managers that have not answered since the start. */
+  #neverAnswered = new Set<string>();
+  /** Managers that did not answer when they were asked last. */
+  #silent: readonly Silent[] = [];
+  #round: Promise<void> | undefined;
+  #successor: ManagerPeer | undefined;
+
+  constructor(options: EpochMonitorOptions) {
+    this.#options = options;
+    this.#scope = new Scope(options);
+  }
+
+  /** Begins to ask. From now on the others can reach this manager. */
+  begin(): void {
+    this.#neverAnswered = new Set(this.#absent().map(({ nodeId }) => nodeId));
+    this.#scope.keep("swarm-succession", async (signal) => {
+      for (;;) {
+        await this.#poll();
+        await this.#options.clock.sleep(againMs, signal);
+      }
+    });
+  }
+
+  /**
+   * Called before this manager leads. Resolves when all others have answered since the start, or do not answer soon.
+   */
+  async confirm(signal: AbortSignal): Promise<ManagerPeer | undefined> {
+    if (this.#absent().some(({ nodeId }) => this.#neverAnswered.has(nodeId))) await withSignal(this.#poll(), signal);
+    return this.#successor;
+  }
+
+  /** Answers another manager, and asks it in turn if it says where it is reached. A removed manager is not asked. */
+  respond({ nodeId, address }: ManagerPeer): EpochResponse {
+    const isRemoved = this.#isRemoved(nodeId);
+    if (address !== "" && !isRemoved) {
+      this.#scope.run("swarm-succession-answer", async (signal) => {
+        // The question does not name this manager's address, otherwise the two would ask each other for ever.
+        await this.#pollOne({ nodeId, address }, "", signal);
+        this.#decide();
+      });
+    }
+    const { objects, clock } = this.#options;
+    const { weftEpochAt: at } = objects.cluster();
+    const aloneMs = at === undefined ? 0 : Math.max(1, clock.wall().getTime() - timestampMs(at));
+    const node = objects.get("node", nodeId);
+    const demotedIndex = node?.role === NodeRole.WORKER ? versionOf(node) : 0n;
+    return create(EpochSchema, { ...this.#epoch, isRemoved, aloneMs: BigInt(aloneMs), demotedIndex });
+  }
+
+  /** Why the swarm may go on elsewhere and not with this manager, and what to do; empty if there is no sign of it. */
+  doubt(isLeaderless: boolean): string {
+    const decision = decideEpoch(this.#epoch, this.#assessedReports());
+    if (decision.kind === "undecided") {
+      return `The swarm has split in two, because "docker swarm init --force-new-cluster" was run on ${list(decision.managers)}. Keep one of the two: on the managers of the other, run "docker swarm leave --force", then join them to it`;
+    }
+    const absent = new Set(this.#absent().map(({ nodeId }) => nodeId));
+    const silent = this.#silent.filter(({ manager }) =>
+      (isLeaderless ? absent : this.#neverAnswered).has(manager.nodeId),
+    );
+    if (silent.length === 0) return "";
+    const reason = silent.map(({ manager, problem }) => `${manager.address} ${problem}`).join(", ");
+    const what = `This manager may be alone: it cannot tell whether the swarm continues without it, because ${reason}. It finds out by itself when they answer`;
+    return isLeaderless
+      ? `${what}. If the swarm continues elsewhere, run "docker swarm leave --force" here and join again. If the others are lost for good, run "docker swarm init --force-new-cluster"`
+      : `${what}. If they are lost for good, remove them with "docker node demote"`;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#scope[Symbol.asyncDispose]();
+  }
+
+  get #epoch(): Epoch {
+    const { weftEpoch, weftEpochBy } = this.#options.objects.cluster();
+    return { epoch: weftEpoch, by: weftEpochBy };
+  }
+
+  /** The other managers of this swarm that do not work together with this one. */
+  #absent(): readonly ManagerPeer[] {
+    const { objects, nodeId, alive } = this.#options;
+    const here = alive();
+    const absent = knownManagers(objects.list("node"), nodeId).filter((manager) => !here.has(manager.nodeId));
+    this.#neverAnswered = new Set(absent.map((manager) => manager.nodeId).filter((id) => this.#neverAnswered.has(id)));
+    return absent;
+  }
+
+  #assessedReports(): readonly AssessedReport[] {
+    const { clock, objects } = this.#options;
+    const now = clock.now();
+    const version = versionOf(objects.get("node", this.#options.nodeId));
+    return [...this.#reports.values()]
+      .filter(({ at, manager }) => now - at < validMs && !this.#isRemoved(manager.nodeId))
+      .map((report) => {
+        const isWorker = objects.get("node", report.manager.nodeId)?.role === NodeRole.WORKER;
+        return { ...report, isDoubtful: isWorker || report.isMistaken, isDemoted: report.demotedIndex > version };
+      });
+  }
+
+  #isRemoved(nodeId: string): boolean {
+    return this.#options.objects.cluster().blacklistedCertificates[nodeId] !== undefined;
+  }
+
+  /** Asks all absent managers. Only one round runs at a time. */
+  #poll(): Promise<void> {
+    this.#round ??= this.#pollAll().finally(() => {
+      this.#round = undefined;
+    });
+    return this.#round;
+  }
+
+  async #pollAll(): Promise<void> {
+    const { address, objects } = this.#options;
+    const former = formerManagers(objects).map(({ nodeId, addr }) => ({ nodeId, address: addr }));
+    const poll = async (manager: ManagerPeer) => {
+      const problem = await this.#pollOne(manager, address, this.#scope.signal);
+      return problem === "" ? [] : [{ manager, problem }];
+    };
+    const [silent] = await Promise.all([Promise.all(this.#absent().map(poll)), Promise.all(former.map(poll))]);
+    this.#silent = silent.flat();
+    this.#decide();
+  }
+
+  /** Asks one manager. @returns why it did not answer; empty if it did. */
+  async #pollOne(manager: ManagerPeer, address: string, signal: AbortSignal): Promise<string> {
+    const { clock, credentials, log } = this.#options;
+    try {
+      const until = anySignal(signal, clock.timeout(responseTimeoutMs));
+      const report = await queryEpoch(manager, { address, credentials: credentials() }, until);
+      const isMistaken = report.aloneMs > 0 && this.#options.ledForMs() > report.aloneMs;
+      this.#reports.set(manager.nodeId, { ...report, isMistaken, at: clock.now() });
+      this.#neverAnswered.delete(manager.nodeId);
+      return "";
+    } catch (error) {
+      log.debug("a manager does not tell whether the swarm goes on with it", { manager: manager.address, error });
+      return problemOf(error);
+    }
+  }
+
+  #decide(): void {
+    if (this.#successor !== undefined || this.#scope.signal.aborted) return;
+    const { nodeId } = this.#options;
+    // The leader decides for all managers that it leads: one that has just started does not know how long there has
+    // been a leader.
+    const { nodeId: leader = nodeId } = this.#options.leader() ?? {};
+    const decision = decideEpoch(this.#epoch, this.#assessedReports());
+    if (decision.kind !== "elsewhere" || leader !== nodeId) return;
+    this.#successor = decision.manager;
+    this.#options.log.warn("the swarm continues without this manager", { with: decision.manager.address });
+    this.#options.onSuccessor(decision.manager);
+  }
+}
+
+const versionOf = (node: Node | undefined) => node?.meta?.version?.index ?? 0n;
+
+function problemOf(error: unknown): string {
+  if (isForeignCertificate(error)) return "has a certificate of another root CA";
+  const isRefused = error instanceof ConnectError && error.code === Code.PermissionDenied;
+  return isRefused ? `refuses this node (${error.rawMessage})` : "does not answer";
+}
+
+const list = (managers: readonly ManagerPeer[]) => managers.map(({ address }) => address).join(", ");

@@ -1,0 +1,160 @@
+import type { Socket } from "node:net";
+import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
+import type { NodeCredentials } from "../swarm/ca/model.ts";
+import { etcdOf, type HostOptions, hostSubnetsOf } from "../swarm/host-options.ts";
+import type { Member } from "../swarm/membership.ts";
+import { addressOf, managersOf } from "../swarm/other-managers.ts";
+import type { ManagerPeer } from "../swarm/remotes.ts";
+import type { ServiceControl } from "../swarm/swarm.ts";
+import { type EpochQuestion, Managers } from "../wire/gen/managers_pb.ts";
+import type { Node } from "../wire/gen/swarm_objects_pb.ts";
+import { adoptKeys } from "./adopt-keys.ts";
+import { callerKey } from "./control/authorization.ts";
+import { Control } from "./control/control.ts";
+import { Manager } from "./control/manager.ts";
+import { Services } from "./control/service-control.ts";
+import type { ManagerStore } from "./manager-store.ts";
+import { admitManager } from "./quorum/admission.ts";
+import { EpochMonitor } from "./quorum/epoch-monitor.ts";
+import { answerQuestion, LeaderClient, type LeaderHandlers } from "./quorum/leader-client.ts";
+import { LeaderServices } from "./quorum/leader-services.ts";
+import { Quorum, type QuorumOptions } from "./quorum/quorum.ts";
+import { VoterReconciler } from "./quorum/voter-reconciler.ts";
+
+/** A running manager and its interfaces. */
+export interface RunningManager extends AsyncDisposable {
+  readonly manager: Manager;
+  /** Reads are answered here. Writes only work while this manager leads. */
+  readonly control: Control;
+  readonly services: ServiceControl;
+  readonly leaderClient: LeaderClient;
+  readonly quorum: Quorum;
+  readonly epochs: EpochMonitor;
+  readonly own: ManagerStore;
+}
+
+export interface RunningManagerStart {
+  readonly member: Member;
+  readonly credentials: NodeCredentials;
+  readonly own: ManagerStore;
+  /** The functions that other managers may call while this one leads. */
+  readonly handlers: () => LeaderHandlers;
+  /** Called when the swarm goes on with another manager and without this one. */
+  readonly onSuccessor: (successor: ManagerPeer, credentials: NodeCredentials) => void;
+  /** Called when a node has opened a connection for WireGuard's datagrams. */
+  readonly onTunnel: (nodeId: string, socket: Socket) => void;
+}
+
+/** Opens this node's manager. Its port comes first, because other managers reach it there, then its part among them. */
+export async function openRunningManager(
+  options: HostOptions,
+  { member, credentials, own, handlers, onSuccessor, onTunnel }: RunningManagerStart,
+  signal: AbortSignal,
+): Promise<RunningManager> {
+  const { clock, random, log } = options;
+  const { nodeId } = member;
+  const { objects } = own;
+  const address = addressOf(member);
+  await using resources = new AsyncDisposableStack();
+  const ended = new AbortController();
+  const ownCredentials = () => manager?.credentials ?? credentials;
+  const quorum = resources.use(
+    await Quorum.open({
+      ...quorumOptionsOf(options, member),
+      store: own.records,
+      credentials: ownCredentials,
+      managers: () => managersOf(objects.list("node"), member),
+      successor: (until) => epochs.confirm(until),
+    }),
+  );
+  own.records.onCopy = (changes) =>
+    adoptKeys({ own, member, credentials: ownCredentials(), clock, log }, changes, ended.signal);
+  const managers: Partial<ServiceImpl<typeof Managers>> = {
+    ask: (question, context) => answerQuestion(handlers(), question, { objects, signal: context.signal }),
+    enlist: ({ address: reachedAt, etcd }, context) => {
+      const candidate = { nodeId: context.values.get(callerKey).identity?.nodeId ?? "", address: reachedAt, etcd };
+      return admitManager({ own, quorum, nodeId, address }, candidate, ended.signal);
+    },
+  };
+  const epochs: EpochMonitor = new EpochMonitor({
+    ...{ objects, nodeId, address, clock, log },
+    alive: () => quorum.alive,
+    leader: () => quorum.leader,
+    ledForMs: () => quorum.ledForMs,
+    credentials: ownCredentials,
+    onSuccessor: (successor) => {
+      quorum.stepAside();
+      onSuccessor(successor, ownCredentials());
+    },
+  });
+  let manager: Manager | undefined;
+  manager = resources.use(
+    await Manager.open(
+      {
+        ...{ objects, nodeId, credentials, clock, random, log },
+        listen: member.addresses.listen,
+        advertise: address,
+        leadership: quorum,
+        onManagerSocket: (socket, protocol, identity) => {
+          if (protocol === "weft-tunnel") onTunnel(identity.nodeId, socket);
+          else quorum.accept(socket, protocol);
+        },
+        checkNewManager: (etcd) => quorum.checkNewManager(etcd, ended.signal),
+        routes: (router, lead) => {
+          const tellEpoch = (question: EpochQuestion, context: HandlerContext) => {
+            return epochs.respond({ ...question, nodeId: context.values.get(callerKey).identity?.nodeId ?? "" });
+          };
+          router.service(Managers, { ...lead.serving(Managers, () => managers), tellEpoch });
+        },
+      },
+      signal,
+    ),
+  );
+  const opened = manager;
+  const control = new Control({ manager, random, hostSubnets: () => hostSubnetsOf(options) });
+  if (quorum.isChosen) {
+    // After a crash nobody knows whether the managers had a leader.
+    await control.dismissOthers({ hadLeader: false });
+    await quorum.settled();
+  }
+  resources.defer(() => ended.abort(new Error("closed")));
+  resources.use(epochs).begin();
+  quorum.begin();
+  resources.use(new VoterReconciler({ nodeId, objects, quorum, isLeading: () => opened.isLeading, clock, log }));
+  const startMemberIfAdded = (node: Node | undefined) => {
+    if ((node?.managerStatus?.raftId ?? 0n) === 0n) return;
+    quorum.startEtcdMember(ended.signal).catch((error: unknown) => log.info("this manager cannot vote yet", { error }));
+  };
+  resources.use(
+    objects.changes.listen((changes) => {
+      for (const change of changes)
+        if (change.kind === "node" && change.id === nodeId) startMemberIfAdded(change.after);
+      if (changes.some(({ kind }) => kind === "node")) quorum.managersChanged();
+    }),
+  );
+  startMemberIfAdded(objects.get("node", nodeId));
+  const here = new Services({
+    ...options,
+    objects,
+    logs: {
+      subscribe: (...request) => opened.term.logs.subscribe(...request),
+      traffic: (until) => opened.term.logs.traffic(until),
+    },
+    rebalance: (serviceIds, dryRun) => opened.term.orchestrator.rebalance(serviceIds, dryRun),
+  });
+  const leaderClient = new LeaderClient({ lead: opened.lead, objects, clock });
+  const running = resources.move();
+  return {
+    ...{ manager, control, quorum, epochs, leaderClient, own },
+    services: new LeaderServices(objects, here, leaderClient),
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+}
+
+export function quorumOptionsOf(
+  options: HostOptions,
+  member: Member,
+): Omit<QuorumOptions, "store" | "credentials" | "managers" | "successor"> {
+  const { clock, random, log, store } = options;
+  return { ...etcdOf(options), nodeId: member.nodeId, address: addressOf(member), local: store, clock, random, log };
+}

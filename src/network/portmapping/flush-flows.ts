@@ -1,0 +1,36 @@
+import { messageOf } from "../../base/errors.ts";
+import type { IpAddress } from "../../base/ip.ts";
+import type { Log } from "../../base/log.ts";
+import type { Kernel } from "../../kernel/mod.ts";
+
+interface FlowsDeps {
+  readonly kernel: Pick<Kernel, "links" | "flushConntrack">;
+  readonly log: Log;
+}
+
+/**
+ * Ends UDP flows to these ports of this host that began before the ports were published; they would keep their old
+ * destination. Flows to the same ports of other hosts are not touched. Never throws.
+ */
+export function flushEarlierFlows({ kernel, log }: FlowsDeps, originalPorts: ReadonlySet<number>): void {
+  let own: ReadonlySet<IpAddress> | undefined;
+  // The host's addresses are only looked up if there is such a flow.
+  const isOriginalAddress = (ip: IpAddress) => {
+    own ??= new Set(kernel.links("host").flatMap((link) => link.addresses.map(({ address }) => address)));
+    return own.has(ip);
+  };
+  bestEffort(log, () => kernel.flushConntrack("host", { protocol: "udp", originalPorts, isOriginalAddress }));
+}
+
+/** Ends UDP flows that were led to this address, which serves nobody any more. Never throws. */
+export function flushFlowsTo({ kernel, log }: FlowsDeps, replySource: IpAddress): void {
+  bestEffort(log, () => kernel.flushConntrack("host", { protocol: "udp", replySource }));
+}
+
+function bestEffort(log: Log, flush: () => unknown): void {
+  try {
+    flush();
+  } catch (error) {
+    log.debug("could not flush connection tracking", { error: messageOf(error) });
+  }
+}

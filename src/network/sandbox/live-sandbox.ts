@@ -1,0 +1,59 @@
+import type { KernelObject } from "../../kernel/mod.ts";
+import type { Catalogue } from "../catalogue/catalogue.ts";
+import type { DnsServer, Upstream } from "../dns/dns.ts";
+import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
+import type { Endpoint, SandboxRequest } from "../model.ts";
+import { type Attached, gatewayEndpointName } from "./gateway.ts";
+
+/** A sandbox that this process manages: a container's, or this node's own on a swarm network. */
+export interface LiveSandbox {
+  readonly id: string;
+  readonly kind: "container" | "balancer";
+  readonly path: string;
+  request: SandboxRequest;
+  dns: DnsServer | undefined;
+  upstreams: readonly Upstream[];
+  searchesFirst: boolean;
+  /** The endpoints as the kernel has them. */
+  readonly applied: Map<string, Endpoint>;
+  /** Attachments from the manager that have not been released. */
+  readonly attachments: Set<string>;
+  /** Endpoints that have not been announced. */
+  readonly fresh: Set<string>;
+  /** The sandbox's own objects, as they were last given to the kernel. */
+  objects: readonly KernelObject[] | undefined;
+}
+
+export function newLiveSandbox({ request, kind, path }: Pick<LiveSandbox, "request" | "kind" | "path">): LiveSandbox {
+  return {
+    id: request.sandboxId,
+    kind,
+    path,
+    request,
+    dns: undefined,
+    upstreams: [],
+    searchesFirst: false,
+    applied: new Map(),
+    attachments: new Set(),
+    fresh: new Set(),
+    objects: undefined,
+  };
+}
+
+/** The endpoints of a sandbox with known networks, in the order of their interfaces. */
+export function attachedOf(live: LiveSandbox, catalogue: Catalogue): readonly Attached[] {
+  const attached = catalogue.endpointsOf(live.id).flatMap((endpoint): readonly Attached[] => {
+    const network = catalogue.network(endpoint.networkId);
+    return network === undefined ? [] : [{ endpoint, network }];
+  });
+  return attached.sort((a, b) => interfaceNumber(a.endpoint) - interfaceNumber(b.endpoint));
+}
+
+function interfaceNumber(endpoint: Endpoint): number {
+  return Number(/\d+$/.exec(endpoint.interfaceName)?.[0] ?? 0);
+}
+
+/** The endpoint on docker_gwbridge that was added automatically. */
+export function isImplicitGateway({ endpoint, network }: Attached): boolean {
+  return isGatewayBridge(network) && endpoint.containerName === gatewayEndpointName(endpoint.sandboxId);
+}

@@ -1,0 +1,65 @@
+import type { IpAddress } from "../../base/ip.ts";
+import type { Kernel, Netns } from "../../kernel/mod.ts";
+import type { RemoteName } from "../swarm.ts";
+import type { Backend } from "./service-table.ts";
+
+type FlowKernel = Pick<Kernel, "flushConntrack">;
+
+/** Up to this many backends, the kernel filters the connection table for each. For more it is read once. */
+const maxFilteredDumps = 4;
+
+/** Whether existing flows stay with a backend. One that does not answer keeps them only if no others are left. */
+export function keepsFlows({ isUnreachable, isDraining }: Backend): boolean {
+  return !(isUnreachable && isDraining);
+}
+
+/**
+ * Ends UDP flows, which would otherwise last as long as the client sends, and unanswered TCP connections, so that the
+ * next packet is balanced again. Established connections are left alone.
+ *
+ * @param backends address of each, and its virtual IP. Direct connections are not touched. A virtual IP as its own
+ * backend stands for flows that were not translated, because they began while the service had no task.
+ */
+export function flushFlows(kernel: FlowKernel, ns: Netns, backends: ReadonlyMap<IpAddress, IpAddress>): void {
+  // Translated flows may also have begun at a former virtual IP.
+  const isOriginalAddress = (ip: IpAddress) => (backends.get(ip) ?? ip) === ip;
+  const replySources =
+    backends.size > maxFilteredDumps
+      ? [{ isReplySource: (ip: IpAddress) => backends.has(ip) }]
+      : [...backends.keys()].map((replySource) => ({ replySource }));
+  for (const match of replySources) kernel.flushConntrack(ns, { ...match, isOriginalAddress, isHalfOpen: true });
+}
+
+/**
+ * Does the same after a restart: ends connections through virtual IPs to addresses that are not backends.
+ *
+ * @param backends all existing backends, with their virtual IPs. Reads the connection table once.
+ */
+export function flushStaleFlows(kernel: FlowKernel, ns: Netns, backends: ReadonlyMap<IpAddress, IpAddress>): void {
+  if (backends.size === 0) return;
+  const virtualIps = new Set(backends.values());
+  kernel.flushConntrack(ns, {
+    isOriginalAddress: (ip) => virtualIps.has(ip),
+    isReplySource: (ip) => !backends.has(ip),
+    isHalfOpen: true,
+  });
+}
+
+/**
+ * Ends translated TCP connections to tasks that were given up, which will never close them. Sockets in this namespace
+ * fail at once. Other clients are reset by whoever gets their next packet.
+ */
+export function resetConnections(kernel: FlowKernel, ns: Netns, tasks: ReadonlySet<IpAddress>): void {
+  if (tasks.size === 0) return;
+  kernel.flushConntrack(ns, {
+    protocol: "tcp",
+    isOriginalAddress: (ip) => !tasks.has(ip),
+    isReplySource: (ip) => tasks.has(ip),
+    abortsSockets: true,
+  });
+}
+
+/** A task's addresses in both families. */
+export function addressesOf({ address, ipv6 }: RemoteName): readonly IpAddress[] {
+  return ipv6 === undefined ? [address] : [address, ipv6.address];
+}

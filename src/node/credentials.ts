@@ -1,0 +1,126 @@
+import type { X509Certificate } from "node:crypto";
+import { create } from "@bufbuild/protobuf";
+import type { Clock } from "../base/clock.ts";
+import { crashPoint } from "../base/crash-point.ts";
+import { EngineError } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
+import type { Random } from "../base/random.ts";
+import { Certificates } from "../manager/mod.ts";
+import type { CertificateStore } from "../swarm/ca/certificate-store.ts";
+import { parseBundle, verifyChain } from "../swarm/ca/chain.ts";
+import { ExternalCas } from "../swarm/ca/external-cas.ts";
+import type { NodeCredentials } from "../swarm/ca/model.ts";
+import { createCertificateRequest } from "../swarm/ca/request.ts";
+import type { ObjectStore } from "../swarm/state/objects.ts";
+import { refusal } from "../swarm/texts.ts";
+import { IssueNodeCertificateRequestSchema } from "../wire/gen/swarm_ca_pb.ts";
+
+export interface CredentialsOptions {
+  readonly certificates: CertificateStore;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+}
+
+/**
+ * A node's credentials after a restart.
+ * @throws {EngineError} with advice if they are missing, expired, or not valid yet by this host's clock.
+ */
+export async function loadCredentials({ certificates, clock, log }: CredentialsOptions): Promise<NodeCredentials> {
+  const credentials = await certificates.load();
+  if (credentials === undefined) {
+    throw new EngineError("unavailable", "the swarm certificates of this node are missing");
+  }
+  const now = clock.wall();
+  checkBegun([credentials.chainPem, credentials.rootPem], now);
+  const expired = parseBundle(credentials.chainPem).find(({ validToDate }) => validToDate < now);
+  if (expired !== undefined) {
+    // Docker's text has no dates, but they show a clock that is ahead.
+    log.warn("the certificate of this node is over", { expired: expired.validToDate, clock: now });
+    throw refusal("expired");
+  }
+  verifyChain(credentials.chainPem, credentials.rootPem, now);
+  return credentials;
+}
+
+/**
+ * Like `loadCredentials`, for a manager, which can help itself: if its certificate expired, was made with a wrong clock
+ * or cannot be read, it signs a new one.
+ */
+export async function loadManagerCredentials(
+  options: CredentialsOptions,
+  manager: { readonly nodeId: string; readonly objects: ObjectStore },
+  signal: AbortSignal,
+): Promise<NodeCredentials> {
+  const { clock, log, certificates } = options;
+  const found = await certificates.load().catch((error: unknown) => {
+    log.warn("the certificate of this manager cannot be read", { error });
+    return undefined;
+  });
+  const now = clock.wall();
+  checkBegun([manager.objects.cluster().rootCa?.caCert ?? new Uint8Array()], now);
+  const isNow = ({ validFromDate, validToDate }: X509Certificate) => validFromDate <= now && now <= validToDate;
+  if (found !== undefined && parseBundle(found.chainPem).every(isNow)) return found;
+  const credentials = await issueOwn(options, { ...manager, expired: found }, signal);
+  await certificates.save(credentials);
+  crashPoint("certificate.reissued");
+  log.info("this manager has made itself a new certificate", { node: manager.nodeId });
+  return credentials;
+}
+
+/**
+ * Explains why nobody trusts this manager although it works: its authority's certificate has expired. Undefined if it
+ * has not.
+ */
+export function expiredRoot(rootPem: Uint8Array, now: Date): string | undefined {
+  const root = parseBundle(rootPem).find(({ validToDate }) => validToDate < now);
+  if (root === undefined) return undefined;
+  return `the swarm's root certificate expired on ${root.validToDate.toISOString().slice(0, 10)}: no node can connect any more; leave with "docker swarm leave --force" and make a new swarm`;
+}
+
+async function issueOwn(
+  options: CredentialsOptions,
+  manager: { readonly nodeId: string; readonly objects: ObjectStore; readonly expired: NodeCredentials | undefined },
+  signal: AbortSignal,
+): Promise<NodeCredentials> {
+  const { nodeId, objects, expired } = manager;
+  const { csrPem, keyPem } = await createCertificateRequest();
+  const credentials = () => {
+    if (expired !== undefined) return expired;
+    throw new EngineError("unavailable", "this manager has no certificate to show to an external CA");
+  };
+  const externalCas = new ExternalCas({ clock: options.clock, credentials });
+  const checkNewManager = async () => {}; // it is one already
+  const authority = new Certificates({ ...options, objects, externalCas, checkNewManager });
+  const identity = { nodeId, role: "manager", clusterId: objects.cluster().id } as const;
+  await authority.issue(
+    create(IssueNodeCertificateRequestSchema, { csr: csrPem }),
+    { identity, address: "", isOurs: true },
+    signal,
+  );
+  const { certificate } = objects.get("node", nodeId) ?? {};
+  if (certificate === undefined || certificate.certificate.length === 0) {
+    const reason = certificate?.status?.err ?? "its node is not known";
+    throw new EngineError("unavailable", `cannot make a new certificate for this manager: ${reason}`);
+  }
+  return { keyPem, chainPem: certificate.certificate, rootPem: objects.cluster().rootCa?.caCert ?? new Uint8Array() };
+}
+
+/**
+ * Refuses a certificate that is not valid yet, because the clock is behind. Hosts without a battery start like this
+ * until they have the time from the network.
+ */
+function checkBegun(bundles: readonly Uint8Array[], now: Date): void {
+  const early = bundles.flatMap(parseBundle).find(({ validFromDate }) => validFromDate > now);
+  if (early === undefined) return;
+  throw new ClockBehind(
+    `this host's clock says ${now.toISOString()}, but the swarm's certificates are valid from ${early.validFromDate.toISOString()} on: set the clock, and the node continues by itself; if the clock is right, leave the swarm and join again`,
+  );
+}
+
+/** The clock is behind. This error passes when the clock has been set. */
+export class ClockBehind extends EngineError {
+  constructor(message: string) {
+    super("unavailable", message);
+  }
+}

@@ -1,0 +1,72 @@
+import { rm } from "node:fs/promises";
+import { anySignal, withSignal } from "../base/async.ts";
+import type { Clock } from "../base/clock.ts";
+import { EngineError } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
+import { type Administration, type LocalManager, Quorum } from "../manager/mod.ts";
+import { certificatesOf, etcdOf } from "../swarm/host-options.ts";
+import { ObjectStore } from "../swarm/state/objects.ts";
+import { NodeRole, RaftMemberStatus_Reachability } from "../wire/gen/swarm_types_pb.ts";
+import type { SwarmOptions } from "./swarm-options.ts";
+import { UnderlayRecords } from "./underlay/record.ts";
+
+/** How long leaving waits for the other managers. */
+const stepDownMs = 10_000;
+
+/** Lets the other managers go on without this one, by giving up its vote while it still can. */
+export async function stepDown(
+  own: LocalManager,
+  administration: Administration,
+  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  signal: AbortSignal,
+): Promise<void> {
+  const { managing } = own;
+  if (managing === undefined || !managing.quorum.isShared) return;
+  const { nodeId } = managing.manager.peer;
+  const until = anySignal(signal, clock.timeout(stepDownMs));
+  const { objects } = managing.own;
+  const isDone = () => objects.get("node", nodeId)?.role !== NodeRole.MANAGER;
+  try {
+    await administration.release(nodeId);
+    while (!isDone()) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      using _listening = objects.changes.listen(() => resolve());
+      if (!isDone()) await withSignal(promise, until);
+    }
+  } catch (error) {
+    log.warn("the other managers still count this one: demote it there", { node: nodeId, error });
+  }
+}
+
+/** compat: why a manager is not left without `--force`. */
+export function refusalToLeave(own: LocalManager): EngineError {
+  const managers = own.managing?.control.nodes().filter(({ role }) => role === NodeRole.MANAGER) ?? [];
+  const { REACHABLE } = RaftMemberStatus_Reachability;
+  const reachable = managers.filter(({ managerStatus }) => managerStatus?.reachability === REACHABLE).length;
+  const all = managers.length;
+  let text = "You are attempting to leave the swarm on a node that is participating as a manager. ";
+  if (all <= 1) {
+    text += "Removing the last manager erases all current state of the swarm. Use `--force` to ignore this message. ";
+    return new EngineError("unavailable", text);
+  }
+  if (reachable - 2 <= all - reachable) {
+    text += `Removing this node leaves ${all - 1} managers out of ${all}. Without a Raft quorum your swarm will be inaccessible. `;
+  }
+  text +=
+    "The only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.";
+  return new EngineError("unavailable", text);
+}
+
+/** Deletes all data of the swarm except the membership. */
+export async function erase(options: SwarmOptions): Promise<void> {
+  await eraseManager(options);
+  await certificatesOf(options).remove();
+  await new UnderlayRecords(options).remove();
+  if (options.continuity !== undefined) await rm(options.continuity.directory, { recursive: true, force: true });
+}
+
+/** Deletes the data that only a manager has: the swarm's records and their keys. */
+export async function eraseManager(options: SwarmOptions): Promise<void> {
+  await Quorum.erase({ ...etcdOf(options), local: options.store });
+  await ObjectStore.erase(options.store);
+}

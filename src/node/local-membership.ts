@@ -1,0 +1,217 @@
+import { anySignal, KeyedMutex } from "../base/async.ts";
+import { crashPoint } from "../base/crash-point.ts";
+import { messageOf } from "../base/errors.ts";
+import type { IpAddress } from "../base/ip.ts";
+import type { LocalManager } from "../manager/mod.ts";
+import type { Change } from "../store/mod.ts";
+import type { NodeCredentials } from "../swarm/ca/model.ts";
+import { announceLock } from "../swarm/locked-manager.ts";
+import { type Member, type Membership, MembershipStore } from "../swarm/membership.ts";
+import { fromRpc } from "../swarm/rpc-errors.ts";
+import { refusal } from "../swarm/texts.ts";
+import { currentAddresses } from "./advertised-addresses.ts";
+import { ClockBehind, expiredRoot, loadCredentials, loadManagerCredentials } from "./credentials.ts";
+import { erase } from "./leave.ts";
+import { NodeRuntime, type NodeRuntimeListener } from "./node-runtime.ts";
+import type { SwarmOptions } from "./swarm-options.ts";
+import { forgetTasks, type TaskEngine } from "./tasks/mod.ts";
+import { NodeUnderlay } from "./underlay/node-underlay.ts";
+
+export const joinTimeoutMs = 20_000;
+/** How often a node whose clock is behind checks whether it was set. */
+const clockCheckMs = 3000;
+
+export interface MembershipListener
+  extends Pick<NodeRuntimeListener, "onGossip" | "formerPeers" | "onRole" | "onSuccessor"> {
+  /** Called with the tunnel address at which the managers want this worker. */
+  onHidden(address: IpAddress): void;
+}
+
+/**
+ * This node's place in a swarm: the record that lasts over restarts, and the work that starts and stops with it.
+ * `join.ts`, `address-change.ts` and `roles.ts` change it.
+ */
+export class LocalMembership {
+  readonly options: SwarmOptions;
+  readonly own: LocalManager;
+  readonly runtime: NodeRuntime;
+  readonly underlay: NodeUnderlay;
+  readonly changing = new KeyedMutex();
+  readonly closed: AbortSignal;
+  /** A problem that does not keep this node from working. */
+  warning = "";
+  readonly #store: MembershipStore;
+  #record: Membership | undefined;
+  #error = "";
+  #retry: Disposable | undefined;
+  #lockNotice: Disposable | undefined;
+
+  constructor(
+    options: SwarmOptions,
+    start: {
+      readonly membership: Membership | undefined;
+      readonly own: LocalManager;
+      readonly listener: MembershipListener;
+    },
+    closed: AbortSignal,
+  ) {
+    const { onHidden, ...listener } = start.listener;
+    this.options = options;
+    this.own = start.own;
+    this.closed = closed;
+    this.#record = start.membership;
+    this.#store = new MembershipStore(options);
+    const owner = { member: () => this.joined, node: () => this.runtime.node, onHidden };
+    const underlay = new NodeUnderlay(options, owner, closed);
+    this.underlay = underlay;
+    const heard: NodeRuntimeListener = {
+      ...listener,
+      underlay,
+      onTunnel: (nodeId, socket) => underlay.accept(nodeId, socket),
+      onManagers: (managers) => this.#remember({ managers }),
+      onDataPathPort: (dataPathPort) => this.#remember({ dataPathPort }),
+    };
+    this.runtime = new NodeRuntime(options, this.own, heard, closed);
+  }
+
+  get record(): Membership | undefined {
+    return this.#record;
+  }
+
+  /** The record, unless this node is still joining or already leaving. */
+  get joined(): Member | undefined {
+    return this.#record?.kind === "member" ? this.#record : undefined;
+  }
+
+  /** The reason why the node's work has not begun. */
+  get error(): string {
+    return this.#error;
+  }
+
+  /** Runs one change of the membership at a time. */
+  change<T>(act: () => Promise<T>): Promise<T> {
+    return this.changing.run("", act);
+  }
+
+  /**
+   * @param step names the crash point after the write.
+   * @param more is stored in the same commit.
+   */
+  async save(record: Membership, step: string, more: readonly Change[] = []): Promise<void> {
+    await this.#store.save(record, more);
+    crashPoint(step);
+    this.#record = record;
+  }
+
+  /** Begins the node's work again. If it fails, `error` has the reason. */
+  async takeUp(before: Member, signal: AbortSignal): Promise<void> {
+    try {
+      const addresses = await currentAddresses(before, this.own.store?.objects, this.options);
+      if (JSON.stringify(addresses) !== JSON.stringify(before.addresses)) this.#remember({ addresses });
+      await this.goOn({ ...before, addresses }, signal);
+    } catch (error) {
+      this.#error = messageOf(fromRpc(error));
+      this.options.log.error("cannot take up the swarm membership", { error });
+      if (error instanceof ClockBehind) this.retryAfter(clockCheckMs, () => this.#takeUpAgain());
+    }
+  }
+
+  /** Tells the leader that this manager's tasks run while it is locked. Ends when the node's work begins or stops. */
+  awaitUnlock(member: Member): void {
+    const { engine, log } = this.options;
+    log.warn("the swarm is locked: it needs its unlock key");
+    let containers: TaskEngine["containers"] | undefined;
+    // If the engine does not open, the daemon ends.
+    void engine().then((opened) => {
+      containers = opened.containers;
+    });
+    const hasTasks = () =>
+      containers?.list().some(({ spec, state }) => spec.task !== undefined && state.kind === "running") === true;
+    this.#lockNotice = announceLock({ address: member.addresses.listen.address, hasTasks, log });
+  }
+
+  /** Begins the node's work with its stored certificates. */
+  async goOn(member: Member, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.options;
+    const { store } = this.own;
+    const options = { ...this.options, certificates: this.runtime.certificates };
+    const credentials =
+      store === undefined
+        ? await loadCredentials(options)
+        : await loadManagerCredentials(options, { nodeId: member.nodeId, objects: store.objects }, signal);
+    await this.begin(member, credentials, signal);
+    this.warning = expiredRoot(credentials.rootPem, clock.wall()) ?? "";
+    if (this.warning !== "") log.error("the swarm's root certificate has expired", { warning: this.warning });
+  }
+
+  async begin(member: Member, credentials: NodeCredentials, signal: AbortSignal): Promise<void> {
+    this.#lockNotice?.[Symbol.dispose]();
+    await this.runtime.begin(member, credentials, signal);
+    this.underlay.refresh();
+    this.#error = "";
+  }
+
+  /**
+   * Settles when a manager has accepted this node.
+   * @throws {EngineError} in Docker's words if that takes too long; it continues in the background.
+   */
+  async registered(signal: AbortSignal): Promise<void> {
+    const timeout = this.options.clock.timeout(joinTimeoutMs);
+    try {
+      await this.runtime.registered(anySignal(signal, timeout));
+    } catch (error) {
+      throw timeout.aborted ? refusal("joinTimeout") : error;
+    }
+  }
+
+  /** Runs `retry` later, in the place of an earlier one, unless the node's work stops before. */
+  retryAfter(delayMs: number, retry: () => void): void {
+    this.#retry?.[Symbol.dispose]();
+    this.#retry = this.options.clock.after(delayMs, retry);
+  }
+
+  /** Ends the node's work at its old addresses, and stores the member's new ones. */
+  async moveTo(member: Member): Promise<void> {
+    // The new membership is set before it is written, so that later messages of the manager are added to this one.
+    this.#record = member;
+    await this.#store.save(member);
+    crashPoint("swarm.moved");
+    // Others identify a returning node by its address, so a node that moves must take its records along.
+    await this.runtime.node?.leave();
+    await this.stop();
+  }
+
+  async stop(): Promise<void> {
+    this.#retry?.[Symbol.dispose]();
+    this.#lockNotice?.[Symbol.dispose]();
+    await this.runtime.end();
+  }
+
+  /** Stops everything and deletes all data of the swarm, the membership last. */
+  async forget(): Promise<void> {
+    await this.stop();
+    await this.underlay.remove();
+    await erase(this.options);
+    await forgetTasks(this.options, this.closed);
+    crashPoint("swarm.erased");
+    await this.#store.remove();
+    this.#record = undefined;
+    this.own.store = undefined;
+    this.#error = "";
+    this.warning = "";
+  }
+
+  #takeUpAgain(): void {
+    this.change(async () => {
+      if (this.joined !== undefined && this.runtime.node === undefined) await this.takeUp(this.joined, this.closed);
+    }).catch((error: unknown) => this.options.log.error("cannot take up the swarm membership", { error }));
+  }
+
+  #remember(facts: Partial<Pick<Member, "addresses" | "managers" | "dataPathPort">>): void {
+    if (this.joined === undefined) return;
+    this.#record = { ...this.joined, ...facts };
+    this.#store
+      .save(this.#record)
+      .catch((error: unknown) => this.options.log.error("cannot store what is known of the swarm", { error }));
+  }
+}

@@ -1,0 +1,55 @@
+import type { Clock } from "../../base/clock.ts";
+import type { Log } from "../../base/log.ts";
+
+const retryMs = 1000;
+
+/**
+ * A loop that runs one round after any number of `ring`s. Those that come during a round wait for the next. A failed
+ * round is logged and repeated after a second. Disposing it does not wait, because each round's write is atomic.
+ */
+export class ReconcileLoop implements Disposable {
+  readonly #round: () => Promise<void>;
+  readonly #options: { readonly name: string; readonly clock: Clock; readonly log: Log };
+  #isRunning = false;
+  #isRung = false;
+  #isClosed = false;
+  #retry: Disposable | undefined;
+
+  constructor(
+    round: () => Promise<void>,
+    options: { readonly name: string; readonly clock: Clock; readonly log: Log },
+  ) {
+    this.#round = round;
+    this.#options = options;
+  }
+
+  trigger(): void {
+    this.#isRung = true;
+    if (this.#isRunning || this.#isClosed) return;
+    this.#isRunning = true;
+    void this.#run(); // never rejects: failures are logged below
+  }
+
+  [Symbol.dispose](): void {
+    this.#isClosed = true;
+    this.#retry?.[Symbol.dispose]();
+  }
+
+  async #run(): Promise<void> {
+    const { name, clock, log } = this.#options;
+    // This waits for one tick, so that changes of one burst are handled together.
+    await Promise.resolve();
+    while (this.#isRung && !this.#isClosed) {
+      this.#isRung = false;
+      try {
+        await this.#round();
+      } catch (error) {
+        if (this.#isClosed) break;
+        log.error("a round failed", { loop: name, error });
+        this.#retry?.[Symbol.dispose]();
+        this.#retry = clock.after(retryMs, () => this.trigger());
+      }
+    }
+    this.#isRunning = false;
+  }
+}
