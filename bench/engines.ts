@@ -62,7 +62,7 @@ export async function openDocker(count = 2): Promise<Engine & AsyncDisposable> {
       return command(["sh", "-c", `${cli} swarm leave --force; ${cli} ps -aq | xargs -r ${cli} rm -f`]);
     };
     await Promise.all((await readdir(lab).catch(() => [])).map(empty));
-    await command([...env, `${home}/tools/dockerd-lab`, "down"]);
+    await command([...env, `${home}/tools/hosts/dockerd-lab`, "down"]);
     await command(["sh", "-c", `for p in $(pgrep -f '${lab}/[0-9]'); do pkill -9 -P $p; kill -9 $p; done`]);
     await command(["ip", "netns", "del", "dksw"]);
     await command(["sh", "-c", `grep '${lab}' /proc/mounts | awk '{print $2}' | sort -r | xargs -r umount -l`]);
@@ -71,7 +71,7 @@ export async function openDocker(count = 2): Promise<Engine & AsyncDisposable> {
   await down();
   await using failed = new AsyncDisposableStack();
   failed.defer(down);
-  await must([...env, `${home}/tools/dockerd-lab`, "up", `${count}`]);
+  await must([...env, `${home}/tools/hosts/dockerd-lab`, "up", `${count}`]);
   const numbers = Array.from({ length: count }, (_, index) => index + 1);
   await must(["ip", "-n", "dksw", "addr", "add", "10.30.10.1/24", "dev", "br0"]);
   const engine: Engine = {

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseCidr } from "../src/base/ip.ts";
 import { type KernelOperations, kernelOperations } from "../src/kernel/mod.ts";
 import { testSpec } from "../src/network/testing.ts";
-import { openWorld, shell, type World } from "../test/integration/network-world.ts";
+import { openWorld, shell, type World } from "../test/support/network-world.ts";
 
 const signal = new AbortController().signal;
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseIp, parseMac } from "../src/base/ip.ts";
 import type { KernelObject } from "../src/kernel/mod.ts";
 import { testSpec } from "../src/network/testing.ts";
-import { inOwnMachine, openWorld, type World } from "../test/integration/network-world.ts";
+import { inOwnMachine, openWorld, type World } from "../test/support/network-world.ts";
 import { quantile } from "./figures.ts";
 
 const signal = new AbortController().signal;

@@ -5,9 +5,9 @@ import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { findUnmappedTests } from "./choose.ts";
-import { findImportFaults } from "./imports.ts";
+import { findImportFaults } from "./checks/imports.ts";
 import { findManualFaults } from "./manual.ts";
+import { findUnmappedTests } from "./test-runner/choose.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 // Biome's own package lists binaries for systems we do not run on; its two Linux packages are the dependency.
@@ -113,7 +113,7 @@ const checks: readonly Check[] = [
       ["weft", "weftd", "tools/package/dpkg-hook", "tools/package/systemd/weft-generator"]
         .flatMap((path) => command("sh", "-n", path))
         .concat(
-          ["rootfs", "full-kernel", "debian-suite", "booted-host"].flatMap((name) =>
+          ["rootfs", "debian-suite", "hosts/full-kernel", "hosts/booted-host"].flatMap((name) =>
             command("bash", "-n", `tools/${name}`),
           ),
         ),

@@ -274,7 +274,7 @@ setup_test_clients() {
   cp "$home/test/clients/package-lock.json" "$clients/.done"
 }
 
-# Installs QEMU (about 90 MB) and unpacks Debian's cloud kernel (about 110 MB), which tools/full-kernel boots. The
+# Installs QEMU (about 90 MB) and unpacks Debian's cloud kernel (about 110 MB), which tools/hosts/full-kernel boots. The
 # kernel is not installed, so that this machine's boot menu and initrds do not change.
 setup_full_kernel() {
   [ "$(uname -m)" = x86_64 ] || fail "the part full-kernel of the tests boots an x86_64 kernel; found $(uname -m): name the other parts"

@@ -60,7 +60,7 @@ export const scriptCommands: readonly Command[] = [
       "`all` runs every test, `changed` those for the sources that you have changed. Parts and files have the names that they have in test/; a file's number is enough. Part of a test's name may follow.",
     takes: [{ name: "WHAT", about: "all, changed, or names of parts and files", isOptional: true, isRepeated: true }],
     example: "weft test changed",
-    run: ({ words }) => runScript("tools/test.ts", words),
+    run: ({ words }) => runScript("tools/test-runner/main.ts", words),
   },
   {
     name: "test faults",

@@ -1,5 +1,5 @@
 // Debian hosts as they are after their installation, booted with systemd in namespaces of their own
-// (tools/booted-host). The hosts of one group share a network that has no route to anywhere else.
+// (tools/hosts/booted-host). The hosts of one group share a network that has no route to anywhere else.
 import { copyFileSync, existsSync, linkSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { home } from "../../src/base/installation.ts";
@@ -38,7 +38,7 @@ export class BootedHosts implements AsyncDisposable {
 
   #tool(...words: readonly string[]): Promise<Result> {
     const settings = [`BOOTED_HOSTS=${this.#directory}`, `BOOTED_BASES=${cache}`];
-    return command(["env", ...settings, `${home}/tools/booted-host`, ...words], { timeoutMs });
+    return command(["env", ...settings, `${home}/tools/hosts/booted-host`, ...words], { timeoutMs });
   }
 
   async #removeAll(): Promise<void> {

@@ -18,7 +18,7 @@ import {
 } from "../../src/lab/mod.ts";
 import { copyImages } from "./lab-images.ts";
 
-/** True inside the virtual machine of tools/full-kernel. */
+/** True inside the virtual machine of tools/hosts/full-kernel. */
 export const isEmulated = process.env["FULL_KERNEL"] !== undefined;
 
 /**

@@ -1,4 +1,4 @@
-// Virtual machines (tools/full-kernel) that a test boots by itself, to cut their power. Files in a shared directory
+// Virtual machines (tools/hosts/full-kernel) that a test boots by itself, to cut their power. Files in a shared directory
 // stay.
 import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { command, eventually, type Result } from "./lab.ts";
 /** The words that start a machine, which does not outlive this process. */
 export const machineCommand: readonly string[] = [
   ...["setpriv", "--pdeathsig", "TERM", "--"],
-  fileURLToPath(new URL("../../tools/full-kernel", import.meta.url)),
+  fileURLToPath(new URL("../../tools/hosts/full-kernel", import.meta.url)),
 ];
 
 export interface Machine extends AsyncDisposable {
@@ -21,7 +21,7 @@ export interface Machine extends AsyncDisposable {
   readonly cutPower: () => Promise<void>;
 }
 
-/** Boots a machine for one command. `options` are those of tools/full-kernel. */
+/** Boots a machine for one command. `options` are those of tools/hosts/full-kernel. */
 export function bootMachine(options: readonly string[], words: readonly string[]): Machine {
   const [program = "", ...args] = [...machineCommand, ...options, "--", ...words];
   const machine = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"] });

@@ -1,4 +1,4 @@
-// Runs inside the virtual machine of 130-store-power-cut.test.ts: `write IMAGE ACKNOWLEDGED` until the power goes, then
+// Runs inside the virtual machine of store/power-cut.test.ts: `write IMAGE ACKNOWLEDGED` until the power goes, then
 // `read IMAGE FOUND`. Before that, it runs outside with `load DIRECTORY`, which opens and closes a store to fill Node's
 // compile cache.
 import { execFileSync } from "node:child_process";

@@ -37,7 +37,7 @@ const policy: XfrmPolicy = {
   spi: 0x0a0b0c0d,
 };
 
-// These bytes follow linux/xfrm.h field by field. test/full-kernel/251 checks that the kernel accepts and returns the
+// These bytes follow linux/xfrm.h field by field. test/full-kernel/kernel checks that the kernel accepts and returns the
 // same.
 const stateHex = [
   `${zeros(40)}0200${zeros(14)}`, // selector: nothing but the family

@@ -1,0 +1,92 @@
+// Tests that running containers follow the host's resolv.conf, and how `ndots` and search domains affect their names.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { test } from "node:test";
+import { weftdIn } from "../../../../src/base/weftd-process.ts";
+import { startHost } from "../../../../src/lab/mod.ts";
+import { eventually, withLab } from "../../../support/lab.ts";
+
+/**
+ * Two name servers, 192.0.2.1 and 192.0.2.2, that answer every name below .test and the name `printer`. The answer
+ * tells the server: 198.51.100.1 or 198.51.100.2.
+ */
+const upstreams = `
+const { decode, encode } = (await import(${JSON.stringify(import.meta.resolve("dns-packet"))})).default;
+const { createSocket } = await import("node:dgram");
+for (const last of [1, 2]) {
+  const socket = createSocket("udp4");
+  socket.on("message", (data, { address, port }) => {
+    const { id, questions } = decode(data);
+    const [{ name, type }] = questions;
+    const isKnown = name.endsWith(".test") || name === "printer";
+    const answers = isKnown && type === "A" ? [{ type, name, ttl: 1, data: "198.51.100." + last }] : [];
+    socket.send(encode({ type: "response", id, flags: isKnown ? 0x8180 : 0x8183, questions, answers }), port, address);
+  });
+  await new Promise((resolve) => socket.bind(53, "192.0.2." + last, resolve));
+}
+console.log("listening");
+`;
+
+test("containers and the host's resolv.conf", async (t) => {
+  await withLab("wresolv", 1, async (lab) => {
+    const host = lab.host(1);
+    // The host gets a resolv.conf of its own, in a mount namespace that its next containerd shares.
+    const file = `${host.dataRoot}.resolv.conf`;
+    await writeFile(file, "");
+    process.kill(weftdIn(host.pidFile) ?? assert.fail("no weftd"), "SIGTERM");
+    await eventually("weftd has ended", 20_000, () => weftdIn(host.pidFile) === undefined);
+    const script = 'mount --bind "$0" /etc/resolv.conf && exec "$@"';
+    await startHost(host, () => {}, {
+      through: ["unshare", "--mount", "--propagation", "private", "sh", "-c", script, file],
+    });
+    for (const address of ["192.0.2.1", "192.0.2.2", "198.51.100.1", "198.51.100.2"]) {
+      await lab.inHost(1, "ip", "addr", "add", `${address}/32`, "dev", "lo");
+    }
+    const words = [`--net=/run/netns/${host.namespace}`, process.execPath, "--input-type=module", "-e", upstreams];
+    using server = spawn("nsenter", words, { stdio: ["ignore", "pipe", "inherit"] });
+    await once(server.stdout, "data");
+
+    const run = (name: string, ...options: readonly string[]) =>
+      lab.ok(1, "run", "-d", "--name", name, "--stop-signal", "KILL", ...options, "toolbox", "sleep", "9999");
+    /** The address that the container's C library finds. */
+    const resolved = async (container: string, name: string) => {
+      const { stdout } = await lab.docker(1, "exec", container, "ping", "-4", "-c1", "-w1", name);
+      return /^PING \S+ \(([\d.]+)\)/.exec(stdout)?.[1];
+    };
+    const resolves = (container: string, name: string, address: string) =>
+      eventually(`${container} finds ${name}`, 20_000, async () => (await resolved(container, name)) === address);
+    await lab.ok(1, "network", "create", "--subnet", "10.88.0.0/24", "back");
+    await run("db", "--network", "back", "--ip", "10.88.0.50");
+    await run("edited", "--network", "back");
+    await lab.ok(1, "exec", "edited", "sh", "-c", "echo 'nameserver 192.0.2.2' >/etc/resolv.conf");
+    await run("plain");
+    await run("onhost", "--network", "host");
+
+    await t.test("running containers follow it, also those that started while it was empty", async () => {
+      for (const last of [1, 2]) {
+        await writeFile(file, `nameserver 192.0.2.${last}\nsearch zone${last}.test\n`);
+        for (const container of ["plain", "onhost", "db"]) {
+          await eventually(`${container} has the new file`, 20_000, async () =>
+            (await lab.ok(1, "exec", container, "cat", "/etc/resolv.conf")).includes(`search zone${last}.test`),
+          );
+          await resolves(container, "wiki", `198.51.100.${last}`);
+        }
+      }
+      assert.equal(await lab.ok(1, "exec", "edited", "cat", "/etc/resolv.conf"), "nameserver 192.0.2.2");
+    });
+
+    await t.test("with ndots:0, a name without a dot is forwarded", async () => {
+      await run("zero", "--network", "back", "--dns-option", "ndots:0", "--dns-search", ".");
+      assert.equal(await resolved("zero", "printer"), "198.51.100.2");
+    });
+
+    await t.test("with ndots:1, a container's name wins over a wildcard, and its full name does not", async () => {
+      await run("one", "--network", "back", "--dns-option", "ndots:1");
+      assert.equal(await resolved("one", "db"), "10.88.0.50");
+      assert.equal(await resolved("one", "wiki"), "198.51.100.2");
+      assert.equal(await resolved("one", "db.zone2.test"), "198.51.100.2");
+    });
+  });
+});

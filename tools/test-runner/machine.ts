@@ -1,0 +1,94 @@
+// Runs tests in the virtual machine of tools/hosts/full-kernel, and lets tools/test-runner/main.ts count them.
+import { spawnSync } from "node:child_process";
+import { rmSync } from "node:fs";
+import { imagesVariable } from "../../test/support/lab-images.ts";
+import { machineCommand } from "../../test/support/machine.ts";
+import type { Part } from "./choose.ts";
+import type { Totals } from "./report.ts";
+import { type Print, runScript } from "./script.ts";
+
+/**
+ * The time limit for all of test/full-kernel, in seconds. An emulated machine starts a process 15 to 50 times slower.
+ */
+const limitSeconds = 5400;
+
+/**
+ * Under emulation, machine code that V8 makes costs more than it saves, because QEMU has to translate it again. With
+ * these flags and fewer collections of garbage, weftd starts in two thirds of the time.
+ */
+const emulatedFlags = [
+  "--no-sparkplug",
+  "--no-maglev",
+  "--no-opt",
+  "--max-semi-space-size=16",
+  "--initial-old-space-size=128",
+];
+
+/**
+ * Prepares Node's compile cache for the machine, with the sources without their types (tools/test-runner/warm-cache.ts says why),
+ * and with the programs, which are started for their help texts. weftd is left out, because its first start in the
+ * machine keeps more of its code.
+ *
+ * @returns what went wrong: without the cache everything in the machine is so slow that it looks broken.
+ */
+function warmNodeCache(home: string, cache: string, files: readonly string[]): string | undefined {
+  rmSync(cache, { recursive: true, force: true });
+  const commands = [
+    [...emulatedFlags, `${home}tools/test-runner/warm-cache.ts`],
+    // Each set of flags has a cache of its own, and the programs that tests start have none.
+    [`${home}tools/test-runner/warm-cache.ts`],
+    [`${home}src/cli/main.ts`, "help"],
+    [...emulatedFlags, "--test", "--test-isolation=none", "--test-name-pattern=^none$", ...files],
+    [...emulatedFlags, `${home}tools/test-runner/main.ts`, "no-such-part"],
+  ];
+  const env = { ...process.env, NODE_COMPILE_CACHE: cache };
+  const [warmed] = commands.map((args) => spawnSync(process.execPath, args, { cwd: home, env, stdio: "ignore" }));
+  return warmed?.status === 0
+    ? undefined
+    : `full-kernel: tools/test-runner/warm-cache.ts ended with ${warmed?.status ?? warmed?.signal}`;
+}
+
+/** A line by which the runner in the machine tells the one outside how long a file took. */
+export const tellTime = (file: string, seconds: number) => `time    ${file} ${seconds}`;
+
+/** Runs test files in one virtual machine. If the machine does not start or does not end, this is a failure. */
+export async function runMachine(
+  home: string,
+  { files, testName }: Pick<Part, "files" | "testName">,
+  print: Print,
+  time: (file: string, seconds: number) => void,
+): Promise<Totals> {
+  const cache = `${home}.weft/node-cache`;
+  const weftd = `${home}.weft/weftd.mjs`;
+  const fail = (reason: string): Totals => {
+    print(`not-ok  ${reason}`);
+    return { passed: 0, failed: 1, skipped: 0 };
+  };
+  // Starting the launcher once builds the program.
+  if (spawnSync(`${home}weftd`, ["--version"], { stdio: ["ignore", "ignore", "inherit"] }).status !== 0)
+    return fail("full-kernel: weftd does not start");
+  const images = process.env[imagesVariable];
+  const environment = {
+    // The lab is on /tmp, where everything is in memory, because the machine's root is an overlay, on which
+    // containerd's overlays do not work.
+    WEFT_LAB_DIR: "/tmp/weft-lab",
+    WEFT_LAB_PATIENCE_S: "600",
+    NODE_COMPILE_CACHE: cache,
+    WEFTD_PROGRAM: weftd,
+    WEFTD_NODE_FLAGS: emulatedFlags.join(" "),
+    ...(images !== undefined && { [imagesVariable]: images }),
+  };
+  const fault = warmNodeCache(home, cache, files);
+  if (fault !== undefined) return fail(fault);
+  const command = [
+    ...[...machineCommand, "-m", "6000", "-t", String(limitSeconds)],
+    ...Object.entries(environment).flatMap(([name, value]) => ["-e", `${name}=${value}`]),
+    ...["--", process.execPath, ...emulatedFlags, `${home}tools/test-runner/main.ts`],
+    ...[...files, ...(testName === undefined ? [] : [testName])],
+  ];
+  return runScript({ name: "full-kernel", command, directory: home }, (line) => {
+    const [, file, seconds] = /^time {4}(\S+) ([\d.]+)$/.exec(line) ?? [];
+    if (file === undefined) print(line);
+    else time(file, Number(seconds));
+  });
+}

@@ -1,0 +1,135 @@
+// Runs checks and tests. The last line is "N passed, N failed, N skipped", and above it all failures are repeated and
+// the slowest files are listed. The arguments choose the tests (tools/test-runner/choose.ts); without any it is the first tier
+// (test/files.ts).
+import { availableParallelism } from "node:os";
+import { run } from "node:test";
+import { fileURLToPath } from "node:url";
+import { messageOf } from "../../src/base/errors.ts";
+import { keepImages } from "../../test/support/lab-images.ts";
+import { runChecks } from "../check.ts";
+import { chooseTests, type Part, type PartName } from "./choose.ts";
+import { failedAfter, readFailedFiles, saveFailedFiles } from "./failed-files.ts";
+import { Failures } from "./failures.ts";
+import { type Lanes, processorsHaveRoom, runInLanes } from "./lanes.ts";
+import { runMachine, tellTime } from "./machine.ts";
+import { reportTests, type Totals } from "./report.ts";
+import { Timings } from "./timings.ts";
+
+const home = fileURLToPath(new URL("../..", import.meta.url));
+// weftd must find the host's own authorities by itself. With this variable it would only trust them in the tests.
+delete process.env["NODE_EXTRA_CA_CERTS"];
+const isInMachine = process.env["FULL_KERNEL"] !== undefined;
+const failures = new Failures();
+const timings = new Timings(`${home}.weft`);
+const time = (file: string, seconds: number) => timings.note(file, seconds);
+
+function print(line: string): void {
+  failures.note(line);
+  process.stdout.write(`${line}\n`);
+}
+
+async function runPart(part: Part): Promise<Totals> {
+  const { name, files, testName } = part;
+  if (name === "check") return { ...runChecks(print), skipped: 0 };
+  if (name === "full-kernel" && !isInMachine) return runMachine(home, part, print, time);
+  // Tests that run in a machine of their own (test/support/network-world.ts) are started again inside it, and read
+  // the name there.
+  if (testName !== undefined) process.env["WEFT_TEST_NAME"] = testName;
+  const total = { passed: 0, failed: 0, skipped: 0 };
+  const lanes = lanesOf(name);
+  await runInLanes(lanes.most === 1 ? files : timings.sort(files), lanes, async (file) => {
+    const events = run({
+      files: [`${home}${file}`],
+      timeout: 1_800_000,
+      ...(testName !== undefined && { testNamePatterns: [literally(testName), /in a machine of its own$/] }),
+    });
+    add(total, await reportTests(events, print, time));
+  });
+  return total;
+}
+
+function lanesOf(part: PartName): Lanes {
+  const hasRoom = processorsHaveRoom;
+  if (part === "alone" || part === "machines" || isInMachine) return { least: 1, most: 1, hasRoom };
+  const processors = availableParallelism();
+  return { least: processors, most: processors * (part === "integration" ? 3 : 1), hasRoom };
+}
+
+function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: Totals): void {
+  total.passed += passed;
+  total.failed += failed;
+  total.skipped += skipped;
+}
+
+const literally = (text: string) => new RegExp(RegExp.escape(text));
+
+/** An emulated machine keeps up to four processors busy. With fewer than two more, other tests miss their time limits. */
+const processorsForBoth = 6;
+
+/** Runs the parts in their order. Emulated machines run beside the integration tests only if there is room for both. */
+async function runParts(parts: readonly Part[], runOne: (part: Part) => Promise<void>): Promise<void> {
+  const inTurn = async (...names: readonly PartName[]) => {
+    for (const part of parts) if (names.includes(part.name)) await runOne(part);
+  };
+  await inTurn("check", "unit", "simulation");
+  const isBeside = availableParallelism() >= processorsForBoth;
+  await Promise.all([inTurn("integration"), isBeside && inTurn("full-kernel", "machines")]);
+  await inTurn("installed", "alone");
+  if (!isBeside) await inTurn("full-kernel", "machines");
+}
+
+/** If weftd does not start, the tests report that better, so they run all the same. */
+async function labImages(): Promise<AsyncDisposable | undefined> {
+  try {
+    return await keepImages(`${home}.weft/lab-images.${process.pid}`);
+  } catch (error) {
+    print(`      # each lab imports its image, because the first import failed: ${messageOf(error)}`);
+    return undefined;
+  }
+}
+
+async function main(words: readonly string[]): Promise<number> {
+  const parts = chooseTests(home, words);
+  if (typeof parts === "string") {
+    print(`weft test: ${parts}`);
+    return 1;
+  }
+  const total = { passed: 0, failed: 0, skipped: 0 };
+  const count = async (part: Part) => {
+    const began = performance.now();
+    print(`\n== ${part.name}`);
+    const { passed, failed, skipped } = await runPart(part);
+    add(total, { passed, failed, skipped });
+    const seconds = ((performance.now() - began) / 1000).toFixed(0);
+    print(`== ${part.name}: ${passed} passed, ${failed} failed, ${skipped} skipped in ${seconds} s`);
+  };
+  const hasLabs = !isInMachine && parts.some(({ name }) => ["integration", "alone", "full-kernel"].includes(name));
+  await using _ = hasLabs ? await labImages() : undefined;
+  await runParts(parts, count);
+  const { testName } = parts[0] ?? {};
+  if (testName !== undefined && total.passed + total.failed + total.skipped === 0) {
+    print(
+      `not-ok  no test has "${testName}" in its name. Tests inside another test can't be chosen: name the outer one`,
+    );
+  }
+  // The process that started the machine prints the failures and times.
+  if (isInMachine) {
+    for (const [file, seconds] of timings.seconds) print(tellTime(file, seconds));
+  } else {
+    timings.save();
+    // A run of single tests says nothing about whole files.
+    if (testName === undefined) {
+      const run = {
+        chosen: parts.flatMap(({ files }) => files),
+        finished: timings.seconds.keys(),
+        failed: failures.files(),
+      };
+      saveFailedFiles(home, failedAfter(readFailedFiles(home), run));
+    }
+    for (const line of [...timings.slowest(), ...failures.lines()]) print(line);
+  }
+  print(`\n${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
+  return total.failed === 0 && total.passed > 0 ? 0 : 1;
+}
+
+process.exitCode = await main(process.argv.slice(2));
