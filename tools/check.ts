@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { findImportFaults } from "./checks/imports.ts";
 import { findManualFaults } from "./manual.ts";
-import { findUnmappedTests } from "./test-runner/choose.ts";
+import { findMisplacedTests } from "./test-runner/choose.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 // Biome's own package lists binaries for systems we do not run on; its two Linux packages are the dependency.
@@ -102,7 +102,7 @@ const checks: readonly Check[] = [
   { name: "lint fixture", run: lintFixture },
   { name: "types", run: types },
   { name: "imports between rooms", run: () => findImportFaults(home, trackedFiles()) },
-  { name: "tests and what they are about", run: () => findUnmappedTests(home) },
+  { name: "folders of tests", run: () => findMisplacedTests(home) },
   { name: "manual", run: () => findManualFaults(trackedFiles()) },
   { name: "comments", run: comments },
   { name: "lockfiles", run: lockfiles },

@@ -57,8 +57,8 @@ export const scriptCommands: readonly Command[] = [
     name: "test",
     summary: "Run the checks, the unit tests and the most important integration tests",
     details:
-      "`all` runs every test, `changed` those for the sources that you have changed. Parts and files have the names that they have in test/; a file's number is enough. Part of a test's name may follow.",
-    takes: [{ name: "WHAT", about: "all, changed, or names of parts and files", isOptional: true, isRepeated: true }],
+      "`all` runs every test but those in emulated machines, `kernel` runs those, and `changed` the tests for the sources that you have changed. Any part of a path, such as network/dns, chooses the files that have it. Part of a test's name may follow.",
+    takes: [{ name: "WHAT", about: "all, kernel, changed, a part, or a path", isOptional: true, isRepeated: true }],
     example: "weft test changed",
     run: ({ words }) => runScript("tools/test-runner/main.ts", words),
   },

@@ -3,14 +3,15 @@ import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { firstTier } from "../../test/files.ts";
-import { chooseTests, type Part, testsOf } from "./choose.ts";
+import { chooseTests, testsOf } from "./choose.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
 
 function chosen(...words: readonly string[]) {
-  const parts = chooseTests(home, words);
-  assert.ok(typeof parts !== "string", String(parts));
-  return { names: parts.map(({ name }) => name), files: parts.flatMap(({ files }) => files) };
+  const selection = chooseTests(home, words);
+  assert.ok(typeof selection !== "string", String(selection));
+  const { parts, leftOut } = selection;
+  return { parts, leftOut, names: parts.map(({ name }) => name), files: parts.flatMap(({ files }) => files) };
 }
 
 test("without words the first tier runs, and nothing that needs a virtual machine", () => {
@@ -19,18 +20,13 @@ test("without words the first tier runs, and nothing that needs a virtual machin
   assert.equal(files.filter((file) => /^test\/(integration|installed)/.test(file)).length, firstTier.length - 1);
 });
 
-test("all runs every part, the first tier's files too", () => {
+test("all runs every part but the emulated machines, which kernel runs", () => {
   const all = chosen("all");
-  assert.deepEqual(all.names, [
-    "check",
-    "unit",
-    "simulation",
-    "integration",
-    "installed",
-    "alone",
-    "full-kernel",
-    "machines",
-  ]);
+  assert.deepEqual(all.names, ["check", "unit", "simulation", "integration", "installed", "alone"]);
+  const kernel = chosen("kernel");
+  assert.deepEqual(kernel.names, ["full-kernel", "machines"]);
+  const inTest = [...all.files, ...kernel.files].filter((file) => file.startsWith("test/"));
+  assert.deepEqual(new Set(inTest), new Set(globSync("test/**/*.test.ts", { cwd: home })));
   assert.deepEqual(
     chosen().files.filter((file) => !all.files.includes(file)),
     [],
@@ -60,25 +56,35 @@ test("parts and files can be named together, each file runs once", () => {
   assert.deepEqual(files, ["tools/test-runner/choose.test.ts", "test/conformance/walkthrough.test.ts"]);
 });
 
-test("a file is named by its number, and a test in it by a part of its name", () => {
-  const [part] = chooseTests(home, ["290", "keeps the client's address"]) as readonly Part[];
-  assert.deepEqual(part, {
-    ...{ name: "integration", files: ["test/integration/network/ingress/routing-mesh.test.ts"] },
-    testName: "keeps the client's address",
-  });
-  assert.deepEqual(chosen("250").files, [
-    "test/integration/network/drivers/macvlan/connectivity.test.ts",
-    "test/full-kernel/kernel/machine.test.ts",
+test("files are chosen by a part of their path, and a test in them by a part of its name", () => {
+  const files = ["test/integration/network/ingress/routing-mesh.test.ts"];
+  assert.deepEqual(chosen("routing-mesh", "sees the client's address").parts, [
+    { name: "integration", files, testName: "sees the client's address" },
   ]);
-  assert.match(String(chooseTests(home, ["290", "one", "two"])), /no part "two"/);
+  assert.deepEqual(chosen("routing-mesh", "dns/source-ports").files, [
+    ...files,
+    "test/integration/network/dns/source-ports.test.ts",
+  ]);
+  assert.deepEqual(chosen("network/dns").names, ["unit", "integration"]);
 });
 
-test("what is no part and no file is named", () => {
-  assert.match(String(chooseTests(home, ["uint"])), /no part "uint": expected first, all, changed/);
-  assert.match(String(chooseTests(home, ["test/none.test.ts"])), /no file "test\/none\.test\.ts"/);
+test("a path starts an emulated machine only if it matches nothing else", () => {
+  const sctp = "test/full-kernel/network/portmapping/sctp.test.ts";
+  const { names, leftOut } = chosen("network/portmapping");
+  assert.deepEqual(names, ["unit", "integration"]);
+  assert.deepEqual(leftOut, [sctp]);
+  assert.deepEqual(chosen("portmapping/sctp").files, [sctp]);
+  assert.deepEqual(chosen("network/portmapping", sctp).leftOut, []);
+  assert.ok(!chosen("changed").names.some((name) => name === "full-kernel" || name === "machines"));
 });
 
-test("a change calls for the tests of its room, and for the unit tests whose imports lead to it", () => {
+test("words that choose nothing are refused", () => {
+  assert.match(String(chooseTests(home, ["uint"])), /no test file matches "uint": expected first, all, changed/);
+  assert.match(String(chooseTests(home, ["test/none.test.ts"])), /no test file matches "test\/none\.test\.ts"/);
+  assert.match(String(chooseTests(home, ["routing-mesh", "one", "two"])), /"one" and "two" both name tests/);
+});
+
+test("a change calls for the tests of its folder, and for the unit tests whose imports lead to it", () => {
   const dns = testsOf(home, ["src/network/dns/forwarder.ts"]);
   for (const file of ["src/network/dns/forwarder.test.ts", "test/integration/network/dns/resolver.test.ts"])
     assert.ok(dns.includes(file), file);

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, globSync } from "node:fs";
 import { dirname, matchesGlob } from "node:path";
 import { fileURLToPath } from "node:url";
-import { about, firstTier, inBrowser, longFiles, ownMachines } from "../../test/files.ts";
+import { alone, extraSubjects, firstTier, inBrowser, longFiles, ownMachines } from "../../test/files.ts";
 import { dependentsOf, readImports } from "../checks/imports.ts";
 import { readFailedFiles } from "./failed-files.ts";
 
@@ -26,6 +26,14 @@ export interface Part {
   readonly testName?: string;
 }
 
+export interface Selection {
+  readonly parts: readonly Part[];
+  /** Files that match the command line but do not run, because they need an emulated machine. */
+  readonly leftOut: readonly string[];
+}
+
+const pathOf = (name: string) => `test/${name}.test.ts`;
+
 /** The folders with the files of each part. The parts run in this order. */
 const folders: Readonly<Record<PartName, readonly string[]>> = {
   check: [],
@@ -34,18 +42,15 @@ const folders: Readonly<Record<PartName, readonly string[]>> = {
   integration: ["test/conformance/*.test.ts", "test/integration/**/*.test.ts"],
   // These tests install the Debian package on hosts that boot with systemd.
   installed: ["test/installed/*.test.ts"],
-  // These tests run alone, because they need the whole machine, or decide by the time until an answer comes whether
-  // there is one.
-  alone: ["test/integration/alone/*.test.ts"],
+  alone: alone.map(pathOf),
   "full-kernel": ["test/full-kernel/**/*.test.ts"],
   // These tests boot machines of their own. Beside the one above, they would get too little of the processors.
-  machines: ownMachines.map((name) => `test/${name}.test.ts`),
+  machines: ownMachines.map(pathOf),
 };
 const partNames = Object.keys(folders) as readonly PartName[];
 /** The words that a command line can have. `conformance` names a part of the integration tests. */
-const known = ["first", "all", "changed", "failed", "conformance", ...partNames];
+const known = ["first", "all", "changed", "failed", "kernel", "conformance", ...partNames];
 
-const pathOf = (name: string) => `test/${name}.test.ts`;
 const firstFiles = firstTier.map(pathOf);
 const nameOf = (path: string) => path.replace(/^test\/(.*)\.test\.ts$/, "$1");
 
@@ -54,34 +59,44 @@ function filesOf(home: string, part: PartName): readonly string[] {
   return found.filter((file) => partOf(file) === part);
 }
 
-/** The number with which a test file's name begins. */
-const fileNumber = /^\d{3}$/;
-const isFile = (word: string) => word.endsWith(".ts") || fileNumber.test(word);
+const allFiles = (home: string) => partNames.flatMap((name) => filesOf(home, name));
+const isEmulated = (file: string) => ["full-kernel", "machines"].includes(partOf(file));
+
+/** Whether a word chooses files. After the first word, a part of a path is told from a test's name by its slash. */
+function choosesFiles(word: string, index: number): boolean {
+  return known.includes(word) || word.endsWith(".ts") || index === 0 || /^\S*\/\S*$/.test(word);
+}
 
 /**
- * Decides what runs. After a file, a word that is neither a part nor a file is taken as a part of tests' names.
- * @returns the parts, or the reason why the words are invalid
+ * Decides what runs. Words name parts, files, or a part of the files' paths. One more may be a part of tests' names.
+ * @returns the selection, or the reason why the words are invalid
  */
-export function chooseTests(home: string, words: readonly string[]): readonly Part[] | string {
+export function chooseTests(home: string, words: readonly string[]): Selection | string {
   const given = words.length === 0 ? ["first"] : words;
-  const others = given.filter((word) => !isFile(word) && !known.includes(word));
-  const [testName] = others;
-  if (others.length > 1 || (testName !== undefined && given.indexOf(testName) === 0)) {
-    return `no part "${others.at(-1)}": expected ${known.join(", ")}, test files, or their numbers and a test's name`;
+  const wanted = given.filter(choosesFiles);
+  const [testName, surplus] = given.filter((word, index) => !choosesFiles(word, index));
+  if (surplus !== undefined) return `"${testName}" and "${surplus}" both name tests: give one name, in quotes`;
+  const chosen = new Set<string>();
+  const emulated = new Set<string>();
+  for (const word of wanted) {
+    const found = filesFor(home, word);
+    if (found.length === 0 && !known.includes(word)) {
+      return `no test file matches "${word}": expected ${known.join(", ")}, test files, or a part of their paths`;
+    }
+    // Emulated machines take long, so they start only for a word that can mean nothing else.
+    const mayEmulate = word === "failed" || word.endsWith(".ts") || (word !== "changed" && found.every(isEmulated));
+    for (const file of found) (mayEmulate || !isEmulated(file) ? chosen : emulated).add(file);
   }
-  const wanted = given
-    .filter((word) => word !== testName)
-    .map((word) => (fileNumber.test(word) ? `test/**/${word}-*.test.ts` : word));
-  const missing = wanted.find((word) => word.endsWith(".ts") && globSync(word, { cwd: home }).length === 0);
-  if (missing !== undefined) return `no file "${missing}" below ${home}`;
-  const files = [...new Set(wanted.flatMap((word) => filesFor(home, word)))];
-  const parts = partNames.map((name) => ({
-    ...{ name, files: files.filter((file) => partOf(file) === name) },
-    ...(testName !== undefined && { testName }),
-  }));
-  if (files.length === 0 && wanted.includes("failed")) return "no test file failed when it last ran";
+  if (chosen.size === 0 && wanted.includes("failed")) return "no test file failed when it last ran";
   const hasChecks = wanted.some((word) => ["first", "all", "changed", "check"].includes(word));
-  return parts.filter((part) => (part.name === "check" ? hasChecks : part.files.length > 0));
+  const parts = partNames
+    .map((name) => ({
+      name,
+      files: [...chosen].filter((file) => partOf(file) === name),
+      ...(testName !== undefined && { testName }),
+    }))
+    .filter((part) => (part.name === "check" ? hasChecks : part.files.length > 0));
+  return { parts, leftOut: [...emulated.difference(chosen)] };
 }
 
 function filesFor(home: string, word: string): readonly string[] {
@@ -89,7 +104,9 @@ function filesFor(home: string, word: string): readonly string[] {
     case "first":
       return [...filesOf(home, "unit"), ...filesOf(home, "simulation"), ...firstFiles];
     case "all":
-      return [...longFiles.map(pathOf), ...partNames.flatMap((name) => filesOf(home, name))];
+      return [...longFiles.map(pathOf), ...allFiles(home).filter((file) => !isEmulated(file))];
+    case "kernel":
+      return [...filesOf(home, "full-kernel"), ...filesOf(home, "machines")];
     case "changed":
       return testsOf(home, changedFiles(home));
     case "failed":
@@ -97,7 +114,9 @@ function filesFor(home: string, word: string): readonly string[] {
     case "conformance":
       return filesOf(home, "integration").filter((file) => file.startsWith("test/conformance/"));
     default:
-      return word.endsWith(".ts") ? globSync(word, { cwd: home }).sort() : filesOf(home, word as PartName);
+      if (known.includes(word)) return filesOf(home, word as PartName);
+      if (word.endsWith(".ts") && globSync(word, { cwd: home }).length > 0) return globSync(word, { cwd: home }).sort();
+      return allFiles(home).filter((file) => file.includes(word));
   }
 }
 
@@ -131,10 +150,21 @@ function isAbout(subject: string, path: string): boolean {
   return path === subject || path.startsWith(`${subject}/`) || subject.startsWith(`${dirname(path)}/`);
 }
 
+/** A test's path below the folders that mirror src/, such as network/dns/resolver. Other tests keep their name. */
+const keyOf = (file: string) => nameOf(file).replace(/^(integration|full-kernel)\//, "");
+const mirrorsSources = (file: string) => keyOf(file) !== nameOf(file);
+const covers = (key: string, file: string) => `${keyOf(file)}/`.startsWith(`${key}/`);
+
+/** The folders of src/ that a test file is about. */
+function subjectsOf(file: string): readonly string[] {
+  const extra = Object.entries(extraSubjects).flatMap(([key, subjects]) => (covers(key, file) ? subjects : []));
+  return mirrorsSources(file) ? [dirname(keyOf(file)), ...extra] : extra;
+}
+
 /** Chooses the tests that are needed after a change of these files. */
 export function testsOf(home: string, changed: readonly string[]): readonly string[] {
   const imports = readImports(home);
-  const tests = partNames.flatMap((name) => filesOf(home, name));
+  const tests = allFiles(home);
   const isPure = (file: string) => ["unit", "simulation"].includes(partOf(file));
   // Integration tests are seldom about the files of src/ that they import, so only their imports of helpers count.
   const dependents = dependentsOf(imports, changed);
@@ -143,34 +173,38 @@ export function testsOf(home: string, changed: readonly string[]): readonly stri
     changed.filter((path) => /^test\/(integration|installed|full-kernel|conformance)\//.test(path)),
   );
   const sources = changed.filter((path) => path.startsWith("src/") && !/\.test\.ts$|\/testdata\//.test(path));
-  const subjectsOf = (path: string) =>
-    Object.keys(about).filter((name) => about[name]?.some((room) => isAbout(`src/${room}`, path)));
+  const testsAbout = (path: string) =>
+    tests.filter((file) => subjectsOf(file).some((subject) => isAbout(`src/${subject}`, path)));
   const shared = /^(test\/support\/|package-lock\.json$|weftd?$|tools\/(setup\.sh|bundle\.ts|rootfs)$)/;
   const isFirstTier =
-    changed.some((path) => shared.test(path)) || sources.some((path) => subjectsOf(path).length === 0);
-  const subjects = new Set([...sources.flatMap(subjectsOf), ...(isFirstTier ? firstTier : [])].map(pathOf));
-  if (changed.some((path) => /^(tools\/package\/|tools\/booted-host$|test\/support\/booted-host\.ts$)/.test(path))) {
+    changed.some((path) => shared.test(path)) || sources.some((path) => testsAbout(path).length === 0);
+  const subjects = new Set([...sources.flatMap(testsAbout), ...(isFirstTier ? firstFiles : [])]);
+  if (
+    changed.some((path) => /^(tools\/package\/|tools\/hosts\/booted-host$|test\/support\/booted-host\.ts$)/.test(path))
+  ) {
     for (const file of filesOf(home, "installed")) subjects.add(file);
   }
   return tests.filter((file) => (isPure(file) ? dependents : helpers).has(file) || subjects.has(file));
 }
 
-/** Finds test files without a line in test/files.ts, and lines without files. Returns a line for each. */
-export function findUnmappedTests(home: string): readonly string[] {
-  const files = (["integration", "installed", "alone", "full-kernel", "machines"] as const)
-    .flatMap((name) => filesOf(home, name))
-    .map(nameOf);
-  const fault = (text: string) => `test/files.ts: ${text}`;
+/** Finds tests outside the folders that mirror src/, and names in test/files.ts that match nothing. */
+export function findMisplacedTests(home: string): readonly string[] {
+  const files = allFiles(home).filter((file) => file.startsWith("test/"));
+  const isSubject = (folder: string) => folder !== "." && existsSync(`${home}src/${folder}`);
   return [
-    ...files.filter((name) => !(name in about)).map((name) => fault(`say in "about" which sources "${name}" is about`)),
-    ...Object.keys(about)
-      .filter((name) => !files.includes(name))
-      .map((name) => fault(`there is no test "${name}"`)),
-    ...firstTier.filter((name) => !files.includes(name)).map((name) => fault(`the first tier has no test "${name}"`)),
-    ...longFiles.filter((name) => !files.includes(name)).map((name) => fault(`there is no long test "${name}"`)),
-    ...[...new Set(Object.values(about).flat())]
-      .filter((subject) => !existsSync(`${home}src/${subject}`))
-      .map((subject) => fault(`there is no src/${subject}`)),
+    ...files
+      .filter((file) => mirrorsSources(file) && !isSubject(dirname(keyOf(file))))
+      .map((file) => `${file}: move it into a folder that is named like the folder of src/ that it tests`),
+    ...files.filter((file) => /\/\d+-[^/]*$/.test(file)).map((file) => `${file}: name it by behaviour, not by number`),
+    ...[...firstTier, ...longFiles, ...alone, ...ownMachines, ...inBrowser]
+      .filter((name) => !files.includes(pathOf(name)))
+      .map((name) => `test/files.ts: there is no test "${name}"`),
+    ...Object.keys(extraSubjects)
+      .filter((key) => !files.some((file) => covers(key, file)))
+      .map((key) => `test/files.ts: there is no test or folder "${key}"`),
+    ...[...new Set(Object.values(extraSubjects).flat())]
+      .filter((subject) => !isSubject(subject))
+      .map((subject) => `test/files.ts: there is no src/${subject}`),
   ];
 }
 
@@ -193,11 +227,11 @@ function needsOf(parts: readonly Part[]): readonly string[] {
 if (import.meta.main) {
   const words = process.argv.slice(2);
   const isFaults = words[0] === "faults" || words[0] === "soak";
-  const parts =
+  const selection =
     isFaults || words[0] === "fuzz" || words[0] === "simulated-faults"
-      ? []
+      ? { parts: [] }
       : chooseTests(fileURLToPath(new URL("../..", import.meta.url)), words);
   // If the words are invalid, the run itself reports it.
-  const needs = typeof parts === "string" ? [] : isFaults ? ["first_tests", "all_tests"] : needsOf(parts);
+  const needs = typeof selection === "string" ? [] : isFaults ? ["first_tests", "all_tests"] : needsOf(selection.parts);
   process.stdout.write(`${needs.join("\n")}\n`);
 }

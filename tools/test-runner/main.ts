@@ -89,11 +89,12 @@ async function labImages(): Promise<AsyncDisposable | undefined> {
 }
 
 async function main(words: readonly string[]): Promise<number> {
-  const parts = chooseTests(home, words);
-  if (typeof parts === "string") {
-    print(`weft test: ${parts}`);
+  const selection = chooseTests(home, words);
+  if (typeof selection === "string") {
+    print(`weft test: ${selection}`);
     return 1;
   }
+  const { parts, leftOut } = selection;
   const total = { passed: 0, failed: 0, skipped: 0 };
   const count = async (part: Part) => {
     const began = performance.now();
@@ -126,6 +127,9 @@ async function main(words: readonly string[]): Promise<number> {
       };
       saveFailedFiles(home, failedAfter(readFailedFiles(home), run));
     }
+    if (leftOut.length > 0)
+      print("== left out, because they need an emulated machine: name them, or run 'weft test kernel'");
+    for (const file of leftOut) print(`           ${file}`);
     for (const line of [...timings.slowest(), ...failures.lines()]) print(line);
   }
   print(`\n${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);

@@ -203,7 +203,7 @@ test("files of containers", async (t) => {
       });
 
       await t.test("attributes that are no text survive the way out and in", async () => {
-        const program = `import("${new URL("../../src/kernel/files/mod.ts", import.meta.url).pathname}").then((m) => `;
+        const program = `import("${new URL("../../../../src/kernel/files/mod.ts", import.meta.url).pathname}").then((m) => `;
         const value = "[1,0,0,2,0,4,0,0,0,0,0,0,0,0,0,0,0,0,0,255]";
         await writeFile(at("capable"), "x");
         const set = await command([

@@ -12,7 +12,14 @@ import { silentLog } from "../../../../src/base/log.ts";
 import { systemRandom } from "../../../../src/base/random.ts";
 import { Orchestrator } from "../../../../src/manager/orchestrator/orchestrator.ts";
 import { serviceSpec } from "../../../../src/manager/orchestrator/testing-specs.ts";
-import { Election, EtcdClient, EtcdMember, leaderKey, reclaimSpace, SharedStore } from "../../../../src/store/etcd/mod.ts";
+import {
+  Election,
+  EtcdClient,
+  EtcdMember,
+  leaderKey,
+  reclaimSpace,
+  SharedStore,
+} from "../../../../src/store/etcd/mod.ts";
 import { aesSeal, type Change, MemoryStore } from "../../../../src/store/mod.ts";
 import { ObjectStore } from "../../../../src/swarm/state/objects.ts";
 import { ClusterSchema, ServiceSchema } from "../../../../src/wire/gen/swarm_objects_pb.ts";
