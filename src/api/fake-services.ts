@@ -1,7 +1,16 @@
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../base/errors.ts";
 import { Secret as SecretValue } from "../base/secret.ts";
-import type { LogSelector, RegistryLogin, ServiceControl, ServiceLogLine, ServiceLogOptions } from "../swarm/mod.ts";
+import {
+  decodeResources,
+  type EncodedResource,
+  type LogSelector,
+  type RegistryLogin,
+  type ResourceKind,
+  type ServiceControl,
+  type ServiceLogLine,
+  type ServiceLogOptions,
+} from "../swarm/mod.ts";
 import {
   type Config,
   ConfigSchema,
@@ -26,6 +35,7 @@ export class FakeServices implements ServiceControl {
   readonly list: Service[] = [];
   readonly taskList: Task[] = [];
   readonly lines: ServiceLogLine[] = [];
+  #resources: readonly EncodedResource[] = [];
   readonly #secrets: Secret[] = [];
   readonly #configs: Config[] = [];
   readonly #registries: RegistryLogin[] = [];
@@ -141,6 +151,18 @@ export class FakeServices implements ServiceControl {
     const at = this.#registries.findIndex(({ registry }) => registry === server);
     if (at < 0) throw new EngineError("not-found", `no login is kept for registry ${server}`);
     this.#registries.splice(at, 1);
+  }
+
+  async resources<T>(kind: ResourceKind<T>) {
+    return decodeResources(kind, this.#resources);
+  }
+  async putResource(kind: string, name: string, json: string) {
+    await this.removeResource(kind, name);
+    this.#resources = [...this.#resources, { kind, name, json }];
+    return json;
+  }
+  async removeResource(kind: string, name: string) {
+    this.#resources = this.#resources.filter((one) => one.kind !== kind || one.name !== name);
   }
 
   #object(): { readonly id: string; readonly meta: Meta } {

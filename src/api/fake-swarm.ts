@@ -1,4 +1,5 @@
 import { create } from "@bufbuild/protobuf";
+import { Hub } from "../base/async.ts";
 import { EngineError } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
 import type { ServiceControl, Swarm, SwarmInfo, UnderlayControl } from "../swarm/mod.ts";
@@ -18,6 +19,7 @@ export class FakeSwarm implements Swarm {
     here: () => undefined,
     status: async () => ({ isEnabled: false, nodes: [] }),
   };
+  readonly resources: Swarm["resources"] = { changes: new Hub(), list: () => [] };
   node: Node | undefined;
   workers: Node[] = [];
 

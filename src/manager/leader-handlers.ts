@@ -34,6 +34,8 @@ export function leaderHandlers(
     "services.putVersion": (version) => services.putVersion(...version),
     "services.saveRegistry": (login) => services.saveRegistry(...login),
     "services.removeRegistry": ([server]) => services.removeRegistry(server),
+    "services.putResource": (resource) => services.putResource(...resource),
+    "services.removeResource": (resource) => services.removeResource(...resource),
     "services.serviceLogs": ([selector, options], signal) => services.serviceLogs(selector, options, signal),
     "services.traffic": (_, signal) => services.traffic(signal),
   };

@@ -17,6 +17,7 @@ import { hostOf } from "../swarm/host-of.ts";
 import { probeHost } from "../swarm/host-probe.ts";
 import { gossipSubsystem, ipsecSubsystem } from "../swarm/key-subsystems.ts";
 import { type ManagerPeer, Remotes } from "../swarm/remotes.ts";
+import type { ResourceUpdate } from "../swarm/resources/table.ts";
 import { refusal } from "../swarm/texts.ts";
 import type { HostTunnels } from "../underlay/mod.ts";
 import type { SessionMessage } from "../wire/gen/swarm_dispatcher_pb.ts";
@@ -87,6 +88,7 @@ export interface ActiveNodeStart {
   readonly onGossip: () => void;
   /** Hosts that were in gossip with this one before, and are not now. */
   readonly formerPeers: () => readonly string[];
+  readonly onResources: (update: ResourceUpdate) => void;
   readonly onManagers: (managers: readonly ManagerPeer[]) => void;
   readonly onDataPathPort: (portHostOrder: number) => void;
   /**
@@ -154,7 +156,7 @@ export class ActiveNode implements AsyncDisposable {
       problem: () => options.encryptionProblem(familyOf(start.dataPathAddress)),
       onChange: () => this.agent.describeAgain(),
     });
-    this.shared = new SharedAssignments(options.networks);
+    this.shared = new SharedAssignments(options.networks, start.onResources);
     this.worker = new Worker({
       ...options,
       checkAble: (task) => ability.check(task),

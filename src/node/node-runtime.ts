@@ -11,7 +11,7 @@ import type { SwarmOptions } from "./swarm-options.ts";
 
 export type NodeRuntimeListener = Pick<
   ActiveNodeStart,
-  "onGossip" | "formerPeers" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"
+  "onGossip" | "formerPeers" | "onResources" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"
 > &
   Pick<RunningManagerStart, "onSuccessor" | "onTunnel">;
 

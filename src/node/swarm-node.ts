@@ -14,6 +14,7 @@ import {
   type RunningManager,
 } from "../manager/mod.ts";
 import { type Joiner, type Membership, MembershipStore } from "../swarm/membership.ts";
+import { ResourceTable } from "../swarm/resources/table.ts";
 import { fromRpc, translatingRpc } from "../swarm/rpc-errors.ts";
 import type {
   InitRequest,
@@ -46,6 +47,7 @@ export class SwarmNode implements Swarm {
   readonly networks: ClusterNetworks;
   readonly peerTable: NodePeerTable;
   readonly underlay: UnderlayControl;
+  readonly resources: ResourceTable;
   readonly #options: SwarmOptions;
   readonly #closed = new AbortController();
   readonly #own: LocalManager;
@@ -60,12 +62,14 @@ export class SwarmNode implements Swarm {
     own: ManagerStore | "locked" | undefined,
   ) {
     this.#options = options;
+    this.resources = new ResourceTable(options);
     this.#own = new LocalManager(options, own, () =>
       leaderHandlers(this.#managing().services, this.#administration, this.networks),
     );
     this.#joining = new Joining(options.log, this.#closed.signal);
     const listener: MembershipListener = {
       onGossip: () => this.peerTable.reopened(),
+      onResources: (update) => this.resources.update(update),
       formerPeers: () => this.peerTable.absentHosts(),
       onHidden: (address) => void followHost(this.#member, address), // logs its failure
       onRole: (role, credentials) => void changeRole(this.#member, role, credentials), // logs its failure
@@ -109,7 +113,10 @@ export class SwarmNode implements Swarm {
     if (membership === undefined || membership.kind === "leaving") await erase(options);
     // A kill on the way from or to a manager leaves the swarm's secrets here.
     else if (!isManager) await eraseManager(options);
-    return new SwarmNode(options, membership, isManager ? await openManagerStore(options) : undefined);
+    const node = new SwarmNode(options, membership, isManager ? await openManagerStore(options) : undefined);
+    await node.resources.load();
+    if (membership?.kind !== "member") await node.resources.clear();
+    return node;
   }
 
   /** Continues the stored membership. Returns soon; sessions open in the background. */
@@ -210,6 +217,7 @@ export class SwarmNode implements Swarm {
       await this.#member.save({ kind: "leaving" }, "swarm.leaving");
       await this.#member.runtime.node?.leave();
       await this.#member.forget();
+      await this.resources.clear();
     });
   }
 
@@ -291,6 +299,7 @@ export class SwarmNode implements Swarm {
     await this.#member.stop();
     await this.#member.underlay[Symbol.asyncDispose]();
     this.peerTable[Symbol.dispose]();
+    await this.resources[Symbol.asyncDispose]();
   }
 
   /** Settles when the first session is registered or the join is refused for good. */

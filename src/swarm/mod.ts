@@ -4,6 +4,8 @@
  */
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
 export { probeHost } from "./host-probe.ts";
+export { decodeResources, type EncodedResource, type Resource, type ResourceKind } from "./resources/kind.ts";
+export type { NodeResources } from "./resources/table.ts";
 export { labelWarnings } from "./service-labels.ts";
 export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";

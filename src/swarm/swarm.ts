@@ -3,6 +3,8 @@ import type { Secret } from "../base/secret.ts";
 import type { HostTunnels } from "../underlay/mod.ts";
 import type { Cluster, Config, Node, Secret as SecretObject, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, ConfigSpec, NodeSpec, SecretSpec, ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
+import type { Resource, ResourceKind } from "./resources/kind.ts";
+import type { NodeResources } from "./resources/table.ts";
 
 /**
  * This node's part in a swarm, for the API. Objects are swarmkit's messages, as stored and sent; `api/` converts them
@@ -10,6 +12,8 @@ import type { ClusterSpec, ConfigSpec, NodeSpec, SecretSpec, ServiceSpec } from 
  */
 export interface Swarm extends AsyncDisposable {
   readonly underlay: UnderlayControl;
+  /** This node's copy of the swarm's resources. Workers have it too. */
+  readonly resources: NodeResources;
   info(): SwarmInfo;
   /** When this node's certificate and the swarm's root certificate end; undefined while it has no part in a swarm. */
   certificatesEnd(): { readonly node: Date; readonly root: Date } | undefined;
@@ -118,6 +122,7 @@ export interface ServiceRecords {
   findConfig(term: string): Promise<Config>;
   /** Registry logins for all services' tasks. They replace those of the service. */
   registries(): Promise<readonly RegistryLogin[]>;
+  resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]>;
 }
 
 /** Changes that the leader makes. Errors have swarmkit's words, with gRPC's prefix if Docker shows it. */
@@ -154,6 +159,9 @@ export interface ServiceChanges {
    */
   saveRegistry(server: string, auth: Secret<string>): Promise<void>;
   removeRegistry(server: string): Promise<void>;
+  /** Creates or replaces a resource. Returns the JSON that is stored, with whatever the leader has allocated. */
+  putResource(kind: string, name: string, json: string): Promise<string>;
+  removeResource(kind: string, name: string): Promise<void>;
 }
 
 /** The streams that all nodes send to the leader while somebody wants them. */

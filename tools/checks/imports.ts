@@ -80,7 +80,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
   ],
   node: ["underlay", "agent", "queries", "tasks", "peers"],
   "take-over": ["swarm", "formats"],
-  swarm: ["templates", "state", "ca", "tokens"],
+  swarm: ["resources", "templates", "state", "ca", "tokens"],
 };
 function roomOf(path: string): string | undefined {
   const [top, room] = path.split("/");

@@ -33,6 +33,7 @@ import {
 import type { LogBroker } from "./log-broker.ts";
 import { findObject, isNameTaken, nameOf } from "./lookups.ts";
 import { removeLogin, saveLogin } from "./registry-logins.ts";
+import { putResource, removeResource } from "./resources.ts";
 import { isSwarmNetwork, type LocalNetwork } from "./service-networks.ts";
 import { createService, removeService, updateService, withCredentials } from "./service-writes.ts";
 import type { DataKind } from "./validation/references.ts";
@@ -184,6 +185,14 @@ export class Services implements ServiceChanges, NodeStreams {
   async removeRegistry(server: string): Promise<void> {
     const registry = parseRegistry(server);
     await this.#write((draft) => removeLogin(draft, registry));
+  }
+
+  putResource(kind: string, name: string, json: string): Promise<string> {
+    return this.#write((draft) => putResource(draft, { kind, name, json }));
+  }
+
+  removeResource(kind: string, name: string): Promise<void> {
+    return this.#write((draft) => removeResource(draft, { kind, name }));
   }
 
   /** This host's own networks. The network room is only asked if the swarm does not know a named network. */

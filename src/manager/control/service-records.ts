@@ -1,5 +1,7 @@
 import { EngineError } from "../../base/errors.ts";
 import { Secret as SecretValue } from "../../base/secret.ts";
+import type { Resource, ResourceKind } from "../../swarm/resources/kind.ts";
+import { resourcesOf } from "../../swarm/resources/stored.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import type { RegistryLogin, ServiceRecords } from "../../swarm/swarm.ts";
 import type { Config, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -59,5 +61,9 @@ export class CopiedRecords implements ServiceRecords {
 
   async registries(): Promise<readonly RegistryLogin[]> {
     return loginsOf(this.#objects);
+  }
+
+  async resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]> {
+    return resourcesOf(this.#objects, kind);
   }
 }

@@ -51,7 +51,7 @@ export class AssignmentStreams {
   }
 
   note(change: ObjectChange): void {
-    const touched = touchedBy(change);
+    const touched = change.kind === "resource" ? undefined : touchedBy(change);
     if (touched !== undefined) this.#noteTouched(touched);
     const shared = sharedAssignment(change);
     if (shared !== undefined) this.#noteShared(change.id, shared);
@@ -72,7 +72,8 @@ export class AssignmentStreams {
       let sequence = 0;
       const all = this.#objects.tasksOf("node", nodeId).map(({ id }) => id);
       const first = takesShared ? allSharedAssignments(this.#objects) : [];
-      yield message(sequence++, [...first, ...sent.changes(this.#objects, all)]);
+      const complete = message(sequence++, [...first, ...sent.changes(this.#objects, all)]);
+      yield { ...complete, weftHasResources: takesShared };
       for (;;) {
         await stream.wakeup.wait(until);
         if (!isOurs) await this.#clock.sleep(foreignBatchMs, until);

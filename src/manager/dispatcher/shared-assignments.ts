@@ -9,22 +9,27 @@ import {
   AssignmentChangeSchema,
   WeftServiceSettingsSchema,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
-import { type Network, NetworkSchema, type Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { type Network, NetworkSchema, type Service, WeftResourceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 
-// The assignments that every node gets, whatever runs on it: the network settings of services, and attachable
-// overlays. They are the same for all nodes, so a change is computed once.
+// The assignments that every node gets, whatever runs on it: the network settings of services, attachable
+// overlays and resources. They are the same for all nodes, so a change is computed once.
 
 const { UPDATE, REMOVE } = AssignmentChange_AssignmentAction;
 
 export function allSharedAssignments(view: View): readonly AssignmentChange[] {
   const settings = view.list("service").map((after) => settingsChange(undefined, after));
   const networks = view.list("network").map((after) => networkChange(undefined, after));
-  return [...settings, ...networks].filter((one) => one !== undefined);
+  const resources = view.list("resource").map((value) => change(UPDATE, { case: "weftResource", value }));
+  return [...resources, ...settings, ...networks].filter((one) => one !== undefined);
 }
 
 /** The change that nodes must get after a write; undefined if it changes nothing for them. */
 export function sharedAssignment(written: ObjectChange): AssignmentChange | undefined {
   if (written.kind === "service") return settingsChange(written.before, written.after);
+  if (written.kind === "resource") {
+    const value = written.after ?? create(WeftResourceSchema, { id: written.id });
+    return change(written.after === undefined ? REMOVE : UPDATE, { case: "weftResource", value });
+  }
   return written.kind === "network" ? networkChange(written.before, written.after) : undefined;
 }
 

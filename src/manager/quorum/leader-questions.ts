@@ -76,6 +76,8 @@ const queries = {
   "services.putVersion": { requested: [z.enum(["secret", "config"]), z.string(), secretBytes], told: versionMessage },
   "services.saveRegistry": { requested: [z.string(), secretText], told: nothing },
   "services.removeRegistry": { requested: [z.string()], told: nothing },
+  "services.putResource": { requested: [z.string(), z.string(), z.string()], told: z.string() },
+  "services.removeResource": { requested: [z.string(), z.string()], told: nothing },
   "services.serviceLogs": { requested: [logSelectorMessage, logOptionsMessage], told: logLineMessage },
   "services.traffic": { requested: [], told: trafficMessage },
 } as const satisfies Readonly<Record<string, Question>>;

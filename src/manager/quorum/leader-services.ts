@@ -10,7 +10,8 @@ type Change =
   | "rebalance"
   | "putVersion"
   | "saveRegistry"
-  | "removeRegistry";
+  | "removeRegistry"
+  | `${"put" | "remove"}Resource`;
 
 /** The services as any manager offers them: reads are answered here, changes are made by the leader. */
 export class LeaderServices extends CopiedRecords implements ServiceControl {
@@ -36,6 +37,8 @@ export class LeaderServices extends CopiedRecords implements ServiceControl {
   putVersion = this.#change("putVersion");
   saveRegistry = this.#change("saveRegistry");
   removeRegistry = this.#change("removeRegistry");
+  putResource = this.#change("putResource");
+  removeResource = this.#change("removeResource");
 
   /** Nodes send their logs to the leader, so it is asked. */
   serviceLogs(...request: Parameters<ServiceControl["serviceLogs"]>): AsyncIterable<ServiceLogLine> {

@@ -1,4 +1,6 @@
 import type { Network, NodeNetworks, ServiceSettings } from "../../network/mod.ts";
+import { type EncodedResource, encodedResourceOf } from "../../swarm/resources/kind.ts";
+import type { ResourceUpdate } from "../../swarm/resources/table.ts";
 import { decodeNetwork } from "../../swarm/state/network-codec.ts";
 import { decodeServiceSettings } from "../../swarm/state/service-settings.ts";
 import {
@@ -7,13 +9,18 @@ import {
   AssignmentsMessage_Type,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
 
-/** Takes the assignments that every node gets: the network settings of services, and attachable overlays. */
+/** Takes the assignments that every node gets: the network settings of services, attachable overlays and resources. */
 export class SharedAssignments {
   readonly #networks: () => Pick<NodeNetworks, "updateServiceSettings">;
+  readonly #onResources: (update: ResourceUpdate) => void;
   readonly #attachable = new Map<string, Network>();
 
-  constructor(networks: () => Pick<NodeNetworks, "updateServiceSettings">) {
+  constructor(
+    networks: () => Pick<NodeNetworks, "updateServiceSettings">,
+    onResources: (update: ResourceUpdate) => void,
+  ) {
     this.#networks = networks;
+    this.#onResources = onResources;
   }
 
   attachableNetworks(): readonly Network[] {
@@ -25,6 +32,7 @@ export class SharedAssignments {
     const isComplete = message.type === AssignmentsMessage_Type.COMPLETE;
     const changed: ServiceSettings[] = [];
     const removed: string[] = [];
+    const resources = { changed: [] as EncodedResource[], removed: [] as string[] };
     if (isComplete) this.#attachable.clear();
     for (const { action, assignment } of message.changes) {
       const item = assignment?.item;
@@ -35,8 +43,12 @@ export class SharedAssignments {
       } else if (item?.case === "weftNetwork") {
         if (isRemoved) this.#attachable.delete(item.value.id);
         else this.#attachable.set(item.value.id, decodeNetwork(item.value));
+      } else if (item?.case === "weftResource") {
+        if (isRemoved) resources.removed.push(item.value.id);
+        else resources.changed.push(encodedResourceOf(item.value));
       }
     }
+    this.#onResources({ ...resources, isComplete: isComplete && message.weftHasResources });
     this.#networks().updateServiceSettings({ isComplete, changed, removed });
   }
 }

@@ -16,6 +16,8 @@ import {
   ServiceSchema,
   type Task,
   TaskSchema,
+  type WeftResource,
+  WeftResourceSchema,
 } from "../../wire/gen/swarm_objects_pb.ts";
 
 /** The manager's objects by kind: swarmkit's messages, never changed in place. */
@@ -27,6 +29,7 @@ export interface Objects {
   task: Task;
   secret: Secret;
   config: Config;
+  resource: WeftResource;
 }
 export type Kind = keyof Objects;
 
@@ -38,6 +41,7 @@ export const schemas: Readonly<Record<Kind, DescMessage>> = {
   task: TaskSchema,
   secret: SecretSchema,
   config: ConfigSchema,
+  resource: WeftResourceSchema,
 };
 export const kindNames = Object.keys(schemas) as readonly Kind[];
 

@@ -8,11 +8,11 @@ type Attributes = Readonly<Record<string, string>>;
 
 /**
  * The event for `docker events` from a stored change. There is one for each write of an object, with old and new
- * values, but none for the cluster. Pure.
+ * values, but none for the cluster and resources. Pure.
  */
 export function swarmChangeOf(change: ObjectChange): SwarmChange | undefined {
   const { kind, id, before, after } = change;
-  if (kind === "cluster" || (after ?? before) === undefined) return undefined;
+  if (kind === "cluster" || kind === "resource" || (after ?? before) === undefined) return undefined;
   const action = before === undefined ? "create" : after === undefined ? "remove" : "update";
   return { kind, action, id, name: nameOf(change), attributes: differences(change) };
 }

@@ -1,0 +1,62 @@
+import { create } from "@bufbuild/protobuf";
+import * as z from "zod";
+import { EngineError } from "../../base/errors.ts";
+import { type EncodedResource, parseJson, type ResourceKind, resourceId } from "../../swarm/resources/kind.ts";
+import type { Draft } from "../../swarm/state/objects.ts";
+import { WeftResourceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+
+/** The leader's checks for one kind of resource. Both functions run inside the write, and refuse by throwing. */
+export interface ResourceRule<T> {
+  /** Returns the value to store, with whatever the leader allocates. `existing` is the value that it would replace. */
+  admit(draft: Draft, request: { readonly name: string; readonly value: T; readonly existing: T | undefined }): T;
+  checkRemoval?(draft: Draft, name: string): void;
+}
+
+interface KindRule {
+  readonly kind: ResourceKind<unknown>;
+  readonly rule: ResourceRule<unknown>;
+}
+
+export function ruleFor<T>(kind: ResourceKind<T>, rule: ResourceRule<T>): KindRule {
+  return { kind, rule };
+}
+
+const rules: readonly KindRule[] = [];
+
+/** Names are part of keys in the store. */
+const namePattern = /^[a-zA-Z0-9:][\w.:-]{0,63}$/;
+
+/** Creates or replaces a resource, and returns the JSON that is stored. */
+export function putResource(draft: Draft, request: EncodedResource, known = rules): string {
+  const { kind, rule } = findRule(known, request.kind);
+  const { name } = request;
+  if (!namePattern.test(name)) {
+    const expected = "at most 64 letters, digits, dots, dashes and underscores";
+    throw new EngineError("invalid", `${JSON.stringify(name)} cannot name a ${kind.noun}: expected ${expected}`);
+  }
+  const parsed = kind.schema.safeParse(parseJson(request.json));
+  if (!parsed.success)
+    throw new EngineError("invalid", `invalid ${kind.noun} ${name}: ${z.prettifyError(parsed.error)}`);
+  const id = resourceId(kind.name, name);
+  const existing = kind.schema.safeParse(parseJson(draft.get("resource", id)?.spec?.json ?? "")).data;
+  const json = JSON.stringify(rule.admit(draft, { name, value: parsed.data, existing }));
+  draft.put("resource", create(WeftResourceSchema, { id, spec: { annotations: { name }, kind: kind.name, json } }));
+  return json;
+}
+
+export function removeResource(draft: Draft, request: Omit<EncodedResource, "json">, known = rules): void {
+  const { kind, rule } = findRule(known, request.kind);
+  const id = resourceId(kind.name, request.name);
+  if (draft.get("resource", id) === undefined) {
+    throw new EngineError("not-found", `${kind.noun} ${request.name} not found`);
+  }
+  rule.checkRemoval?.(draft, request.name);
+  draft.delete("resource", id);
+}
+
+function findRule(known: readonly KindRule[], kindName: string): KindRule {
+  const found = known.find(({ kind }) => kind.name === kindName);
+  if (found !== undefined) return found;
+  const text = `the leading manager does not support ${JSON.stringify(kindName)}, because it runs another version of Weft`;
+  throw new EngineError("unsupported", text);
+}

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import * as z from "zod";
+import { silentLog } from "../../base/log.ts";
+import { aesSeal, MemoryStore } from "../../store/mod.ts";
+import { ResourceTable } from "../../swarm/resources/table.ts";
+import {
+  AssignmentChange_AssignmentAction,
+  AssignmentsMessage_Type,
+  AssignmentsMessageSchema,
+} from "../../wire/gen/swarm_dispatcher_pb.ts";
+import { SharedAssignments } from "./shared-assignments.ts";
+
+const { COMPLETE, INCREMENTAL } = AssignmentsMessage_Type;
+const { UPDATE, REMOVE } = AssignmentChange_AssignmentAction;
+const kind = { name: "box", noun: "box", schema: z.object({}) };
+
+function change(action: AssignmentChange_AssignmentAction, name: string) {
+  const value = { id: `box:${name}`, spec: { annotations: { name }, kind: "box", json: "{}" } };
+  return { action, assignment: { item: { case: "weftResource", value } } } as const;
+}
+
+test("a node keeps its resources over a restart and under a leader of an earlier release", async () => {
+  const deps = { store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)), log: silentLog };
+  const table = new ResourceTable(deps);
+  const shared = new SharedAssignments(
+    () => ({ updateServiceSettings: () => {} }),
+    (update) => table.update(update),
+  );
+  const names = (of: ResourceTable) => of.list(kind).map(({ name }) => name);
+
+  const changes = ["a", "b"].map((name) => change(UPDATE, name));
+  shared.assign(create(AssignmentsMessageSchema, { type: COMPLETE, weftHasResources: true, changes }));
+  shared.assign(create(AssignmentsMessageSchema, { type: INCREMENTAL, changes: [change(REMOVE, "a")] }));
+  shared.assign(create(AssignmentsMessageSchema, { type: COMPLETE }));
+  await table[Symbol.asyncDispose]();
+  const restarted = new ResourceTable(deps);
+  await restarted.load();
+  assert.deepEqual(names(restarted), ["b"]);
+
+  shared.assign(create(AssignmentsMessageSchema, { type: COMPLETE, weftHasResources: true }));
+  assert.deepEqual(names(table), []);
+});
