@@ -1,5 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../base/errors.ts";
+import { parseJsonObject } from "../base/json.ts";
 import { Secret as SecretValue } from "../base/secret.ts";
 import {
   decodeResources,
@@ -144,7 +145,7 @@ export class FakeServices implements ServiceControl {
     return this.#registries;
   }
   async saveRegistry(server: string, auth: SecretValue<string>) {
-    const { username = "" } = JSON.parse(auth.reveal()) as { readonly username?: string };
+    const username = String(parseJsonObject(auth.reveal())["username"] ?? "");
     this.#registries.push({ registry: server, username, updatedAt: new Date(0) });
   }
   async removeRegistry(server: string) {

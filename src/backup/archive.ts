@@ -1,7 +1,9 @@
 import { createHash, type Hash } from "node:crypto";
 import { Readable } from "node:stream";
 import { extract, pack } from "tar-stream";
+import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { parseStored } from "../base/stored-json.ts";
 import { type BackupContents, formatVersion, parseContents } from "./contents.ts";
 import { pieces } from "./pieces.ts";
 
@@ -141,7 +143,7 @@ class Entries {
 
 async function checkHead(entry: Entry | undefined): Promise<void> {
   if (entry?.header.name !== headName) throw new EngineError("invalid", "this is not a backup from weft");
-  const { format } = JSON.parse(await textOf(entry)) as { readonly format?: unknown };
+  const { format } = parseStored(z.object({ format: z.unknown().optional() }), await textOf(entry), headName);
   if (format === formatVersion) return;
   const text = `the backup has format ${format}, and this Weft reads up to ${formatVersion}: restore it with a newer one`;
   throw new EngineError("unsupported", text);

@@ -1,7 +1,8 @@
 import { join } from "node:path";
 import type { Log } from "../base/log.ts";
-import { type ContainerRecord, type ContainerState, ensureDataDirectory, type Volume } from "../engine/mod.ts";
-import { type Change, openSqliteStore } from "../store/mod.ts";
+import { parseStored } from "../base/stored-json.ts";
+import { type ContainerState, containerCodec, ensureDataDirectory, volumeCodec } from "../engine/mod.ts";
+import { type Change, type Entry, envelopeSchema, openSqliteStore, type RecordCodec } from "../store/mod.ts";
 import type { BackupContents } from "./contents.ts";
 
 /**
@@ -27,7 +28,7 @@ export async function adoptRecords(
   for (const { key, value } of await store.list("container/")) {
     if (!whole.has(key)) changes.push({ kind: "delete", key });
     else {
-      const next = edited<ContainerRecord>(value, (record) => ({
+      const next = edited({ key, value }, containerCodec, (record) => ({
         ...record,
         state: endedState(record.state, contents.createdAt),
         mounts: record.mounts.map((mount) =>
@@ -40,7 +41,7 @@ export async function adoptRecords(
   }
   for (const { key, value } of await store.list("volume/")) {
     // The backup may lack the volume's files. The next start then makes an empty directory.
-    const next = edited<Volume>(value, ({ isDirectoryMade: _, ...volume }) => ({
+    const next = edited({ key, value }, volumeCodec, ({ isDirectoryMade: _, ...volume }) => ({
       ...volume,
       mountpoint: moved(volume.mountpoint),
     }));
@@ -65,11 +66,16 @@ export function movedPath(path: string, from: string, to: string): string {
 }
 
 /**
- * Changes a record without decoding it completely. This works because the fields that change are the same in every
+ * Checks a record and changes it in its stored version. This works because the fields that change are the same in every
  * version.
  */
-function edited<T>(value: Uint8Array, change: (record: T) => T): { readonly record: T; readonly bytes: Uint8Array } {
-  const { v, d } = JSON.parse(new TextDecoder().decode(value)) as { readonly v: number; readonly d: T };
-  const record = change(d);
+function edited<T>(
+  { key, value }: Pick<Entry, "key" | "value">,
+  codec: RecordCodec<T>,
+  change: (record: T) => T,
+): { readonly record: T; readonly bytes: Uint8Array } {
+  const { v, d } = parseStored(envelopeSchema, new TextDecoder().decode(value), key);
+  codec.upgrade(d, v);
+  const record = change(d as T);
   return { record, bytes: new TextEncoder().encode(JSON.stringify({ v, d: record })) };
 }

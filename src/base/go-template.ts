@@ -155,7 +155,7 @@ function tokensOf(text: string, action: string): readonly Token[] {
 
 function unquote(text: string, quoted: string): string {
   try {
-    return JSON.parse(quoted) as string;
+    return String(JSON.parse(quoted));
   } catch {
     throw refuse(text, `cannot read the text ${quoted}`);
   }

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { parseJsonObject } from "./json.ts";
 
 /**
  * The programs that run as their own process or thread. The keys are the names of the built files, and the values are
@@ -31,5 +32,5 @@ export function programPath(name: keyof typeof programs): string {
 }
 
 export function packageVersion(): string {
-  return (JSON.parse(readFileSync(`${home}/package.json`, "utf8")) as { readonly version: string }).version;
+  return String(parseJsonObject(readFileSync(`${home}/package.json`, "utf8"))["version"]);
 }

@@ -11,7 +11,28 @@ const maximumLevels = 1000;
 export function parseForeignJson(text: string): unknown {
   // compat: Go's words
   if (levelsOf(text) > maximumLevels) throw new SyntaxError("exceeded max depth");
-  return JSON.parse(text) as unknown;
+  return JSON.parse(text);
+}
+
+/**
+ * Parses a JSON object, for code that checks a field or two itself or must not load a schema library.
+ * @throws {SyntaxError}
+ */
+export function parseJsonObject(text: string): Readonly<Record<string, unknown>> {
+  const value: unknown = JSON.parse(text);
+  if (!isObject(value)) throw new SyntaxError("expected a JSON object");
+  return value;
+}
+
+/** Parses a JSON array of objects, such as the output of `ip -json`. @throws {SyntaxError} */
+export function parseJsonObjects(text: string): readonly Readonly<Record<string, unknown>>[] {
+  const value: unknown = JSON.parse(text);
+  if (!Array.isArray(value) || !value.every(isObject)) throw new SyntaxError("expected a JSON array of objects");
+  return value;
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 const [quote, backslash] = [0x22, 0x5c];

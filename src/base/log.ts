@@ -1,6 +1,7 @@
 import { writeSync } from "node:fs";
 import pino from "pino";
 import { visible } from "./foreign-text.ts";
+import { parseJsonObject } from "./json.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error" | "fatal";
 export type LogFields = Readonly<Record<string, unknown>>;
@@ -59,7 +60,7 @@ export function openLog(level: () => LogLevel, format: "json" | "text" = "json",
 }
 
 function writeAsText(line: string): void {
-  writeSync(2, `${textOf(JSON.parse(line) as LogFields)}\n`);
+  writeSync(2, `${textOf(parseJsonObject(line))}\n`);
 }
 
 /** Writes a line in the format of dockerd: `time="…" level=info msg="ready" room=api`. Pure. */

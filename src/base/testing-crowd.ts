@@ -60,7 +60,7 @@ export async function withCrowd(
       await during();
       await new Promise((done) => setTimeout(done, 50));
     }
-    const sources = new Set(JSON.parse(await complete) as readonly number[]);
+    const sources = new Set(Array.from(JSON.parse(await complete), Number));
     // A server accepts in order, so it has dealt with the crowd when it serves this.
     await during();
     const grownBytes = process.memoryUsage().rss - before;

@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { parseJsonObject } from "../base/json.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -68,7 +69,7 @@ type Json = Readonly<Record<string, unknown>>;
 /** Reads an object from a JSON file; undefined if there is no such file. */
 function readObject(path: string): Json | undefined {
   try {
-    return JSON.parse(readFileSync(path, "utf8")) as Json;
+    return parseJsonObject(readFileSync(path, "utf8"));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw new EngineError("invalid", `cannot read ${path}: ${messageOf(error)}`, { cause: error });

@@ -4,6 +4,7 @@ import { pipeline } from "node:stream/promises";
 import { setTimeout } from "node:timers/promises";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { allVisible, visible } from "../base/foreign-text.ts";
+import { parseJsonObject } from "../base/json.ts";
 import type { Environment } from "./context.ts";
 import { type Endpoint, endpointOf } from "./endpoint.ts";
 
@@ -55,8 +56,8 @@ export async function sendToDaemon(
       `The daemon at ${endpoint.name} is not weftd, or is an older version without ${wanted.path}`,
     );
   }
-  const { message } = JSON.parse(text) as { readonly message?: string };
-  throw new EngineError("internal", visible(message ?? `status ${reply.statusCode}`));
+  const { message } = parseJsonObject(text);
+  throw new EngineError("internal", visible(typeof message === "string" ? message : `status ${reply.statusCode}`));
 }
 
 function reasonOf(error: unknown): string {
@@ -79,7 +80,7 @@ function reasonOf(error: unknown): string {
  * a terminal would obey them.
  */
 export async function answerOf(reply: IncomingMessage): Promise<unknown> {
-  return allVisible(JSON.parse(await textOf(reply)) as unknown);
+  return allVisible<unknown>(JSON.parse(await textOf(reply)));
 }
 
 /**

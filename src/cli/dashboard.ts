@@ -57,7 +57,7 @@ async function* jsonLines(stream: Readable): AsyncGenerator<unknown> {
   for await (const chunk of stream as AsyncIterable<Buffer>) {
     const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
     rest = lines.pop() ?? "";
-    for (const line of lines) if (line !== "") yield JSON.parse(line) as unknown;
+    for (const line of lines) if (line !== "") yield JSON.parse(line);
   }
 }
 

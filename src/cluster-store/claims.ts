@@ -3,11 +3,12 @@ import type { Clock } from "../base/clock.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { newHexId, shortId } from "../base/ids.ts";
-import { formatCidr, type IpAddress, type MacAddress, macFromIpv4 } from "../base/ip.ts";
+import { type Cidr, formatCidr, type IpAddress, type MacAddress, macFromIpv4 } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
 import { KeyedLoop } from "../base/reconcile.ts";
-import type { Network } from "../network/mod.ts";
+import { checkStored, field, schemaOf } from "../base/stored-json.ts";
+import { type Network, networkSchema } from "../network/mod.ts";
 import type { Collection, RecordCodec } from "../store/mod.ts";
 import type { Addresses } from "./addresses.ts";
 import type { Connection } from "./connection.ts";
@@ -31,13 +32,28 @@ export interface Claim {
   readonly isReleased: boolean;
 }
 
+const { string, boolean, strings, number, stringAs } = field;
+const claimSchema = schemaOf<Claim>({
+  id: string,
+  network: networkSchema,
+  containerId: string,
+  endpoint: schemaOf<EndpointRecord>({
+    id: string,
+    name: string,
+    isAnonymous: boolean,
+    aliases: strings,
+    address: schemaOf<Cidr>({ address: stringAs(), prefix: number }),
+    mac: stringAs(),
+    sandboxId: string,
+    host: stringAs(),
+    poolId: string,
+  }),
+  isReleased: boolean,
+});
+
 export const claimCodec: RecordCodec<Claim> = {
   version: 1,
-  upgrade: (json) => {
-    const claim = json as Claim | null;
-    if (typeof claim?.id !== "string" || typeof claim.endpoint?.poolId !== "string") throw new TypeError("no claim");
-    return claim;
-  },
+  upgrade: (json) => checkStored(claimSchema, json),
 };
 
 export interface WantedClaim {

@@ -1,15 +1,15 @@
 import { deferred } from "../base/async.ts";
+import { checkStored, field, schemaOf } from "../base/stored-json.ts";
 import type { Change, Collection, RecordCodec, Store } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
 import type { Kv, KvEntry } from "./kv/mod.ts";
 
+const { string, number } = field;
+const entrySchema = schemaOf<KvEntry>({ key: string, value: string, version: number, createdAt: number });
+
 export const copyCodec: RecordCodec<KvEntry> = {
   version: 1,
-  upgrade: (json) => {
-    const entry = json as KvEntry | null;
-    if (typeof entry?.key !== "string" || typeof entry.value !== "string") throw new TypeError("not a copied value");
-    return entry;
-  },
+  upgrade: (json) => checkStored(entrySchema, json),
 };
 
 export interface WatchedFolderDeps {

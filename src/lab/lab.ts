@@ -61,7 +61,7 @@ export async function startHost(
     launcher,
     ...["--data-root", host.dataRoot, "--exec-root", host.execRoot, "--pidfile", host.pidFile],
     ...["-H", `unix://${host.socket}`],
-    ...(JSON.parse(flags) as readonly string[]),
+    ...Array.from(JSON.parse(flags), String),
     ...(extra.arguments ?? []),
   ];
   // A host only has its own network namespace and host name. It shares everything else with this machine.

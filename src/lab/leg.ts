@@ -3,6 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../base/errors.ts";
 import { type Cidr, contains, familyOf, formatCidr, tryParseCidr, tryParseIp } from "../base/ip.ts";
+import { parseJsonObjects } from "../base/json.ts";
 import { run } from "../host/mod.ts";
 import type { Kernel } from "../kernel/mod.ts";
 import type { Lab } from "./model.ts";
@@ -23,9 +24,7 @@ const linksOf = ({ name }: Lab) => ({ bridge: `lab-${name}`, cable: `labp-${name
  * connections with. An SSH session may come from any address behind the default gateway.
  */
 export async function usedByMachine(kernel: Pick<Kernel, "tcpConnections">): Promise<readonly Cidr[]> {
-  const routes = JSON.parse(await run(["ip", "-json", "-4", "route", "show", "table", "all"])) as readonly {
-    readonly dst?: string;
-  }[];
+  const routes = parseJsonObjects(await run(["ip", "-json", "-4", "route", "show", "table", "all"]));
   const resolvers = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"].map((path) =>
     readFile(path, "utf8").catch(() => ""),
   );
@@ -39,7 +38,7 @@ export async function usedByMachine(kernel: Pick<Kernel, "tcpConnections">): Pro
       return state !== "ended" && !contains({ address: local.address, prefix: labPrefixLength }, remote.address);
     })
     .map(({ remote }) => remote.address);
-  return [...routes.map(({ dst = "" }) => dst), ...servers, ...talking].flatMap((text) => {
+  return [...routes.map(({ dst = "" }) => String(dst)), ...servers, ...talking].flatMap((text) => {
     const address = tryParseIp(text);
     const cidr = address === undefined ? tryParseCidr(text) : { address, prefix: 32 };
     return cidr === undefined || familyOf(cidr.address) === 6 ? [] : cidr;
@@ -84,7 +83,7 @@ export async function removeLeg(lab: Lab): Promise<void> {
   const { bridge, cable, alias } = linksOf(lab);
   // Somebody else's interface may have the name.
   const found = await run(["ip", "-json", "link", "show", "dev", bridge]).catch(() => "[]");
-  const isOurs = (JSON.parse(found) as readonly { readonly ifalias?: string }[])[0]?.ifalias === alias;
+  const isOurs = parseJsonObjects(found)[0]?.["ifalias"] === alias;
   if (!isOurs) return;
   for (const name of [cable, bridge]) await removeLink(name);
 }

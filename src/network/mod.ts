@@ -29,6 +29,7 @@ export { type NetworkModule, openNetworks } from "./open.ts";
 export type { NetworksOptions } from "./options.ts";
 export { findPlugin, Plugins, pluginDirectories } from "./plugins/mod.ts";
 export type { FirewallReport, PortReport, Reach } from "./reach/explain.ts";
+export { endpointRequestSchema, networkSchema } from "./record-schemas.ts";
 export { isNamedOnly, type ServiceSettings, type SettingsUpdate, type TaskSettings } from "./service-settings.ts";
 export type { FollowedServices, ServiceFollower } from "./services/followers.ts";
 export type { Backend as ServiceBackend, ServiceState } from "./services/service-table.ts";

@@ -1,4 +1,6 @@
+import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { checkStored } from "../base/stored-json.ts";
 import type { Seal } from "./seal.ts";
 import type { Change, Entry, Store } from "./store.ts";
 
@@ -10,6 +12,9 @@ export interface RecordCodec<T> {
   /** Set for keys, tokens and secrets: the value is encrypted with AES-256-GCM on disk. */
   readonly secret?: boolean;
 }
+
+/** Each record is stored in `d`, with its version in `v`. */
+export const envelopeSchema = z.object({ v: z.number(), d: z.unknown().optional() });
 
 export interface Stored<T> {
   readonly id: string;
@@ -74,7 +79,7 @@ export class Collection<T> {
   #decode({ key, value, revision }: Entry): Stored<T> {
     try {
       const plain = this.#codec.secret === true ? this.#seal.open(value, key) : value;
-      const { v, d } = JSON.parse(new TextDecoder().decode(plain)) as { v: number; d: unknown };
+      const { v, d } = checkStored(envelopeSchema, JSON.parse(new TextDecoder().decode(plain)));
       return { id: key.slice(this.#prefix.length), value: this.#codec.upgrade(d, v), revision };
     } catch (error) {
       if (error instanceof EngineError) throw error;

@@ -1,5 +1,7 @@
+import * as z from "zod";
 import type { IpAddress } from "../base/ip.ts";
 import { Secret } from "../base/secret.ts";
+import { checkStored, field, schemaOf } from "../base/stored-json.ts";
 import { type Change, Collection, type Seal, type Store } from "../store/mod.ts";
 import type { NodeSpec_Availability } from "../wire/gen/swarm_specs_pb.ts";
 import type { Role } from "./ca/model.ts";
@@ -83,8 +85,39 @@ export class MembershipStore {
   }
 }
 
-/** Decodes a record. It needs no checks: what can be decrypted was written by `save`. */
+const { string, strings, number, mark, stringAs } = field;
+const port = { address: stringAs<IpAddress>(), portHostOrder: number };
+const addresses = schemaOf<SwarmAddresses>({
+  listen: z.object(port),
+  advertise: schemaOf<NonNullable<SwarmAddresses["advertise"]>>({
+    ...port,
+    isOnHost: mark,
+    link: string.optional(),
+    isFound: mark,
+  }).optional(),
+  dataPath: port.address.optional(),
+  dataPathLink: string.optional(),
+});
+const storedSchema = z.discriminatedUnion("kind", [
+  schemaOf<Omit<Joiner, "token"> & { readonly token: string }>({
+    kind: z.literal("joining"),
+    addresses,
+    remoteAddresses: strings,
+    token: string,
+    availability: z.custom<NodeSpec_Availability>(Number.isInteger),
+  }),
+  schemaOf<Member>({
+    kind: z.literal("member"),
+    addresses,
+    nodeId: string,
+    role: stringAs(),
+    managers: z.array(schemaOf<ManagerPeer>({ nodeId: string, address: string })),
+    dataPathPort: number.optional(),
+  }),
+  z.object({ kind: z.literal("leaving") }),
+]);
+
 function decode(json: unknown): Membership {
-  const record = json as Membership & { readonly token?: string };
-  return record.kind === "joining" ? { ...record, token: new Secret(record.token as unknown as string) } : record;
+  const record = checkStored(storedSchema, json);
+  return record.kind === "joining" ? { ...record, token: new Secret(record.token) } : record;
 }

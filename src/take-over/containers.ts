@@ -7,6 +7,7 @@ import {
   type ContainerRecord,
   type ContainerSpec,
   type ContainerState,
+  containerCodec,
   type MountPoint,
   type MountSpec,
   mergeProcess,
@@ -47,7 +48,7 @@ export function convertContainer(
   const spec = { ...linked, rawConfig: { ...asked.rawConfig, ExposedPorts } };
   const hostname = file.Config.Hostname || shortId(file.ID);
   const image = { ...bareImage, exposedPorts: textSet.parse(ExposedPorts) };
-  return {
+  const record: ContainerRecord = {
     id: file.ID,
     name: parseContainerName(file.Name.replace(/^\//, "")),
     createdAt: file.Created,
@@ -62,6 +63,8 @@ export function convertContainer(
     restartCount: file.RestartCount,
     ...(file.HasBeenManuallyStopped && !context.ran.has(file.ID) ? { stoppedByUser: true } : {}),
   };
+  // A record that weftd could not read would keep it from starting.
+  return containerCodec.upgrade(record, containerCodec.version);
 }
 
 /** Docker keeps a link as the user wrote it: with a name, an id or its beginning. An ambiguous one leads nowhere. */

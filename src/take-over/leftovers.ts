@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync, realpathSync, rmSync, statfsSync } from "node:fs";
 import { join, relative } from "node:path";
 import { messageOf } from "../base/errors.ts";
+import { parseJsonObjects } from "../base/json.ts";
 import type { Log } from "../base/log.ts";
 import { findProgram } from "../base/programs.ts";
 import { readOrUndefined } from "../base/read-text.ts";
@@ -57,8 +58,7 @@ export async function removeNamespaces(execRoot: string): Promise<void> {
 /** The names of the links of a kind. `inside` runs a program in another namespace than the host's. */
 async function listLinks(kind: "bridge" | "vxlan", inside: readonly string[] = []): Promise<readonly string[]> {
   const listed = (await run([...inside, "ip", "-json", "link", "show", "type", kind])).trim();
-  const links = JSON.parse(listed === "" ? "[]" : listed) as readonly { readonly ifname?: string }[];
-  return links.flatMap(({ ifname }) => ifname ?? []);
+  return parseJsonObjects(listed || "[]").flatMap(({ ifname }) => (typeof ifname === "string" ? [ifname] : []));
 }
 
 /**

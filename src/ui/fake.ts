@@ -1,5 +1,6 @@
 import { AsyncQueue } from "../base/async.ts";
 import { EngineError } from "../base/errors.ts";
+import { parseJsonObject } from "../base/json.ts";
 import type { DockerInfo, DockerNode, DockerService, DockerTask } from "./docker.ts";
 import type { Daemon } from "./follow.ts";
 
@@ -47,8 +48,8 @@ export class FakeDaemon implements Daemon {
     const url = new URL(path, "http://docker");
     const answer = this.answers[url.pathname];
     if (answer === undefined) throw new EngineError("unsupported", "page not found");
-    const { id } = JSON.parse(url.searchParams.get("filters") ?? "{}") as { readonly id?: readonly string[] };
-    return Array.isArray(answer) && id !== undefined
+    const { id } = parseJsonObject(url.searchParams.get("filters") ?? "{}");
+    return Array.isArray(answer) && Array.isArray(id)
       ? answer.filter((item: { readonly ID: string }) => id.includes(item.ID))
       : answer;
   }

@@ -51,7 +51,7 @@ function note(keys: Keys, key: string, isText: boolean): void {
 
 function keyOf(quoted: string): string {
   try {
-    return JSON.parse(quoted) as string;
+    return String(JSON.parse(quoted));
   } catch (error) {
     throw invalid(`invalid JSON: ${messageOf(error)}`);
   }

@@ -1,3 +1,4 @@
+import * as z from "zod";
 import { pathOf, type StoreHttp, type StoreRequest, type StoreResponse, withoutSlash } from "./http.ts";
 import type { Kv, KvEntry, KvWrite } from "./kv.ts";
 import { callTimeoutMs } from "./kv.ts";
@@ -9,13 +10,16 @@ import { callTimeoutMs } from "./kv.ts";
 const flags = "3304740253564472344";
 const waitSeconds = 55;
 
-interface Pair {
-  readonly Key: string;
-  readonly Value: string | null;
-  readonly CreateIndex: number;
-  readonly ModifyIndex: number;
-  readonly Session?: string;
-}
+const pairSchema = z.object({
+  Key: z.string(),
+  Value: z.string().nullable(),
+  CreateIndex: z.number(),
+  ModifyIndex: z.number(),
+  Session: z.string().optional(),
+});
+type Pair = z.output<typeof pairSchema>;
+const pairsSchema = z.array(pairSchema);
+const sessionSchema = z.object({ ID: z.string() });
 
 /** The store by Consul's HTTP API. */
 export class Consul implements Kv {
@@ -97,7 +101,7 @@ export class Consul implements Kv {
     // compat: half of it, since Consul may wait twice as long.
     const body = JSON.stringify({ Behavior: "delete", TTL: `${Math.ceil(ttlMs / 2000)}s`, LockDelay: "1ms" });
     const response = await this.#done({ method: "PUT", path: "/v1/session/create", body }, signal);
-    return (JSON.parse(response.body) as { readonly ID: string }).ID;
+    return sessionSchema.parse(JSON.parse(response.body)).ID;
   }
 
   async #renew(session: string, signal: AbortSignal): Promise<boolean> {
@@ -116,7 +120,7 @@ export class Consul implements Kv {
     signal: AbortSignal,
   ): Promise<{ readonly pairs: readonly Pair[]; readonly index: number }> {
     const response = await this.#done({ method: "GET", path: `${keyPath(key)}?${query}`, ...limits }, signal, [404]);
-    const pairs = response.status === 404 ? [] : (JSON.parse(response.body) as readonly Pair[]);
+    const pairs = response.status === 404 ? [] : pairsSchema.parse(JSON.parse(response.body));
     return { pairs, index: Math.max(1, Number(response.headers["x-consul-index"] ?? 1)) };
   }
 

@@ -1,3 +1,4 @@
+import * as z from "zod";
 import { NoResponse, pathOf, type StoreHttp, type StoreRequest, type StoreResponse, withoutSlash } from "./http.ts";
 import type { Kv, KvEntry, KvWrite } from "./kv.ts";
 
@@ -5,14 +6,22 @@ const defaultWaitMs = 60_000;
 /** Error codes of the v2 API. */
 const codes = { notFound: 100, otherVersion: 101, exists: 105, forgotten: 401 } as const;
 
-interface Node {
-  readonly key: string;
-  readonly value?: string;
-  readonly dir?: boolean;
-  readonly nodes?: readonly Node[];
-  readonly createdIndex: number;
-  readonly modifiedIndex: number;
-}
+const nodeSchema = z.object({
+  key: z.string().default(""),
+  value: z.string().optional(),
+  dir: z.boolean().optional(),
+  get nodes() {
+    return z.array(nodeSchema).optional();
+  },
+  createdIndex: z.number().default(0),
+  modifiedIndex: z.number().default(0),
+});
+type Node = z.output<typeof nodeSchema>;
+const bodySchema = z.object({
+  node: nodeSchema.optional(),
+  errorCode: z.number().optional(),
+  message: z.string().optional(),
+});
 
 interface Etcd2Response extends StoreResponse {
   readonly node: Node | undefined;
@@ -117,11 +126,10 @@ export class Etcd2 implements Kv {
 
   async #request(request: StoreRequest, allowed: readonly number[], signal: AbortSignal): Promise<Etcd2Response> {
     const response = await this.#http.request(request, signal);
-    type ResponseBody = { readonly node?: Node; readonly errorCode?: number; readonly message?: string };
-    let body: ResponseBody;
+    let body: z.output<typeof bodySchema>;
     try {
       // The answer is empty if etcd ends the watch.
-      body = response.body === "" ? {} : (JSON.parse(response.body) as ResponseBody);
+      body = response.body === "" ? {} : bodySchema.parse(JSON.parse(response.body));
     } catch {
       throw this.#http.away(request, new Error(`it says ${response.status} ${response.body.trim().slice(0, 200)}`));
     }

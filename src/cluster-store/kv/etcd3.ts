@@ -1,15 +1,33 @@
 import { createInterface } from "node:readline";
+import * as z from "zod";
 import { type StoreHttp, type StoreRequest, withoutSlash } from "./http.ts";
 import type { Kv, KvEntry, KvWrite } from "./kv.ts";
 
 const defaultWaitMs = 60_000;
 
-interface Pair {
-  readonly key: string;
-  readonly value?: string;
-  readonly create_revision: string;
-  readonly mod_revision: string;
-}
+const pairSchema = z.object({
+  key: z.string(),
+  value: z.string().optional(),
+  create_revision: z.string(),
+  mod_revision: z.string(),
+});
+type Pair = z.output<typeof pairSchema>;
+
+/** The responses of the paths below /v3, as far as they are used. */
+const responses = {
+  "kv/range": z.object({ header: z.object({ revision: z.string() }), kvs: z.array(pairSchema).optional() }),
+  "kv/put": z.unknown(),
+  "kv/deleterange": z.unknown(),
+  "kv/txn": z.object({ succeeded: z.boolean().optional() }),
+  "lease/grant": z.object({ ID: z.string() }),
+  "lease/keepalive": z.object({ result: z.object({ TTL: z.string().optional() }).optional() }),
+};
+type Responses = { [Path in keyof typeof responses]: z.output<(typeof responses)[Path]> };
+const schemas: { [Path in keyof Responses]: z.ZodType<Responses[Path]> } = responses;
+const watchEvent = z.object({
+  result: z.object({ events: z.array(z.unknown()).optional(), canceled: z.boolean().optional() }).optional(),
+  error: z.unknown().optional(),
+});
 
 /** The store by etcd's v3 API, in the JSON that every etcd from 3.4 on accepts besides gRPC. */
 export class Etcd3 implements Kv {
@@ -40,7 +58,7 @@ export class Etcd3 implements Kv {
   async delete(key: string, version: number | undefined, signal: AbortSignal): Promise<boolean> {
     const name = coded(withoutSlash(key));
     if (version !== undefined) return this.#swap(key, version, { request_delete_range: { key: name } }, signal);
-    await this.#request("/v3/kv/deleterange", { key: name }, signal);
+    await this.#request("kv/deleterange", { key: name }, signal);
     return true;
   }
 
@@ -59,16 +77,12 @@ export class Etcd3 implements Kv {
     const name = coded(withoutSlash(key));
     const known = this.#leases.get(key);
     if (known !== undefined) {
-      const kept = await this.#request<{ result?: { TTL?: string } }>("/v3/lease/keepalive", { ID: known }, signal);
+      const kept = await this.#request("lease/keepalive", { ID: known }, signal);
       const isAlive = Number(kept.result?.TTL ?? 0) > 0;
       if (isAlive && (await this.get(key, signal))?.value === value) return;
     }
-    const lease = await this.#request<{ ID: string }>(
-      "/v3/lease/grant",
-      { TTL: String(Math.ceil(ttlMs / 1000)) },
-      signal,
-    );
-    await this.#request("/v3/kv/put", { key: name, value: coded(value), lease: lease.ID }, signal);
+    const lease = await this.#request("lease/grant", { TTL: String(Math.ceil(ttlMs / 1000)) }, signal);
+    await this.#request("kv/put", { key: name, value: coded(value), lease: lease.ID }, signal);
     this.#leases.set(key, lease.ID);
   }
 
@@ -78,11 +92,7 @@ export class Etcd3 implements Kv {
 
   async #swap(key: string, version: number, act: object, signal: AbortSignal): Promise<boolean> {
     const compare = [{ key: coded(withoutSlash(key)), target: "MOD", result: "EQUAL", mod_revision: String(version) }];
-    const { succeeded } = await this.#request<{ succeeded?: boolean }>(
-      "/v3/kv/txn",
-      { compare, success: [act] },
-      signal,
-    );
+    const { succeeded } = await this.#request("kv/txn", { compare, success: [act] }, signal);
     return succeeded === true;
   }
 
@@ -94,10 +104,7 @@ export class Etcd3 implements Kv {
     const lines = createInterface({ input: response });
     try {
       for await (const line of lines) {
-        const { result, error } = JSON.parse(line) as {
-          readonly result?: { readonly events?: readonly unknown[]; readonly canceled?: boolean };
-          readonly error?: unknown;
-        };
+        const { result, error } = watchEvent.parse(JSON.parse(line));
         if (error !== undefined) throw new Error(`it says ${JSON.stringify(error)}`);
         if (result?.canceled === true || (result?.events ?? []).length > 0) return;
       }
@@ -115,19 +122,22 @@ export class Etcd3 implements Kv {
     range: object,
     signal: AbortSignal,
   ): Promise<{ readonly entries: readonly KvEntry[]; readonly revision: number }> {
-    type Range = { readonly header: { readonly revision: string }; readonly kvs?: readonly Pair[] };
-    const { header, kvs = [] } = await this.#request<Range>("/v3/kv/range", range, signal);
+    const { header, kvs = [] } = await this.#request("kv/range", range, signal);
     return { entries: kvs.map(entryOf), revision: Number(header.revision) };
   }
 
-  async #request<T>(path: string, body: object, signal: AbortSignal): Promise<T> {
-    const isRead = path === "/v3/kv/range";
-    const request = { method: "POST", path, body: JSON.stringify(body), isRead } as const;
+  async #request<Path extends keyof Responses>(
+    path: Path,
+    body: object,
+    signal: AbortSignal,
+  ): Promise<Responses[Path]> {
+    const isRead = path === "kv/range";
+    const request = { method: "POST", path: `/v3/${path}`, body: JSON.stringify(body), isRead } as const;
     const response = await this.#http.request(request, signal);
     if (response.status !== 200) {
       throw this.#http.away(request, new Error(`it says ${response.status} ${response.body.trim().slice(0, 200)}`));
     }
-    return JSON.parse(response.body) as T;
+    return schemas[path].parse(JSON.parse(response.body));
   }
 }
 

@@ -146,8 +146,8 @@ export function encodeBits(bits: Bits): string {
 
 /** Decodes a row of bits with its name, as the store has it. */
 export function decodeNamedBits(text: string): Bits {
-  const json = JSON.parse(text) as { readonly sequence?: unknown } | null;
-  return decodeBits(typeof json?.sequence === "string" ? json.sequence : "");
+  const sequence: unknown = JSON.parse(text)?.sequence;
+  return decodeBits(typeof sequence === "string" ? sequence : "");
 }
 
 export function encodeNamedBits(id: string, bits: Bits): string {

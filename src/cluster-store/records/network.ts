@@ -9,6 +9,7 @@ import {
   tryParseCidr,
   tryParseIp,
 } from "../../base/ip.ts";
+import { parseJsonObject } from "../../base/json.ts";
 import type { IpamPool, IpamPoolSpec, Network } from "../../network/mod.ts";
 import { addressSpace } from "./keys.ts";
 import { poolIdOf } from "./pools.ts";
@@ -103,7 +104,7 @@ export function decodeNetwork(value: string): NetworkRecord {
 
 /** The same record with its mark for removal changed. Unknown members stay. */
 export function markRemoval(value: string, isBeingRemoved: boolean): string {
-  return JSON.stringify({ ...(JSON.parse(value) as object), inDelete: isBeingRemoved });
+  return JSON.stringify({ ...parseJsonObject(value), inDelete: isBeingRemoved });
 }
 
 /** Encodes a network with all members, because dockerd panics if some are missing (docs/protocols/cluster-store.md). */

@@ -308,7 +308,8 @@ function isSameFile(a: Stats | undefined, b: Stats | undefined): boolean {
 
 function rootIn(configPath: string): string | undefined {
   try {
-    return JSON.parse(/^root = (.*)$/m.exec(readFileSync(configPath, "utf8"))?.[1] ?? "") as string;
+    const root: unknown = JSON.parse(/^root = (.*)$/m.exec(readFileSync(configPath, "utf8"))?.[1] ?? "");
+    return typeof root === "string" ? root : undefined;
   } catch {
     return undefined;
   }

@@ -1,7 +1,9 @@
+import * as z from "zod";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import { shortId } from "../../base/ids.ts";
+import { checkStored, schemaOf } from "../../base/stored-json.ts";
 import type { ContainerNetworks, EndpointRequest } from "../../network/mod.ts";
-import type { Collection } from "../../store/mod.ts";
+import type { Collection, RecordCodec } from "../../store/mod.ts";
 import { cgroupFacts } from "../cgroups/mod.ts";
 import type { Images } from "../engine.ts";
 import { imageHealth, mergeHealth, shellOf } from "../health/model.ts";
@@ -21,6 +23,7 @@ import { planCreate } from "../lifecycle/plan.ts";
 import { endpointsOf, normaliseNetworkMode, publishOf } from "../lifecycle/sandbox-request.ts";
 import type { StepRunner } from "../lifecycle/steps.ts";
 import type { ContainerRecord, ContainerSpec, ImageToRun, MountPoint } from "../model.ts";
+import { containerSchema } from "../record-schemas.ts";
 import type { HostFacts } from "../runtime-spec/spec.ts";
 import { volumesAmong } from "../volumes/model.ts";
 import type { HostVolumes } from "../volumes/open.ts";
@@ -35,6 +38,12 @@ import { checkedForHost } from "./validate.ts";
 export interface CreationIntent {
   readonly volumes: readonly string[];
 }
+
+const intentSchema = schemaOf<CreationIntent>({ volumes: z.array(z.string()) });
+export const intentCodec: RecordCodec<CreationIntent> = {
+  version: 1,
+  upgrade: (json) => checkStored(intentSchema, json),
+};
 
 export interface CreateContext {
   readonly images: Pick<Images, "toRun">;
@@ -104,11 +113,13 @@ export async function createContainer(
     sandboxOwner: undefined,
     restartCount: 0,
   });
+  container.isReleased = true;
   try {
+    // A record that the next weftd could not read would keep it from starting.
+    checkStored(containerSchema, container.record);
     // An intent that outlived the container would make the next weftd remove volumes that the user has kept.
     const withRecord = wanted.anonymous.length > 0 ? [context.intents.deleteChange(id)] : [];
     const input = { container, parentSnapshot: image.chainId, fill: resolved.toFill, withRecord };
-    container.isReleased = true;
     await context.steps.apply(planCreate(resolved.toFill.length > 0), input, signal);
   } catch (error) {
     throw await context.ending.abandonCreation(container, error);

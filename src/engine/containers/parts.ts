@@ -34,7 +34,7 @@ import { holdMounts, releaseMounts } from "../volumes/hold.ts";
 import { volumesAmong } from "../volumes/model.ts";
 import type { HostVolumes } from "../volumes/open.ts";
 import { Files } from "./container-files.ts";
-import type { CreateContext, CreationIntent } from "./create.ts";
+import { type CreateContext, intentCodec } from "./create.ts";
 import { LinkKeeper } from "./link-keeper.ts";
 import { Usage } from "./usage.ts";
 
@@ -194,11 +194,7 @@ export function openParts(options: ContainersOptions, fifos: FifoPool, places: C
     directory,
     steps,
     ending: lifecycle.ending,
-    intents: new Collection<CreationIntent>({
-      ...options,
-      prefix: "container-intent",
-      codec: { version: 1, upgrade: (json) => json as CreationIntent },
-    }),
+    intents: new Collection({ ...options, prefix: "container-intent", codec: intentCodec }),
     host: observeHost,
     cgroupDriverFor: (ownParent) => cgroupDriverFor(runtime, ownParent),
     dataRoot: options.dataRoot,

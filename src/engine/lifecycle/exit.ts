@@ -1,9 +1,11 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import * as z from "zod";
 import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { formatNanoTime } from "../../base/go-time.ts";
 import type { Log } from "../../base/log.ts";
+import { parseStored } from "../../base/stored-json.ts";
 import { type Containerd, isNotFound, isUnavailable } from "../containerd/mod.ts";
 import type { LiveContainer } from "./container.ts";
 
@@ -20,6 +22,13 @@ export const lostExit: Exit = { exitCode: 255, exitedAt: undefined };
 export type PendingExit = ReturnType<Containerd["tasks"]["wait"]>;
 
 const retryMs = 200;
+
+const exitFile = z.object({
+  pid: z.number(),
+  /** Missing in files of release 0.1.0. */
+  startedAt: z.string().optional(),
+  exit: z.object({ exitCode: z.number(), exitedAt: z.string().optional() }),
+});
 
 /**
  * Waits for the exit, also over restarts of containerd.
@@ -64,12 +73,7 @@ export function noteExit(container: LiveContainer, exit: Exit): void {
 export function notedExit(container: LiveContainer): Exit | undefined {
   const { state } = container.record;
   try {
-    const { pid, startedAt, exit } = JSON.parse(readFileSync(noteOf(container), "utf8")) as {
-      readonly pid: number;
-      /** Missing in notes that version 0.1 wrote. */
-      readonly startedAt?: string;
-      readonly exit: Exit;
-    };
+    const { pid, startedAt, exit } = parseStored(exitFile, readFileSync(noteOf(container), "utf8"), "exit");
     // The start time is compared too, because process ids are used again.
     if (state.kind !== "running" || state.pid !== pid) return undefined;
     if (startedAt !== undefined && state.startedAt !== startedAt) return undefined;

@@ -1,16 +1,21 @@
 import { zeroTime } from "../../base/go-time.ts";
+import { checkStored } from "../../base/stored-json.ts";
 import type { RecordCodec } from "../../store/mod.ts";
 import { noLimits } from "../cgroups/mod.ts";
 import type { ContainerRecord, ContainerState, HostSpec, MountPoint } from "../model.ts";
+import { containerSchema } from "../record-schemas.ts";
 
 export const containerCodec: RecordCodec<ContainerRecord> = {
   version: 4,
-  upgrade: (json, version) => {
-    const two = version < 2 ? fromVersion1(json as VersionOne) : (json as ContainerRecord);
-    const three = version < 3 ? fromVersion2(two) : two;
-    return version < 4 ? fromVersion3(three) : three;
-  },
+  upgrade: (json, version) => checkStored(containerSchema, upgradeContainer(json, version)),
 };
+
+/** Converts a record of an earlier version to the current one. The result is not checked yet. */
+export function upgradeContainer(json: unknown, version: number): ContainerRecord {
+  const two = version < 2 ? fromVersion1(json as VersionOne) : (json as ContainerRecord);
+  const three = version < 3 ? fromVersion2(two) : two;
+  return version < 4 ? fromVersion3(three) : three;
+}
 
 type VersionOne = ContainerRecord & {
   readonly spec: {

@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, constants, existsSync, fstatSync, openSync, readFileSync, readSync, writeSync } from "node:fs";
+import * as z from "zod";
+import { parseStored, schemaOf } from "../../base/stored-json.ts";
 import type { Message } from "./drivers/sink.ts";
 import { parseEntry } from "./entry.ts";
 import type { LogStream } from "./json-file.ts";
@@ -19,6 +21,13 @@ interface Place {
   /** For each stream in which a long line has begun: its time, and the number of its parts so far. */
   readonly parts: { readonly [stream in LogStream]?: readonly [time: string, count: number] | undefined };
 }
+
+const longLine = z.tuple([z.string(), z.number()]).optional();
+const placeSchema = schemaOf<Place>({
+  offset: z.int(),
+  time: z.string(),
+  parts: z.object({ stdout: longLine, stderr: longLine }),
+});
 
 export interface Batch {
   readonly messages: readonly Message[];
@@ -142,8 +151,7 @@ function readAt(fd: number, offset: number, length: number): Buffer {
 
 function readPlace(path: string): Place | undefined {
   try {
-    const { offset, time, parts } = JSON.parse(readFileSync(path, "utf8")) as Place;
-    return Number.isSafeInteger(offset) && typeof time === "string" ? { offset, time, parts: { ...parts } } : undefined;
+    return parseStored(placeSchema, readFileSync(path, "utf8"), path);
   } catch {
     // Nothing was sent yet, or the machine crashed. Sending lines twice is better than not at all.
     return undefined;

@@ -1,3 +1,4 @@
+import { parseJsonObject } from "../../base/json.ts";
 import type { LogStream } from "./json-file.ts";
 
 /** An entry in Docker's json-file format: a line of output, or a part of one. */
@@ -18,7 +19,7 @@ export function entryFormatter(stream: LogStream, time: string, attrs?: Entry["a
 /** Parses a line of the file; undefined for an incomplete line, which a crash of the machine can leave. */
 export function parseEntry(text: string): Entry | undefined {
   try {
-    const { log, stream, time, attrs } = JSON.parse(text) as Partial<Entry>;
+    const { log, stream, time, attrs } = parseJsonObject(text);
     if (typeof log !== "string" || typeof time !== "string") return undefined;
     if (stream !== "stdout" && stream !== "stderr") return undefined;
     return { log, stream, time, ...(isTextMap(attrs) && { attrs }) };

@@ -1,8 +1,11 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import * as z from "zod";
 import { withSignal } from "../../base/async.ts";
 import { Scope } from "../../base/scope.ts";
+import { parseStored, schemaOf } from "../../base/stored-json.ts";
 import { sentPath } from "./backlog.ts";
+import { isSender } from "./drivers/options.ts";
 import type { Destination } from "./drivers/sink.ts";
 import { type ForwardedLog, Forwarder, type ForwarderContext } from "./forwarder.ts";
 import { rotatedPath } from "./limits.ts";
@@ -18,6 +21,24 @@ interface About {
   readonly maximumFiles: number;
   readonly removedAtMs: number;
 }
+
+const aboutSchema = schemaOf<About>({
+  destination: schemaOf<Destination>({
+    driver: z.custom<Destination["driver"]>((name) => typeof name === "string" && isSender(name)),
+    options: z.record(z.string(), z.string()),
+    id: z.string(),
+    name: z.string(),
+    imageId: z.string(),
+    imageName: z.string(),
+    command: z.string(),
+    createdAt: z.string(),
+    hostname: z.string(),
+    tag: z.string(),
+    attributes: z.record(z.string(), z.string()),
+  }),
+  maximumFiles: z.number(),
+  removedAtMs: z.number(),
+});
 
 interface Orphan {
   readonly forwarder: Forwarder;
@@ -81,7 +102,8 @@ export class Forwarders implements AsyncDisposable {
     for (const id of existsSync(this.#directory) ? readdirSync(this.#directory) : []) {
       if (this.#orphans.has(id)) continue;
       try {
-        const about = JSON.parse(readFileSync(join(this.#directory, id, "about.json"), "utf8")) as About;
+        const path = join(this.#directory, id, "about.json");
+        const about = parseStored(aboutSchema, readFileSync(path, "utf8"), path);
         this.#adopt(this.add(this.#orphanLog(id, about, 0)), about);
       } catch (error) {
         this.#context.log.error("cannot read the unsent output of a removed container", { container: id, error });

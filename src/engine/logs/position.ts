@@ -1,4 +1,6 @@
 import { closeSync, fstatSync, ftruncateSync, openSync, readSync, rmSync, writeSync } from "node:fs";
+import * as z from "zod";
+import { parseStored, schemaOf } from "../../base/stored-json.ts";
 
 /** How far a run's output was read, in bytes for each stream. */
 export interface Offsets {
@@ -18,6 +20,14 @@ interface LogWrite {
 interface Entry extends LogWrite {
   readonly before: Offsets;
 }
+
+const offsetsSchema = schemaOf<Offsets>({ stdout: z.int(), stderr: z.int() });
+const entrySchema = schemaOf<Entry>({
+  before: offsetsSchema,
+  after: offsetsSchema,
+  size: z.number(),
+  length: z.number(),
+});
 
 /** All entries have this length, so that one small write replaces the previous entry. */
 const entryBytes = 256;
@@ -93,15 +103,10 @@ function readEntry(fd: number): Entry | undefined {
   const bytes = Buffer.alloc(entryBytes);
   const length = readSync(fd, bytes, 0, entryBytes, 0);
   try {
-    const entry = JSON.parse(bytes.toString("utf8", 0, length)) as Entry;
-    return isOffsets(entry.before) && isOffsets(entry.after) ? entry : undefined;
+    return parseStored(entrySchema, bytes.toString("utf8", 0, length), "output-position");
   } catch {
     return undefined;
   }
-}
-
-function isOffsets(value: Partial<Offsets> | undefined): value is Offsets {
-  return Number.isSafeInteger(value?.stdout) && Number.isSafeInteger(value?.stderr);
 }
 
 /** Checks whether the announced write happened; removes an incomplete one. */

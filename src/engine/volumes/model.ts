@@ -1,11 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { EngineError } from "../../base/errors.ts";
+import { checkStored } from "../../base/stored-json.ts";
 import type { RecordCodec } from "../../store/mod.ts";
 import type { MountPoint, Volume } from "../model.ts";
+import { volumeSchema } from "../record-schemas.ts";
 
 export const volumeCodec: RecordCodec<Volume> = {
   version: 1,
-  upgrade: (json) => json as Volume,
+  upgrade: (json) => checkStored(volumeSchema, json),
 };
 
 /** The names of the volumes among these mounts, without duplicates. */

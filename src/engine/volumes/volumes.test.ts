@@ -10,7 +10,7 @@ import { aesSeal, Collection, MemoryStore } from "../../store/mod.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import { resolveMounts, wantedMounts } from "../lifecycle/mounts.ts";
 import { planForget } from "../lifecycle/plan.ts";
-import { containerCodec } from "../lifecycle/record.ts";
+import { upgradeContainer } from "../lifecycle/record.ts";
 import { type StepContext, StepRunner } from "../lifecycle/steps.ts";
 import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint } from "../model.ts";
 import { volumeCodec, volumeRemarks } from "./model.ts";
@@ -175,7 +175,7 @@ test("an earlier release did not mark volumes: those that may have been mounted 
       mounts: ["/data", "/own", "/image"].map(volume),
       spec: { host: { mounts, volumesFrom, resources: {} } },
     };
-    return containerCodec.upgrade(stored, 2).mounts.flatMap((mount) => (mount.anonymous ? [mount.destination] : []));
+    return upgradeContainer(stored, 2).mounts.flatMap((mount) => (mount.anonymous ? [mount.destination] : []));
   };
   const asked = [
     { type: "volume", source: "v", target: "/data" },

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { parseJsonObject } from "../../base/json.ts";
 import { messageOf } from "../../wire/json/fields.ts";
 
 /** The administrator's settings for a set of proxies. They are kept in a label of the containers. */
@@ -70,7 +71,7 @@ const settingsMessage = messageOf<ProxySettings>({
 export function parseSettings(text: string): ProxySettings | undefined {
   try {
     const { entryPoints: _, ...defaults } = defaultSettings;
-    return settingsMessage.parse({ ...defaults, ...(JSON.parse(text) as object) });
+    return settingsMessage.parse({ ...defaults, ...parseJsonObject(text) });
   } catch {
     return undefined;
   }

@@ -2,6 +2,7 @@
 import { createServer, type IncomingHttpHeaders, type RequestListener, request } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import type { AddressInfo, Server } from "node:net";
+import { parseJsonObject } from "../../base/json.ts";
 import type { Entry, EntryOptions, Redirect, RoutedService } from "../model.ts";
 import { routeTable } from "../table.ts";
 import type { Served } from "./haproxy.ts";
@@ -110,7 +111,7 @@ export function httpRequest(port: number, host: string, path = "/", method = "GE
       reply.on("data", (chunk: Buffer) => (text += String(chunk)));
       reply.on("error", reject);
       reply.on("end", () => {
-        const { task = "" } = text.startsWith("{") ? (JSON.parse(text) as { readonly task?: string }) : {};
+        const task = text.startsWith("{") ? String(parseJsonObject(text)["task"] ?? "") : "";
         resolve({ status: reply.statusCode ?? 0, headers: reply.headers, task });
       });
     });

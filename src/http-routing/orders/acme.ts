@@ -1,5 +1,7 @@
 import { createHmac, createPrivateKey, createPublicKey, type KeyObject, sign } from "node:crypto";
 import { Agent, request } from "node:https";
+import * as z from "zod";
+import { parseJsonObject } from "../../base/json.ts";
 import type { Secret } from "../../base/secret.ts";
 
 /** An answer of the authority. */
@@ -10,11 +12,16 @@ interface Reply {
 }
 
 /** An error, as the authority describes it (RFC 8555 section 6.7.1). */
-interface Problem {
-  readonly type?: string;
-  readonly detail?: string;
-  readonly subproblems?: readonly { readonly detail?: string; readonly identifier?: { readonly value?: string } }[];
-}
+const problemSchema = z.object({
+  type: z.string().optional(),
+  detail: z.string().optional(),
+  subproblems: z
+    .array(
+      z.object({ detail: z.string().optional(), identifier: z.object({ value: z.string().optional() }).nullish() }),
+    )
+    .nullish(),
+});
+type Problem = z.output<typeof problemSchema>;
 
 /** The authority refuses one of several names that were ordered together. */
 export class NameRefusal extends Error {
@@ -52,7 +59,7 @@ export class AcmeClient {
   readonly #options: AcmeOptions;
   readonly #key: KeyObject;
   readonly #agent: Agent;
-  #directory: Readonly<Record<string, string>> = {};
+  #directory: Readonly<Record<string, unknown>> = {};
   #nonce = "";
   #account = "";
 
@@ -65,7 +72,7 @@ export class AcmeClient {
   /** Finds the key's account, or creates it. */
   async open(email: string, signal: AbortSignal): Promise<void> {
     const { text } = await this.#send("GET", this.#options.directoryUrl, undefined, signal);
-    this.#directory = JSON.parse(text) as Readonly<Record<string, string>>;
+    this.#directory = parseJsonObject(text);
     const contact = email === "" ? {} : { contact: [`mailto:${email}`] };
     const bound = this.#bound();
     const { headers } = await this.post("newAccount", { termsOfServiceAgreed: true, ...contact, ...bound }, signal);
@@ -78,9 +85,9 @@ export class AcmeClient {
    * @throws {Error} with the authority's reason; a `NameRefusal` if the reason is one of several names.
    */
   async post(target: string, payload: object | undefined, signal: AbortSignal): Promise<Reply> {
-    const url = this.#directory[target] ?? target;
+    const url = String(this.#directory[target] ?? target);
     for (let attempt = 1; ; attempt++) {
-      if (this.#nonce === "") await this.#send("HEAD", this.#directory["newNonce"] ?? "", undefined, signal);
+      if (this.#nonce === "") await this.#send("HEAD", String(this.#directory["newNonce"] ?? ""), undefined, signal);
       const response = await this.#send("POST", url, this.#signed(url, payload), signal);
       if (response.status < 400) return response;
       const problem = problemOf(response);
@@ -161,7 +168,7 @@ function encoded(text: string): string {
 
 function problemOf({ text }: Reply): Problem {
   try {
-    return JSON.parse(text) as Problem;
+    return problemSchema.parse(JSON.parse(text));
   } catch {
     return {};
   }

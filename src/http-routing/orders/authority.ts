@@ -3,6 +3,7 @@ import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as x509 from "@peculiar/x509";
+import * as z from "zod";
 import { messageOf } from "../../base/errors.ts";
 import type { Secret } from "../../base/secret.ts";
 import { thumbprintOf } from "./account-key.ts";
@@ -21,23 +22,33 @@ export interface AcmeAccount {
   readonly dnsProgram?: string | undefined;
 }
 
-/** The fields that orders, authorizations and challenges have in common (RFC 8555 section 7.1). */
-interface AcmeObject {
-  readonly status: string;
-  readonly authorizations?: readonly string[];
-  readonly challenges?: readonly (AcmeObject & Challenge)[];
-  readonly finalize?: string;
-  readonly certificate?: string;
-  readonly identifier?: { readonly value: string };
-  readonly wildcard?: boolean;
-  readonly error?: { readonly detail?: string };
-}
+const problem = z.object({ detail: z.string().optional() }).nullish();
 
-interface Challenge {
-  readonly type: string;
-  readonly url: string;
-  readonly token: string;
-}
+/** The fields that orders, authorizations and challenges have in common (RFC 8555 section 7.1). */
+const acmeObject = z.object({
+  status: z.string(),
+  authorizations: z.array(z.string()).nullish(),
+  challenges: z
+    .array(
+      z.object({
+        type: z.string(),
+        url: z.string(),
+        token: z.string().default(""),
+        status: z.string().optional(),
+        error: problem,
+      }),
+    )
+    .default([]),
+  finalize: z.string().optional(),
+  certificate: z
+    .string()
+    .nullish()
+    .transform((url) => url ?? undefined),
+  identifier: z.object({ value: z.string() }).optional(),
+  wildcard: z.boolean().optional(),
+  error: problem,
+});
+type AcmeObject = z.output<typeof acmeObject>;
 
 const orderMs = 120_000;
 /** The longest time for an order whose names are proved by DNS records. */
@@ -64,12 +75,12 @@ export async function orderCertificate(
   ]);
   const records: DnsRecord[] = [];
   const client = new AcmeClient({ ...account, binding: account.binding });
-  const read = async (url: string) => JSON.parse((await client.post(url, undefined, until)).text) as AcmeObject;
+  const read = async (url: string) => acmeObject.parse(JSON.parse((await client.post(url, undefined, until)).text));
   try {
     await client.open(account.email, until);
     const made = await client.post("newOrder", { identifiers: names.map((value) => ({ type: "dns", value })) }, until);
     const orderUrl = String(made.headers["location"]);
-    const order = JSON.parse(made.text) as AcmeObject;
+    const order = acmeObject.parse(JSON.parse(made.text));
     const requested: { readonly url: string; readonly name: string }[] = [];
     for (const url of order.authorizations ?? []) {
       const { status, challenges = [], identifier: { value = "" } = {}, wildcard = false } = await read(url);

@@ -1,3 +1,4 @@
+import { parseJsonObject } from "../../base/json.ts";
 import type { NftContext } from "./context.ts";
 import { tableId } from "./script.ts";
 
@@ -24,8 +25,8 @@ export function countersOf(
  */
 export function countersInListing(json: string): ReadonlyMap<string, CounterValue> {
   const counters = new Map<string, CounterValue>();
-  const { nftables } = JSON.parse(json) as { nftables?: readonly unknown[] };
-  for (const entry of nftables ?? []) {
+  const { nftables } = parseJsonObject(json);
+  for (const entry of Array.isArray(nftables) ? nftables : []) {
     const { counter, set, map } = fieldsOf(entry);
     if (counter !== undefined) {
       const { name } = fieldsOf(counter);

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../base/errors.ts";
+import { parseJsonObject } from "../../base/json.ts";
 import type { Secret } from "../../base/secret.ts";
 import { registryClaim } from "../../swarm/state/claims.ts";
 import type { ClaimsView, Draft, View } from "../../swarm/state/objects.ts";
@@ -64,7 +65,7 @@ const maxNameLength = 64;
 
 function usernameIn(data: Uint8Array): string {
   try {
-    const { username } = JSON.parse(new TextDecoder().decode(data)) as { readonly username?: unknown };
+    const { username } = parseJsonObject(new TextDecoder().decode(data));
     return typeof username === "string" ? username : "";
   } catch {
     return "";

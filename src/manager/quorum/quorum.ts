@@ -8,6 +8,7 @@ import { newHexId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Scope } from "../../base/scope.ts";
+import { checkStored, field, schemaOf } from "../../base/stored-json.ts";
 import {
   checkEtcd,
   type Elected,
@@ -453,8 +454,13 @@ export class Quorum implements Leadership, AsyncDisposable {
 const homeId = "etcd";
 const chosenId = "chosen";
 
+const homeSchema = schemaOf<Home>({
+  token: field.string,
+  seat: schemaOf<NonNullable<Home["seat"]>>({ members: field.strings, isVoter: field.boolean }).optional(),
+});
+
 function homesIn(store: Store): Collection<Home> {
-  const codec = { version: 1, upgrade: (json: unknown) => json as Home };
+  const codec = { version: 1, upgrade: (json: unknown) => checkStored(homeSchema, json) };
   // These records contain nothing secret, so they are never encrypted.
   const seal = { seal: refuseToSeal, open: refuseToSeal };
   return new Collection({ store, prefix: "swarm-home", codec, seal });

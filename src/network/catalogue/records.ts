@@ -1,9 +1,11 @@
 import type { Cidr } from "../../base/ip.ts";
+import { checkStored, field, schemaOf } from "../../base/stored-json.ts";
 import type { RecordCodec } from "../../store/mod.ts";
 import { hasRouter } from "../drivers/parent/attachment.ts";
 import { withRouter } from "../ipam/addresses.ts";
 import { isRemoteIpam } from "../ipam/remote.ts";
 import type { Endpoint, Network } from "../model.ts";
+import { cidrSchema, endpointSchema, networkSchema } from "../record-schemas.ts";
 
 /**
  * A stored network, `network/<id>`. Installed swarm networks are stored as well, so that a restart need not wait for a
@@ -20,11 +22,16 @@ export interface NetworkRecord {
   readonly isUnfinished?: boolean;
 }
 
+const recordSchema = schemaOf<NetworkRecord>({
+  network: networkSchema,
+  nodeAddress: cidrSchema.optional(),
+  isUnfinished: field.boolean.optional(),
+});
+
 export const networkCodec: RecordCodec<NetworkRecord> = {
   version: 2,
   upgrade: (json, version) => {
-    const record = json as NetworkRecord | null;
-    if (typeof record?.network?.id !== "string") throw new TypeError("not a network record");
+    const record = checkStored(recordSchema, json);
     return version < 2 ? { ...record, network: withRouters(record.network) } : record;
   },
 };
@@ -48,11 +55,5 @@ function withRouters(network: Network): Network {
 /** A stored endpoint, `endpoint/<id>`. These records are the only source for which addresses are in use. */
 export const endpointCodec: RecordCodec<Endpoint> = {
   version: 1,
-  upgrade: (json) => {
-    const record = json as Endpoint | null;
-    if (typeof record?.id !== "string" || typeof record.networkId !== "string") {
-      throw new TypeError("not an endpoint record");
-    }
-    return record;
-  },
+  upgrade: (json) => checkStored(endpointSchema, json),
 };

@@ -2,6 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, readlinkSync, renameSync, writeFi
 import { join } from "node:path";
 import type { IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
+import { field, parseStored, schemaOf } from "../../base/stored-json.ts";
 import { isNotFound, type Kernel, type KernelObject } from "../../kernel/mod.ts";
 import { bypassMark, forwardMark, hex, quoted } from "./host-table.ts";
 
@@ -206,10 +207,16 @@ function remember(path: string, before: BeforeForwarding): void {
   renameSync(`${path}.new`, path);
 }
 
+const storedSchema = schemaOf<BeforeForwarding & { readonly life: string }>({
+  links: field.strings,
+  forwarding: field.strings,
+  life: field.string,
+});
+
 /** Reads the stored state; undefined if weftd did not switch forwarding on. */
 function recall(path: string): BeforeForwarding | undefined {
   try {
-    const found = JSON.parse(readFileSync(path, "utf8")) as BeforeForwarding & { readonly life: string };
+    const found = parseStored(storedSchema, readFileSync(path, "utf8"), path);
     return found.life === life() ? found : undefined;
   } catch {
     return undefined;

@@ -1,8 +1,10 @@
+import * as z from "zod";
 import { KeyedMutex } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { hasCode, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
+import { checkStored, field, schemaOf } from "../../base/stored-json.ts";
 import { type Change, Collection, type RecordCodec, type Seal, type Store } from "../../store/mod.ts";
 import type { Plugins } from "./plugins.ts";
 
@@ -14,15 +16,16 @@ export interface PluginMessage {
   readonly errorField: "Err" | "Error";
 }
 
+const messageSchema = schemaOf<PluginMessage>({
+  plugin: field.string,
+  method: field.string,
+  body: z.unknown().optional(),
+  errorField: field.stringAs(),
+});
+
 const codec: RecordCodec<PluginMessage> = {
   version: 1,
-  upgrade: (json) => {
-    const message = json as PluginMessage | null;
-    if (typeof message?.plugin !== "string" || typeof message.method !== "string") {
-      throw new TypeError("not a message to a plugin");
-    }
-    return message;
-  },
+  upgrade: (json) => checkStored(messageSchema, json),
 };
 
 interface OutboxDeps {

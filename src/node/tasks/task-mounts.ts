@@ -111,7 +111,7 @@ function tmpfsOptions(options: Mount_TmpfsOptions | undefined, readonly: boolean
   const sizeBytes = options?.sizeBytes ?? 0n;
   // compat: as typed, in the kernel's own bits.
   const mode = (options?.mode ?? 0) & 0o7777;
-  const more = options === undefined || options.options === "" ? [] : (JSON.parse(options.options) as unknown);
+  const more: unknown = options === undefined || options.options === "" ? [] : JSON.parse(options.options);
   if (!Array.isArray(more)) throw invalid(`invalid tmpfs options: ${options?.options}`);
   return [
     ...(readonly ? ["ro"] : []),

@@ -1,4 +1,5 @@
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
+import { checkStored, field, schemaOf } from "../../base/stored-json.ts";
 import { Collection, type Seal, type Store } from "../../store/mod.ts";
 import { type Config, ConfigSchema, type Task, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { type TaskStatus, TaskStatusSchema } from "../../wire/gen/swarm_types_pb.ts";
@@ -14,17 +15,19 @@ interface Written {
   readonly status: string;
 }
 
+const writtenSchema = schemaOf<Written>({ task: field.string, status: field.string });
+
 /** This node's stored work: tasks and configs, encrypted. Secrets are only in memory. */
 export class TaskRecords {
   readonly #tasks: Collection<Written>;
   readonly #configs: Collection<string>;
 
   constructor(options: { readonly store: Store; readonly seal: Seal }) {
-    const codec = { version: 1, secret: true, upgrade: (json: unknown) => json as string };
+    const codec = { version: 1, secret: true, upgrade: (json: unknown) => checkStored(field.string, json) };
     this.#tasks = new Collection({
       ...options,
       prefix: "swarm-task",
-      codec: { version: 1, secret: true, upgrade: (json) => json as Written },
+      codec: { version: 1, secret: true, upgrade: (json) => checkStored(writtenSchema, json) },
     });
     this.#configs = new Collection({ ...options, prefix: "swarm-task-config", codec });
   }

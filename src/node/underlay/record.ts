@@ -1,5 +1,6 @@
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Secret } from "../../base/secret.ts";
+import { checkStored, field, schemaOf } from "../../base/stored-json.ts";
 import { Collection, type Seal, type Store } from "../../store/mod.ts";
 import { type UnderlayDirectory, UnderlayDirectorySchema } from "../../wire/gen/underlay_pb.ts";
 
@@ -18,14 +19,16 @@ type Stored = Omit<UnderlayRecord, "privateKey" | "directory"> & {
   readonly directory: string;
 };
 
+const { string, strings } = field;
+const storedSchema = schemaOf<Stored>({ nodeId: string, privateKey: string, directory: string, doors: strings });
+
 const id = "own";
 
 export class UnderlayRecords {
   readonly #records: Collection<Stored>;
 
   constructor({ store, seal }: { readonly store: Store; readonly seal: Seal }) {
-    // The record needs no checks: what can be decrypted was written by `save`.
-    const codec = { version: 1, secret: true, upgrade: (json: unknown) => json as Stored };
+    const codec = { version: 1, secret: true, upgrade: (json: unknown) => checkStored(storedSchema, json) };
     this.#records = new Collection({ store, seal, prefix: "swarm-underlay", codec });
   }
 

@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, constants, readFileSync, readSync, renameSync, writeFileSync } from "node:fs";
+import * as z from "zod";
+import { field, parseStored, schemaOf } from "../../../base/stored-json.ts";
 import { openSync } from "../../files/disk.ts";
 
 /** A file as its sender describes it. */
@@ -20,6 +22,17 @@ export interface KeptFile extends Described {
 
 type Index = ReadonlyMap<string, KeptFile>;
 
+const { string, strings, number, stringAs } = field;
+const fileSchema = schemaOf<KeptFile>({
+  kind: stringAs(),
+  mode: number,
+  modifiedNs: string,
+  size: number,
+  target: string,
+  digests: strings,
+});
+const indexSchema = z.object({ boot: string, files: z.array(z.tuple([string, fileSchema])) });
+
 /** The size of the parts by which files are compared. */
 export const partBytes = 1 << 20;
 
@@ -34,7 +47,7 @@ const boot = () => readFileSync("/proc/sys/kernel/random/boot_id", "utf8");
 /** The files by their paths; undefined if the directory is new, or was not finished. */
 export function readIndex(path: string): Index | undefined {
   try {
-    const found = JSON.parse(readFileSync(path, "utf8")) as { readonly boot: string; readonly files: [] };
+    const found = parseStored(indexSchema, readFileSync(path, "utf8"), path);
     return found.boot === boot() ? new Map(found.files) : undefined;
   } catch {
     return undefined;

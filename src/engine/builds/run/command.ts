@@ -6,6 +6,7 @@ import { cgroupParentOf, removeUnusedCgroup } from "../../../base/cgroup.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { EngineError } from "../../../base/errors.ts";
 import { newHexId } from "../../../base/ids.ts";
+import { parseJsonObject } from "../../../base/json.ts";
 import type { Random } from "../../../base/random.ts";
 import { makeNode } from "../../../kernel/files/mod.ts";
 import { encodeSpec } from "../../runtime-spec/encode.ts";
@@ -222,8 +223,8 @@ function refusalIn(log: string): string | undefined {
   }
   const errors = text.split("\n").flatMap((line) => {
     try {
-      const { level, msg } = JSON.parse(line) as { readonly level?: string; readonly msg?: string };
-      return level === "error" && msg !== undefined ? [msg] : [];
+      const { level, msg } = parseJsonObject(line);
+      return level === "error" && typeof msg === "string" ? [msg] : [];
     } catch {
       return [];
     }

@@ -39,7 +39,7 @@ const detailsWords: Readonly<Record<number, string>> = { 401: "unauthorized", 40
 export function decodeRegistryError(status: number, body: string): RegistryError {
   let json: unknown;
   try {
-    json = allVisible(JSON.parse(body) as unknown);
+    json = allVisible(JSON.parse(body));
   } catch {
     return new RegistryError(status, [], `received unexpected HTTP status: ${statusLine(status)}`);
   }

@@ -1,4 +1,8 @@
+import * as z from "zod";
+import type { IpAddress } from "../../../base/ip.ts";
+import { checkStored, field, schemaOf } from "../../../base/stored-json.ts";
 import type { RecordCodec } from "../../../store/mod.ts";
+import { cidrSchema } from "../../record-schemas.ts";
 import type { JoinResponse } from "./codec.ts";
 
 /**
@@ -14,13 +18,28 @@ export interface RemoteEndpoint {
     | { readonly kind: "joined"; readonly join: JoinResponse; readonly isWayOut: boolean };
 }
 
+const { string, boolean, stringAs } = field;
+const ip = stringAs<IpAddress>().optional();
+const join = schemaOf<JoinResponse>({
+  source: string.optional(),
+  prefix: string,
+  name: string.optional(),
+  gateway: ip,
+  gateway6: ip,
+  routes: z.array(schemaOf<JoinResponse["routes"][number]>({ destination: cidrSchema, gateway: ip })),
+  refusesGateway: boolean,
+});
+const recordSchema = schemaOf<RemoteEndpoint>({
+  endpointId: string,
+  networkId: string,
+  plugin: string,
+  phase: z.union([
+    z.object({ kind: z.literal("creating") }),
+    z.object({ kind: z.literal("joined"), join, isWayOut: boolean }),
+  ]),
+});
+
 export const remoteEndpointCodec: RecordCodec<RemoteEndpoint> = {
   version: 1,
-  upgrade: (json) => {
-    const record = json as RemoteEndpoint | null;
-    if (typeof record?.endpointId !== "string" || typeof record.phase?.kind !== "string") {
-      throw new TypeError("not a record of a plugin's endpoint");
-    }
-    return record;
-  },
+  upgrade: (json) => checkStored(recordSchema, json),
 };
