@@ -13,9 +13,10 @@ import { createSwim, type Swim, type SwimInput, type SwimOutput } from "./swim/s
 // One node's gossip: combines NetworkDB and the failure detector. Pure, like both: takes inputs and the time, returns
 // outputs.
 
-const udpBudgetBytes = 1400;
+/** Such a packet passes a path with an MTU of 1,280 bytes, also over IPv6. memberlist's 1,400 need 1,428. */
+const udpBudgetBytes = 1232;
 /** NetworkDB's part of a packet. The rest is for our alive message and the outer layers. */
-const dbBudgetBytes = 1300;
+const dbBudgetBytes = udpBudgetBytes - 100;
 /**
  * How long after the start our alive message is sent before our news, because peers drop news of nodes that they do not
  * know yet.
@@ -44,7 +45,10 @@ export interface GossipNode {
 }
 
 export type NodeInput =
+  /** Handles all deadlines. The caller has read what had arrived by then, or members would be suspected for its delay. */
   | { readonly kind: "tick" }
+  /** Handles only NetworkDB's deadlines, which sends queued changes. */
+  | { readonly kind: "flush" }
   | { readonly kind: "packet"; readonly from: Endpoint; readonly messages: readonly PacketMessage[] }
   /** The first message of a conversation that another node opened. */
   | { readonly kind: "stream"; readonly message: StreamMessage }
@@ -92,6 +96,10 @@ export function nextDeadline(node: GossipNode): Instant {
   return Math.min(swim.nextDeadline(node.swim), networkdb.nextDeadline(node.db), node.bootstrap.nextDeadline());
 }
 
+export function needsFlush(node: GossipNode, now: Instant): boolean {
+  return networkdb.nextDeadline(node.db) <= now;
+}
+
 /** Handles one input. @throws {EngineError} like NetworkDB's `step`. */
 export function step(node: GossipNode, input: NodeInput, now: Instant): NodeOutput[] {
   const turn: Turn = { node, now, out: [] };
@@ -100,6 +108,9 @@ export function step(node: GossipNode, input: NodeInput, now: Instant): NodeOutp
       toSwim(turn, { kind: "tick" });
       toDb(turn, { kind: "tick" });
       rejoin(turn);
+      break;
+    case "flush":
+      toDb(turn, { kind: "tick" });
       break;
     case "packet":
       for (const message of input.messages) toSwim(turn, { kind: "packet", from: input.from, message });

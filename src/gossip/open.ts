@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
 import { Hub } from "../base/async.ts";
-import type { Clock } from "../base/clock.ts";
+import type { Clock, Instant } from "../base/clock.ts";
 import { DecodeError, EngineError, messageOf } from "../base/errors.ts";
 import { type IpAddress, isUnspecified, parseIp, tryParseIp } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
@@ -87,9 +87,8 @@ class GossipEngine implements Gossip {
   #keyring: Keyring;
   #cutOff: readonly IpAddress[] = [];
   #transport: Transport | undefined;
-  #timer: Disposable | undefined;
-  #dueAt = 0;
-  #isTickQueued = false;
+  #timer: (Disposable & { readonly dueAt: Instant }) | undefined;
+  #isFlushQueued = false;
   readonly #closing = new AbortController();
   #joinRound: JoinRound | undefined;
   #isClosed = false;
@@ -258,7 +257,8 @@ class GossipEngine implements Gossip {
       if (output.kind === "stream-reply") reply = output.message;
       else this.#perform(output);
     }
-    this.#schedule(input.kind === "tick");
+    if (input.kind !== "tick" && input.kind !== "flush") this.#queueFlush();
+    this.#schedule();
     this.#reportCutOff();
     return reply;
   }
@@ -355,35 +355,32 @@ class GossipEngine implements Gossip {
     this.#problems.conversed(address, isAlive ? "failed" : "dead");
   }
 
-  /**
-   * Plans the next step. Our own news is sent in this turn of the event loop, so that changes made together share a
-   * packet.
-   */
-  #schedule(wasTick = false): void {
-    if (this.#isClosed || this.#isTickQueued) return;
-    this.#endTimer();
-    const delayMs = machine.nextDeadline(this.#node) - this.#clock.now();
-    if (delayMs <= 0 && !wasTick) {
-      this.#isTickQueued = true;
-      queueMicrotask(() => {
-        this.#isTickQueued = false;
-        this.#run({ kind: "tick" });
-      });
-      return;
-    }
-    this.#dueAt = this.#clock.now() + Math.max(1, delayMs);
-    this.#timer = this.#clock.after(Math.max(1, delayMs), () => {
-      this.#endTimer();
-      this.#run({ kind: "tick" });
+  /** Our own changes are sent in this turn of the event loop, so that changes made together share a packet. */
+  #queueFlush(): void {
+    if (this.#isFlushQueued || !machine.needsFlush(this.#node, this.#clock.now())) return;
+    this.#isFlushQueued = true;
+    queueMicrotask(() => {
+      this.#isFlushQueued = false;
+      this.#run({ kind: "flush" });
     });
   }
 
-  /** Notes how late the timer is. After a stall, a waiting packet may come first, and then the timer never rings. */
-  #endTimer(): void {
-    if (this.#timer === undefined) return;
-    this.#timer[Symbol.dispose]();
-    this.#timer = undefined;
-    this.#problems.rang(this.#clock.now() - this.#dueAt);
+  /** Sets the timer for the next deadline. One that is due stays, or a stream of packets could put it off for good. */
+  #schedule(): void {
+    if (this.#isClosed || this.#isFlushQueued) return;
+    const now = this.#clock.now();
+    const dueAt = Math.max(now + 1, machine.nextDeadline(this.#node));
+    if (this.#timer !== undefined && (this.#timer.dueAt <= now + 1 || this.#timer.dueAt === dueAt)) return;
+    this.#timer?.[Symbol.dispose]();
+    const timer = this.#clock.after(dueAt - now, () => {
+      this.#problems.rang(this.#clock.now() - dueAt);
+      // Node reads its sockets between timers and immediates, so the tick knows every response that came in time.
+      setImmediate(() => {
+        this.#timer = undefined;
+        this.#run({ kind: "tick" });
+      });
+    });
+    this.#timer = { dueAt, [Symbol.dispose]: () => timer[Symbol.dispose]() };
   }
 
   async #resolve(address: string): Promise<Endpoint[]> {

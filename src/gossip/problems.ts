@@ -63,7 +63,7 @@ export class ProblemLog {
     this.#unreadable.delete(address);
   }
 
-  /** Called when the timer rang or was replaced, `byMs` after its time. */
+  /** Called when the timer rang, `byMs` after its time. */
   rang(byMs: number): void {
     if (byMs >= lateMs) this.#late = [...this.#late, { atMs: this.#clock.now(), byMs }].slice(-maxLate);
   }
