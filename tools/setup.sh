@@ -173,7 +173,11 @@ find_program() {
   # `read` fails if the file has no complete line.
   [ ! -r "$program" ] || read -r found <"$program" || :
   [ "$found" != "// $made_of" ] || return 0
-  mkdir -p "$home/.weft" && "$node" "$home/tools/bundle.ts" "$program" "$made_of" && return 0
+  # The hosts of a lab start together. One builds the file, and the others find it when they get the lock.
+  mkdir -p "$home/.weft" && (
+    flock 9 2>/dev/null || :
+    [ "$(head -n 1 "$program" 2>/dev/null)" = "// $made_of" ] || "$node" "$home/tools/bundle.ts" "$program" "$made_of"
+  ) 9>"$program.lock" && return 0
   say "weftd starts from its sources, which takes longer: could not make $program"
   program=$home/src/daemon/main.ts
 }
