@@ -32,6 +32,14 @@ export class FakeNetworks implements Networks {
     if (found === undefined) throw new EngineError("not-found", `network ${term} not found`);
     return found;
   }
+  attachableElsewhere(): readonly Network[] {
+    return [];
+  }
+
+  localIdsOfPredefined(): ReadonlyMap<string, string> {
+    return new Map();
+  }
+
   async findInSwarm(term: string) {
     const found = await this.find(term);
     if (found.scope !== "swarm") throw new EngineError("not-found", `network ${term} not found`);

@@ -36,6 +36,10 @@ export interface Networks {
    * network.
    */
   list(): Promise<readonly Network[]>;
+  /** On a worker, the attachable overlays that `list` leaves out because nothing uses them here. `find` finds them. */
+  attachableElsewhere(): readonly Network[];
+  /** Maps the ids of the swarm's `host` and `bridge` to those that `list` shows. */
+  localIdsOfPredefined(): ReadonlyMap<string, string>;
   /**
    * Finds a network by its full id, then exact name, then unique id prefix. @throws {EngineError} `not-found` `network
    * <n> not found`, `invalid` if ambiguous.
@@ -109,6 +113,14 @@ export class HostNetworks implements Networks {
 
   async list(): Promise<readonly Network[]> {
     return this.#deps.known.all().map(withVisibleScope);
+  }
+
+  attachableElsewhere(): readonly Network[] {
+    return this.#deps.known.attachableElsewhere();
+  }
+
+  localIdsOfPredefined(): ReadonlyMap<string, string> {
+    return this.#deps.known.localIdsOfPredefined();
   }
 
   async find(term: string): Promise<Network> {

@@ -18,6 +18,8 @@ export interface SwarmNetworks {
   list(): readonly Network[];
   /** `bridge` and `host`, as services name them. Only managers know them. */
   predefined(): readonly Network[];
+  /** The overlays that containers may attach to. Workers know them too, if the leader runs Weft. */
+  attachable?(): readonly Network[];
   create(spec: NetworkSpec, signal: AbortSignal): Promise<Network>;
   remove(networkId: string, signal: AbortSignal): Promise<void>;
   /** Asks the manager for an attachment and waits at most 20 s until the network is installed here. */

@@ -1,5 +1,5 @@
 import type { Clock } from "../base/clock.ts";
-import { familyOf, type IpAddress, type IpFamily, tryParseIp } from "../base/ip.ts";
+import { type Cidr, familyOf, type IpAddress, type IpFamily, tryParseIp } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
 import { Scope } from "../base/scope.ts";
@@ -60,6 +60,7 @@ export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity"> {
   readonly encryptionProblem: (family: IpFamily) => string | undefined;
   /** Why this host cannot be one of several managers; empty if it can. */
   readonly managerProblem: () => string;
+  readonly routedSubnets: () => readonly Cidr[];
   readonly certificates: CertificateStore;
   readonly networks: () => NodeNetworks;
   readonly engine: () => Promise<TaskEngine>;
@@ -197,7 +198,7 @@ export class ActiveNode implements AsyncDisposable {
         return this.#connect(peer);
       },
       describe: () =>
-        describeNode(options.facts, this.#renewal.credentials, {
+        describeNode({ ...options.facts, routedSubnets: options.routedSubnets() }, this.#renewal.credentials, {
           encryption: ability.problem,
           manager: options.managerProblem(),
         }),

@@ -2,7 +2,7 @@ import type { Gossip } from "../gossip/mod.ts";
 import type { LocalManager, RunningManagerStart } from "../manager/mod.ts";
 import type { CertificateStore } from "../swarm/ca/certificate-store.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
-import { certificatesOf, etcdOf } from "../swarm/host-options.ts";
+import { certificatesOf, etcdOf, routedSubnetsOfHost } from "../swarm/host-options.ts";
 import type { Member } from "../swarm/membership.ts";
 import { findManagerProblem } from "../swarm/state/manager-support.ts";
 import { ActiveNode, type ActiveNodeStart } from "./active-node.ts";
@@ -77,6 +77,7 @@ export class NodeRuntime {
           },
         },
         encryptionProblem: (family) => this.#options.kernel.securityProblem("host", family),
+        routedSubnets: () => routedSubnetsOfHost(this.#options),
         managerProblem: () => findManagerProblem(etcdOf(this.#options).program),
       },
       {

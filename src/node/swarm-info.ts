@@ -1,6 +1,7 @@
 import { type LocalManager, noLeader } from "../manager/mod.ts";
 import type { Membership } from "../swarm/membership.ts";
 import { rpcText } from "../swarm/rpc-errors.ts";
+import { nodeLabelWarnings } from "../swarm/service-labels.ts";
 import type { SwarmInfo } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
@@ -43,6 +44,9 @@ export function swarmInfoOf(
     isLeaderless,
     nodes: nodes.length,
     managers: nodes.filter(({ role }) => role === NodeRole.MANAGER).length,
+    labelWarnings: nodes.flatMap(({ id, description, spec }) =>
+      nodeLabelWarnings(spec?.annotations?.labels ?? {}).map((text) => `node ${description?.hostname ?? id}: ${text}`),
+    ),
     cluster: control?.cluster(),
   };
 }

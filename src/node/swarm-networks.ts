@@ -62,6 +62,10 @@ export class ClusterNetworks implements SwarmNetworks {
     return this.#options.managing()?.control.predefinedNetworks().map(decodeNetwork) ?? [];
   }
 
+  attachable(): readonly Network[] {
+    return this.#options.node()?.shared.attachableNetworks() ?? [];
+  }
+
   async create(spec: NetworkSpec, signal: AbortSignal): Promise<Network> {
     signal.throwIfAborted();
     const { control, leaderClient: leader } = this.#managing("create");

@@ -42,3 +42,12 @@ export function hostSubnetsOf({ kernel }: Pick<HostOptions, "kernel">): readonly
   const destinations = routes.map(({ destination }) => destination);
   return destinations.filter(({ prefix }) => prefix > 0);
 }
+
+/** Docker's names for the bridges of a host's own networks. */
+const containerBridge = /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/;
+
+/** The subnets that lead away from this host. Those of its containers come and go too often to report them. */
+export function routedSubnetsOfHost({ kernel }: Pick<HostOptions, "kernel">): readonly Cidr[] {
+  const routes = kernel.routes("host").filter(({ link }) => link !== underlayDevice && !containerBridge.test(link));
+  return routes.map(({ destination }) => destination).filter(({ prefix }) => prefix > 0);
+}

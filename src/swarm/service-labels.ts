@@ -1,4 +1,5 @@
 import { nearestName } from "../base/nearest-name.ts";
+import { trustLabel } from "./state/trust.ts";
 
 /** Labels of services for settings that Docker's API has no field for (docs/labels.md). */
 export const serviceLabels = {
@@ -20,6 +21,9 @@ export const labelFamilies = {
   port: "weft.port.",
 } as const;
 
+/** The label of a node that says whether it relays for hosts without a direct path. */
+export const relayLabel = "weft.relay";
+
 /** The label that `docker stack deploy` puts on everything that it creates. */
 export const stackLabel = "com.docker.stack.namespace";
 
@@ -30,19 +34,40 @@ const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.ipv6]: ["direct"],
   [serviceLabels.rebalance]: ["auto"],
 };
-const names: readonly string[] = Object.values(serviceLabels);
+
+/** The labels of nodes, with their values. */
+const nodeLabelValues: Readonly<Record<string, readonly string[]>> = {
+  [relayLabel]: ["true", "false"],
+  [trustLabel.name]: [trustLabel.value, "false"],
+};
 
 type Labels = Readonly<Record<string, string>>;
 
+interface KnownLabels {
+  readonly names: readonly string[];
+  readonly prefixes: readonly string[];
+  readonly values: Readonly<Record<string, readonly string[]>>;
+}
+
 /** One warning for each misspelt name or value. Such labels are accepted, because Docker accepts any. */
 export function labelWarnings(labels: Labels): string[] {
+  const prefixes = [...Object.values(labelFamilies), "weft.http."];
+  return misspellings(labels, { names: Object.values(serviceLabels), prefixes, values });
+}
+
+/** The same for the labels of a node. */
+export function nodeLabelWarnings(labels: Labels): string[] {
+  return misspellings(labels, { names: Object.keys(nodeLabelValues), prefixes: [], values: nodeLabelValues });
+}
+
+function misspellings(labels: Labels, { names, prefixes, values }: KnownLabels): string[] {
   return Object.entries(labels).flatMap(([label, text]) => {
+    if (!label.startsWith("weft.")) return [];
     const known = values[label];
     if (known !== undefined && !known.includes(text)) {
       return [`label ${label} has no effect: ${JSON.stringify(text)} is not ${known.join(" or ")}`];
     }
-    const isOurs = names.includes(label) || [...Object.values(labelFamilies), "weft.http."].some(startsWith(label));
-    if (!label.startsWith("weft.") || isOurs) return [];
+    if (names.includes(label) || prefixes.some(startsWith(label))) return [];
     const meant = nearestName(label, names);
     return meant === undefined ? [] : [`label ${label} has no effect: did you mean ${meant}?`];
   });

@@ -315,6 +315,8 @@ export interface SwarmInfo {
   /** The number of nodes. Only managers know it. */
   readonly nodes: number;
   readonly managers: number;
+  /** Warnings about misspelt labels of nodes. Docker's API has none in the response to a node's update. */
+  readonly labelWarnings?: readonly string[];
   readonly cluster: Cluster | undefined;
 }
 

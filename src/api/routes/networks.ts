@@ -45,7 +45,10 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
   for (const type of filters.get("type")) {
     if (type !== "custom" && type !== "builtin") throw invalid(`invalid filter: 'type'='${type}'`);
   }
-  const networks = (await rooms.networks.list()).filter(
+  // Compose looks for an external network with a filter. The whole list has only those in use here, as on Docker.
+  const isLookup = filters.get("name").length > 0 || filters.get("id").length > 0;
+  const known = [...(await rooms.networks.list()), ...(isLookup ? rooms.networks.attachableElsewhere() : [])];
+  const networks = known.filter(
     (network) =>
       filters.match("id", network.id) &&
       filters.match("name", network.spec.name) &&

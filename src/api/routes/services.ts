@@ -11,6 +11,7 @@ import { parseServiceSpec } from "../parse/service.ts";
 import { parseObjectVersion } from "../parse/swarm.ts";
 import { discardedPorts } from "../parse/unsupported.ts";
 import type { Rooms } from "../rooms.ts";
+import { serviceWithLocalIds } from "../shapes/local-network-ids.ts";
 import { modeName, serviceJson } from "../shapes/service.ts";
 import { withDefaults } from "../shapes/service-defaults.ts";
 import { pinImage } from "./service-image.ts";
@@ -30,7 +31,8 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
   await rooms.swarm.checkRecords(call.gone);
   const control = rooms.swarm.control();
   const withStatus = truth(call, "status");
-  const services = (await control.services()).filter(({ id, spec }) => {
+  const localIds = rooms.networks.localIdsOfPredefined();
+  const matching = (await control.services()).filter(({ id, spec }) => {
     const name = spec?.annotations?.name ?? "";
     return (
       filters.prefix("id", id) &&
@@ -40,6 +42,7 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
       filters.exact("runtime", "container")
     );
   });
+  const services = matching.map((service) => serviceWithLocalIds(service, localIds));
   if (!withStatus) return json(services.map((service) => serviceJson(service)));
   const tasks = Map.groupBy(await control.tasks(), ({ serviceId }) => serviceId);
   const nodes = await rooms.swarm.nodes();
@@ -49,7 +52,8 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
 
 async function inspect(call: Call, rooms: Rooms): Promise<Reply> {
   const insertDefaults = truth(call, "insertDefaults");
-  const service = await rooms.swarm.control().findService(call.params["id"] ?? "");
+  const found = await rooms.swarm.control().findService(call.params["id"] ?? "");
+  const service = serviceWithLocalIds(found, rooms.networks.localIdsOfPredefined());
   return json(serviceJson(insertDefaults ? withDefaults(service) : service));
 }
 

@@ -6,6 +6,7 @@ import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import type { Rooms } from "../rooms.ts";
+import { taskWithLocalIds } from "../shapes/local-network-ids.ts";
 import { stateOf, taskJson } from "../shapes/task.ts";
 
 export const taskRoutes: readonly Route[] = [
@@ -42,11 +43,13 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
       isOfRuntime(task, filters) &&
       (!onlyCurrent || isCurrent(task, byId.get(task.serviceId), nodesById)),
   );
-  return json(tasks.map(taskJson));
+  const localIds = rooms.networks.localIdsOfPredefined();
+  return json(tasks.map((task) => taskJson(taskWithLocalIds(task, localIds))));
 }
 
 async function inspect(call: Call, rooms: Rooms): Promise<Reply> {
-  return json(taskJson(await rooms.swarm.control().findTask(call.params["id"] ?? "")));
+  const task = await rooms.swarm.control().findTask(call.params["id"] ?? "");
+  return json(taskJson(taskWithLocalIds(task, rooms.networks.localIdsOfPredefined())));
 }
 
 /** Finds the tasks of the requested services without reading all others. */

@@ -34,7 +34,7 @@ export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
   const warnings = [
     ...settings.warnings,
     ...runtime.warnings,
-    ...facts.networkWarnings.map((text) => `WARNING: ${text}`),
+    ...[...facts.networkWarnings, ...(facts.swarm.labelWarnings ?? [])].map((text) => `WARNING: ${text}`),
     ...managerWarnings(facts.swarm),
   ];
   const running = facts.containers.filter(({ state }) => state.kind === "running" && state.paused !== true).length;

@@ -45,7 +45,7 @@ interface NetworkContext {
   /** All other networks that exist or are used by tasks. */
   readonly others: readonly Network[];
   readonly pools: readonly DefaultPool[];
-  /** Subnets that the manager's host reaches. Only used automatically if no other is free. */
+  /** Subnets that the nodes' hosts have routes to. Only used automatically if no other is free. */
   readonly avoid?: readonly Cidr[];
 }
 

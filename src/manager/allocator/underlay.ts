@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { type Cidr, contains, familyOf, parseCidr, tryParseIp } from "../../base/ip.ts";
+import { relayLabel } from "../../swarm/service-labels.ts";
 import { isHostAddress, isPublicKey, maxNumber, maxRelays } from "../../underlay/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeRole, NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -15,8 +16,6 @@ import {
 
 // This file decides the places of nodes among the tunnels. It is pure.
 
-/** The node label that makes a node a relay (`true`) or keeps it from being one (`false`). */
-const relayLabel = "weft.relay";
 const maxEndpoints = 8;
 
 const isDown = ({ status }: Node) => status?.state === NodeStatus_State.DOWN;

@@ -13,6 +13,7 @@ import { wrapKeysFor } from "../../swarm/state/key-bundle.ts";
 import { driverOf } from "../../swarm/state/network-facts.ts";
 import { checkVersion, type Draft, type View } from "../../swarm/state/objects.ts";
 import { needsIngress } from "../../swarm/state/ports.ts";
+import { routedSubnetsOf } from "../../swarm/state/routed-subnets.ts";
 import type { Sealing } from "../../swarm/state/swarm-keys.ts";
 import { isIngress, isLive, isPredefined, isProxyAttachment } from "../../swarm/state/tasks.ts";
 import type { UnderlayRequest } from "../../swarm/swarm.ts";
@@ -207,7 +208,8 @@ export class Control {
       checkNetwork(spec, networks);
       const network = create(NetworkSchema, { id, spec });
       const others = [...networks, ...networksLeftBehind(draft)];
-      const context = { others, pools: poolsOf(this.cluster()), avoid: this.#hostSubnets() };
+      const avoid = [...this.#hostSubnets(), ...routedSubnetsOf(draft.list("node"))];
+      const context = { others, pools: poolsOf(this.cluster()), avoid };
       draft.put("network", allocateNetwork(network, context));
     });
     return this.#manager.objects.get("network", id) as Network; // written just above

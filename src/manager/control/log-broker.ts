@@ -14,6 +14,7 @@ import {
 } from "../../wire/gen/swarm_logbroker_pb.ts";
 import { encodeLogOptions } from "./log-lines.ts";
 import { LogSubscription } from "./log-subscription.ts";
+import { LogTail } from "./log-tail.ts";
 import { TrafficSubscription } from "./traffic-subscription.ts";
 
 /** Logs of tasks from all nodes. Each subscription has one reader. */
@@ -63,6 +64,22 @@ export class NodeLogBroker implements LogBroker, Disposable {
     options: ServiceLogOptions,
     signal: AbortSignal,
   ): AsyncGenerator<ServiceLogLine> {
+    using open = new DisposableStack();
+    const { tail, follow } = options;
+    // Nodes count the lines of each task. For a service the last lines of all tasks are merged here.
+    if (tail === undefined || tail === 0 || selector.serviceIds.length === 0) {
+      yield* this.#open(open, selector, options).lines(signal);
+      return;
+    }
+    // Nodes don't mark where old lines end, so new ones have their own subscription. It opens first, to leave no gap.
+    const live = follow ? this.#open(open, selector, { ...options, tail: 0 }) : undefined;
+    const past = this.#open(open, selector, { ...options, follow: false }, new LogTail(tail));
+    yield* past.lines(signal);
+    for await (const line of live?.lines(signal) ?? []) if (!past.covers(line)) yield line;
+  }
+
+  /** Sends a new subscription to its nodes. It ends with `scope`. */
+  #open(scope: DisposableStack, selector: LogSelector, options: ServiceLogOptions, tail?: LogTail): LogSubscription {
     const { objects, clock, random } = this.#options;
     const id = newSwarmId(random);
     const message = create(SubscriptionMessageSchema, {
@@ -70,17 +87,16 @@ export class NodeLogBroker implements LogBroker, Disposable {
       selector: create(LogSelectorSchema, { serviceIds: [...selector.serviceIds], taskIds: [...selector.taskIds] }),
       options: encodeLogOptions(options),
     });
-    const subscription = new LogSubscription({ objects, clock, message });
+    const subscription = new LogSubscription({ objects, clock, message, tail });
     this.#subscriptions.set(id, subscription);
-    try {
-      for (const nodeId of subscription.start()) this.#requestLogs(subscription, nodeId);
-      yield* subscription.lines(signal);
-    } finally {
+    scope.defer(() => {
       this.#subscriptions.delete(id);
       subscription.close();
       const end = create(SubscriptionMessageSchema, { id, close: true });
       for (const nodeId of subscription.requested) this.#send(nodeId, end);
-    }
+    });
+    for (const nodeId of subscription.start()) this.#requestLogs(subscription, nodeId);
+    return subscription;
   }
 
   async *traffic(signal: AbortSignal): AsyncGenerator<NodeTraffic> {

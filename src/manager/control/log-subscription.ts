@@ -14,6 +14,7 @@ import {
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { decodeLogLine, encodeTime, nanosOfTimestamp } from "./log-lines.ts";
+import type { LogTail } from "./log-tail.ts";
 
 /** The most lines to keep for a reader before nodes must wait. */
 const maxHeldLines = 2000;
@@ -23,6 +24,8 @@ export interface LogSubscriptionOptions {
   readonly clock: Clock;
   /** The message for nodes, with selector and options (T20). */
   readonly message: SubscriptionMessage;
+  /** If set, lines are collected here until all nodes have sent theirs. */
+  readonly tail?: LogTail | undefined;
 }
 
 /** A node within a subscription. */
@@ -108,7 +111,8 @@ export class LogSubscription {
       if (sentUpTo !== undefined && nanos <= sentUpTo) continue;
       source.lastNanos.set(line.taskId, nanos);
       source.gaps.delete(line.taskId);
-      this.#push(line);
+      if (this.#options.tail === undefined) this.#push(line);
+      else this.#options.tail.add(line);
     }
     while (this.#held.length >= maxHeldLines && !this.#isClosed) await this.#capacity.promise;
     return !this.#isClosed;
@@ -149,10 +153,20 @@ export class LogSubscription {
       this.#capacity = deferred();
       yield* held;
       if (this.#held.length > 0) continue;
-      if (this.#isClosed || (!this.#isFollowing && this.#isComplete())) return;
+      if (this.#isClosed) return;
+      if (!this.#isFollowing && this.#isComplete()) {
+        yield* this.#options.tail?.take() ?? [];
+        return;
+      }
       this.#arrived = deferred();
       await withSignal(this.#arrived.promise, signal);
     }
+  }
+
+  /** Whether this subscription has received the line. */
+  covers({ nodeId, taskId, time }: ServiceLogLine): boolean {
+    const lastNanos = this.#sources.get(nodeId)?.lastNanos.get(taskId);
+    return lastNanos !== undefined && time <= formatNanoTime(encodeTime(lastNanos));
   }
 
   close(): void {

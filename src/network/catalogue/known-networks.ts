@@ -25,9 +25,26 @@ export class KnownNetworks {
     ];
   }
 
+  /** On a worker, the attachable overlays that nothing uses here. A network of this host hides one of the same name. */
+  attachableElsewhere(): readonly Network[] {
+    const swarm = this.#swarm();
+    if (swarm.role !== "worker") return [];
+    return (swarm.attachable?.() ?? []).filter(({ spec }) => this.#catalogue.named(spec.name).length === 0);
+  }
+
+  /** Maps the ids of the swarm's `host` and `bridge` to those of this host's, which `network ls` shows. */
+  localIdsOfPredefined(): ReadonlyMap<string, string> {
+    const localIds = new Map<string, string>();
+    for (const { id, spec } of this.#swarm().predefined()) {
+      const [local] = this.#catalogue.named(spec.name);
+      if (local !== undefined) localIds.set(id, local.id);
+    }
+    return localIds;
+  }
+
   /** @throws {EngineError} when there is none, or more than one. */
   find(term: string): Network {
-    const found = this.tryFind(term);
+    const found = this.tryFind(term) ?? tryFindNetwork(this.attachableElsewhere(), term);
     if (found === undefined) throw noSuchNetwork(term, this.#swarm().isLocked);
     return found;
   }
@@ -52,15 +69,10 @@ export class KnownNetworks {
   /** Like `find`, but only for the swarm's networks, including the predefined ones. */
   findInSwarm(term: string): Network {
     const predefined = this.#swarm().predefined();
+    const localIds = this.localIdsOfPredefined();
+    const withLocalId = (network: Network) => ({ ...network, id: localIds.get(network.id) ?? network.id });
     const found = tryFindNetwork([...this.all().filter(isOfSwarm), ...predefined], term);
-    if (found !== undefined) return found;
-    // `network ls` shows this host's own `host` and `bridge`, and services use those ids for the network of that name
-    // on each node.
-    const own = this.#catalogue
-      .networks()
-      .filter(({ spec }) => predefined.some(({ spec: { name } }) => name === spec.name))
-      .find(({ id }) => term !== "" && id.startsWith(term));
-    return findNetwork(predefined, own?.spec.name ?? term);
+    return found === undefined ? findNetwork(predefined.map(withLocalId), term) : withLocalId(found);
   }
 
   /**

@@ -1,10 +1,12 @@
 import { availableParallelism, machine, totalmem } from "node:os";
 import { create } from "@bufbuild/protobuf";
+import type { Cidr } from "../../base/ip.ts";
 import { logDrivers } from "../../engine/mod.ts";
 import { builtInDrivers } from "../../network/mod.ts";
 import { issuerOf } from "../../swarm/ca/chain.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
 import { encryptionLabel, encryptionProblemLabel } from "../../swarm/state/encryption.ts";
+import { encodeRoutedSubnets } from "../../swarm/state/routed-subnets.ts";
 import {
   DiscreteGenericResourceSchema,
   type GenericResource,
@@ -46,7 +48,7 @@ const issuers = new WeakMap<NodeCredentials, ReturnType<typeof issuerOf>>();
 
 /** The description that this node sends in each session (reference: swarm-control-plane 8.6). */
 export function describeNode(
-  facts: EngineFacts,
+  facts: EngineFacts & { readonly routedSubnets?: readonly Cidr[] },
   credentials: NodeCredentials,
   problems: NodeProblems,
 ): NodeDescription {
@@ -68,6 +70,7 @@ export function describeNode(
     },
     engine: { engineVersion: facts.engineVersion, labels, plugins },
     weftManagerFault: problems.manager,
+    weftRoutedSubnets: encodeRoutedSubnets(facts.routedSubnets ?? []),
     tlsInfo: {
       trustRoot: credentials.rootPem,
       certIssuerSubject: issuer.subject,

@@ -1,8 +1,9 @@
 import { create } from "@bufbuild/protobuf";
-import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { type Timestamp, timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Client } from "@connectrpc/connect";
 import { anySignal, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { hasCode, messageOf } from "../../base/errors.ts";
 import { formatNanoTime } from "../../base/go-time.ts";
 import type { Log } from "../../base/log.ts";
 import type { ContainerRecord, LogLine, LogOptions, TaskContainers, TaskIdentity } from "../../engine/mod.ts";
@@ -75,7 +76,7 @@ export class TaskLogs {
     const lines =
       subscription.selector?.serviceIds.includes(trafficId) === true
         ? trafficLines(containers.usage, { nodeId, clock }, signal)
-        : taskLines(containers, { subscription, nodeId }, signal);
+        : taskLines(containers, { subscription, nodeId, clock }, signal);
     let isReported = false;
     const report = () => {
       isReported = true;
@@ -103,7 +104,7 @@ async function* trafficLines(
 /** The output of matching tasks. Each reader is at most one line ahead. */
 async function* taskLines(
   containers: TaskContainers,
-  { subscription, nodeId }: { readonly subscription: SubscriptionMessage; readonly nodeId: string },
+  { subscription, nodeId, clock }: Pick<TaskLogsOptions, "nodeId" | "clock"> & { subscription: SubscriptionMessage },
   signal: AbortSignal,
 ): AsyncGenerator<LogMessage> {
   const { selector, options } = subscription;
@@ -127,7 +128,7 @@ async function* taskLines(
     sources.add(id);
     read(
       id,
-      messages(() => containers.logs(id, wanted, until), context),
+      messages(() => containers.logs(id, wanted, until), context, clock),
     );
   };
   using _listener = follow
@@ -175,19 +176,23 @@ async function nextOf(id: string, rest: AsyncIterator<LogMessage>): Promise<Step
 
 type Context = NonNullable<LogMessage["context"]>;
 
-/**
- * The messages of one log. The reader opens it. A log that cannot be opened counts as ended, so the others are still
- * shown.
- */
-async function* messages(open: () => AsyncIterable<LogLine>, context: Omit<Context, "$typeName">) {
-  for await (const line of open()) {
-    yield create(LogMessageSchema, {
-      context,
-      timestamp: timestampOf(line.time),
-      stream: line.stream === "stderr" ? LogStream.STDERR : LogStream.STDOUT,
-      data: line.data,
-      attrs: Object.entries(line.attributes).map(([key, value]) => ({ key, value })),
-    });
+/** The messages of one log. If its driver keeps nothing to read, one line says so. */
+async function* messages(open: () => AsyncIterable<LogLine>, context: Omit<Context, "$typeName">, clock: Clock) {
+  try {
+    for await (const line of open()) {
+      yield create(LogMessageSchema, {
+        context,
+        timestamp: timestampOf(line.time),
+        stream: line.stream === "stderr" ? LogStream.STDERR : LogStream.STDOUT,
+        data: line.data,
+        attrs: Object.entries(line.attributes).map(([key, value]) => ({ key, value })),
+      });
+    }
+  } catch (error) {
+    if (!hasCode(error, "unsupported")) throw error;
+    const data = new TextEncoder().encode(`warning: cannot show the log of this task: ${messageOf(error)}\n`);
+    const timestamp = timestampFromDate(clock.wall());
+    yield create(LogMessageSchema, { context, timestamp, stream: LogStream.STDERR, data });
   }
 }
 
