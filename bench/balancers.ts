@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fakeRooms } from "../src/api/fake.ts";
+import { fakeModules } from "../src/api/fake.ts";
 import { openApi } from "../src/api/server.ts";
 import { systemClock } from "../src/base/clock.ts";
 import { parseIp } from "../src/base/ip.ts";
@@ -126,9 +126,16 @@ async function ask(kernel: Kernel, names: NameTable, at: { readonly directory: s
   const { udpPort } = stack.use(await openDnsServer(deps, options, signal));
   const path = join(at.directory, "api.sock");
   const listeners = [{ kind: "unix", path, group: "" }] as const;
-  stack.use(await openApi({ rooms: fakeRooms(), listeners, log: silentLog }, signal));
+  stack.use(await openApi({ modules: fakeModules(), listeners, log: silentLog }, signal));
   spawnSync("nsenter", [`--net=${at.sandbox}`, "ip", "link", "set", "lo", "up"]);
-  const words = [`--net=${at.sandbox}`, process.execPath, `${import.meta.dirname}/asking.ts`, `${udpPort}`, path, "s1"];
+  const words = [
+    `--net=${at.sandbox}`,
+    process.execPath,
+    `${import.meta.dirname}/latency-client.ts`,
+    `${udpPort}`,
+    path,
+    "s1",
+  ];
   const child = spawn("nsenter", words, { stdio: ["pipe", "pipe", "inherit"] });
   stack.defer(() => void child.stdin.end());
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();

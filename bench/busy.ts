@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import * as z from "zod";
-import { askDocker } from "../test/support/ask-docker.ts";
+import { callDocker } from "../test/support/call-docker.ts";
 import "../test/support/etcd.ts";
 import { command, eventually } from "../test/support/lab.ts";
 import { docker, type Engine, home, openDocker, openWeft } from "./engines.ts";
@@ -65,7 +65,7 @@ async function untilWell(engine: Engine): Promise<void> {
 
 /** The leader's id as the manager sees it; undefined if it knows none or does not answer. */
 async function leaderAt(host: Engine["hosts"][number]): Promise<string | undefined> {
-  const nodes = Nodes.safeParse((await askDocker(host, "GET", "/nodes")).body).data;
+  const nodes = Nodes.safeParse((await callDocker(host, "GET", "/nodes")).body).data;
   return nodes?.find(({ ManagerStatus }) => ManagerStatus.Leader)?.ID;
 }
 
@@ -119,7 +119,7 @@ async function measure(engine: Engine, loops: number, hasMesh: boolean, signal: 
       const host = engine.hosts[writes.length % engine.hosts.length] as Engine["hosts"][number]; // the index is in range
       const start = performance.now();
       const config = { Name: `config-${loops}-${writes.length}`, Data: "eA==" };
-      const { status } = await askDocker(host, "POST", "/configs/create", config);
+      const { status } = await callDocker(host, "POST", "/configs/create", config);
       writes.push({ isDone: status === 201, ms: performance.now() - start });
       leaders.push(await leaderAt(host));
     }

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as z from "zod";
-import { askDocker } from "../test/support/ask-docker.ts";
+import { callDocker } from "../test/support/call-docker.ts";
 import { docker, type Engine, joinHosts } from "./engines.ts";
 import { type Usage, usageOf } from "./process-usage.ts";
 
@@ -126,7 +126,7 @@ async function startTasks(engine: Engine, workload: Workload, signal: AbortSigna
 }
 
 function callManager({ hosts: [manager] }: Engine, method: string, path: string, body?: object) {
-  return askDocker({ socket: manager?.socket ?? "" }, method, path, body);
+  return callDocker({ socket: manager?.socket ?? "" }, method, path, body);
 }
 
 /** Counts the manager's events that declare a node down. */

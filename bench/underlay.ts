@@ -3,8 +3,8 @@
 
 import { joinSwarm } from "../test/full-kernel/support.ts";
 import { Internet, publicAddress } from "../test/support/internet.ts";
-import { eventually, patience, type TestLab, withLab } from "../test/support/lab.ts";
-import { askUnderlay, runBox, untilAnswers, untilPath } from "../test/support/underlay.ts";
+import { eventually, scaledTimeout, type TestLab, withLab } from "../test/support/lab.ts";
+import { fetchUnderlay, runBox, untilAnswers, untilPath } from "../test/support/underlay.ts";
 import { must } from "./engines.ts";
 import { quantile } from "./figures.ts";
 import { withServer } from "./measure.ts";
@@ -36,7 +36,7 @@ async function layPlainWireGuard(lab: TestLab): Promise<void> {
 
 async function measure({ from, to, address, megabits }: Way): Promise<void> {
   const report = await withServer([...inside(to), "iperf3", "-s", "-1"], async () => {
-    await eventually("iperf3 listens", patience(10_000), async () =>
+    await eventually("iperf3 listens", scaledTimeout(10_000), async () =>
       (await must([...inside(to), "ss", "-ltn"])).includes(":5201"),
     );
     return await must([...inside(from), "iperf3", "-J", "-t", String(seconds), "-c", address]);
@@ -55,7 +55,7 @@ await withLab("wbenchwg", 3, async (lab) => {
     (...words: readonly string[]) =>
       lab.ok(host, ...words);
   await lab.ok(1, "swarm", "init", "--advertise-addr", publicAddress(1));
-  await askUnderlay(lab, 1, "/enable", {});
+  await fetchUnderlay(lab, 1, "/enable", {});
   for (const host of [2, 3]) await joinSwarm(on(host), on(1), publicAddress(1));
   await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
   const [client, server] = [await runBox(lab, 2, "cloth"), await runBox(lab, 3, "cloth")];

@@ -78,7 +78,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "cluster-store": ["gossip/serf"],
   daemon: ["api"],
   "daemon/live-restore": ["engine"],
-  "daemon/mounted-socket": ["kernel/keeper"],
+  "daemon/mounted-socket": ["kernel/socket-store"],
   "daemon/no-secrets-in-output": ["node", "manager", "swarm"],
   doctor: ["cli"],
   "engine/builds": ["api/buildkit", "engine/dockerfile"],

@@ -5,8 +5,8 @@ import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { findImportFaults } from "./checks/imports.ts";
-import { findManualFaults } from "./manual.ts";
+import { findImportProblems } from "./checks/imports.ts";
+import { findManualProblems } from "./manual.ts";
 import { findMisplacedTests } from "./test-runner/choose.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
@@ -101,9 +101,9 @@ const checks: readonly Check[] = [
   { name: "format and lint", run: () => command(biome, "check", "--error-on-warnings", ".") },
   { name: "lint fixture", run: lintFixture },
   { name: "types", run: types },
-  { name: "imports between rooms", run: () => findImportFaults(home, trackedFiles()) },
+  { name: "imports between rooms", run: () => findImportProblems(home, trackedFiles()) },
   { name: "folders of tests", run: () => findMisplacedTests(home) },
-  { name: "manual", run: () => findManualFaults(trackedFiles()) },
+  { name: "manual", run: () => findManualProblems(trackedFiles()) },
   { name: "comments", run: comments },
   { name: "lockfiles", run: lockfiles },
   { name: "conformance checks", run: walkthrough },
@@ -128,11 +128,11 @@ export function runChecks(print: (line: string) => void): { passed: number; fail
   let passed = 0;
   let failed = 0;
   for (const check of checks) {
-    const faults = check.run();
-    if (faults.length === 0) passed += 1;
+    const problems = check.run();
+    if (problems.length === 0) passed += 1;
     else failed += 1;
-    print(`${faults.length === 0 ? "ok     " : "not-ok "} ${check.name}`);
-    for (const fault of faults.slice(0, 60)) print(`      | ${fault}`);
+    print(`${problems.length === 0 ? "ok     " : "not-ok "} ${check.name}`);
+    for (const problem of problems.slice(0, 60)) print(`      | ${problem}`);
   }
   return { passed, failed };
 }

@@ -38,7 +38,7 @@ ${daemon}
 }
 
 /** Finds out whether the page of commands is old, and which links lead nowhere. */
-export function findManualFaults(files: readonly string[]): readonly string[] {
+export function findManualProblems(files: readonly string[]): readonly string[] {
   const isOld = readFileSync(join(home, page), "utf8") !== commandsPage();
   const links = files.filter((path) => path.endsWith(".md") && existsSync(join(home, path))).flatMap(brokenLinks);
   return isOld ? [`${page} is older than the help texts: run 'node tools/manual.ts'`, ...links] : links;

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { home } from "../src/base/installation.ts";
 import { openBrowser, openPage, startDashboard } from "../test/support/browser.ts";
-import { serveDocker, troubledShop } from "../test/support/docker-api.ts";
+import { failingShop, serveDocker } from "../test/support/docker-api.ts";
 
 const shots = [
   { name: "dashboard", route: "/", width: 1200, height: 975, colorScheme: "light" },
@@ -19,7 +19,7 @@ const watchMs = 90_000;
 const directory = await mkdtemp(join(tmpdir(), "weft-shots-"));
 try {
   const socket = join(directory, "docker.sock");
-  await using _docker = await serveDocker(socket, troubledShop());
+  await using _docker = await serveDocker(socket, failingShop());
   await using dashboard = await startDashboard(socket);
   const browser = await openBrowser();
   const taken = shots.map(async ({ name, route, width, height, colorScheme }) => {

@@ -5,7 +5,7 @@ import { maximumJsonBytes } from "./body.ts";
 import { openFixture } from "./fixture.ts";
 import { allRoutes } from "./routes/all.ts";
 
-interface Heard {
+interface Received {
   readonly name: string;
   readonly method: string;
   readonly RequestUri: string;
@@ -15,21 +15,21 @@ interface Heard {
 }
 
 /** An API whose plugins answer what `decide` says. */
-async function guarded(decide: (heard: Heard) => object, names: readonly string[] = ["guard"]) {
+async function guarded(decide: (received: Received) => object, names: readonly string[] = ["guard"]) {
   const api = await openFixture({ settings: { authorizationPlugins: names } });
-  const heard: Heard[] = [];
-  api.rooms.plugins.activate = async () => {};
-  api.rooms.plugins.call = async (name, method, message) => {
-    const one = { ...(message as Heard), name, method };
-    heard.push(one);
+  const received: Received[] = [];
+  api.modules.plugins.activate = async () => {};
+  api.modules.plugins.call = async (name, method, message) => {
+    const one = { ...(message as Received), name, method };
+    received.push(one);
     return decide(one);
   };
-  return { ...api, heard };
+  return { ...api, heard: received };
 }
 
 const allow = () => ({ Allow: true });
 const deny = () => ({ Allow: false, Msg: "no" });
-const bodyOf = (heard: Heard | undefined) => Buffer.from(heard?.RequestBody ?? "", "base64").toString();
+const bodyOf = (received: Received | undefined) => Buffer.from(received?.RequestBody ?? "", "base64").toString();
 const chunked = (text: string) => `${text.length.toString(16)}\r\n${text}\r\n0\r\n\r\n`;
 const head = (path: string, ...lines: readonly string[]) =>
   [`POST ${path} HTTP/1.1`, "Host: docker", ...lines, "", ""].join("\r\n");
@@ -88,7 +88,7 @@ test("a body that plugins have not seen, or could read in another way, makes no 
   ]) {
     assert.match((await create(`{"Image":"toolbox",${twice}}`)).text, /is there twice/, twice);
   }
-  assert.deepEqual(api.rooms.containers.list(), []);
+  assert.deepEqual(api.modules.containers.list(), []);
   const fine = {
     Image: "toolbox",
     Labels: { a: '{"a":1,"a":2}\\', A: "Image" },
@@ -107,10 +107,10 @@ test("plugins see no credentials", async () => {
 });
 
 test("all plugins are asked in order, and one of them can hold the answer back", async () => {
-  const decide = ({ name, method }: Heard) => ({ Allow: name === "a" || method.endsWith("Req"), Msg: "no" });
+  const decide = ({ name, method }: Received) => ({ Allow: name === "a" || method.endsWith("Req"), Msg: "no" });
   await using api = await guarded(decide, ["a", "b", "a"]);
-  const answer = await api.request("GET", "/version");
-  assert.deepEqual([answer.status, answer.json()], [403, { message: "authorization denied by plugin b: no" }]);
+  const response = await api.request("GET", "/version");
+  assert.deepEqual([response.status, response.json()], [403, { message: "authorization denied by plugin b: no" }]);
   assert.deepEqual(
     api.heard.map(({ name, ResponseStatusCode }) => `${name} ${ResponseStatusCode ?? "request"}`),
     ["a request", "b request", "a 200", "b 200"],
@@ -123,7 +123,7 @@ test("only a clear yes allows a request", async () => {
     await using api = await guarded(decide);
     const { status } = await api.request("POST", "/containers/create", { Image: "toolbox" });
     assert.ok(status === 403 || status === 500);
-    assert.deepEqual(api.rooms.containers.list(), []);
+    assert.deepEqual(api.modules.containers.list(), []);
   }
 });
 
@@ -131,9 +131,9 @@ test("a restore is answered before weftd restarts, however long plugins take", a
   const steps: string[] = [];
   const restarted = Promise.withResolvers<void>();
   await using api = await guarded(({ method }) => sleep(20).then(() => ({ Allow: steps.push(method) > 0 })));
-  Object.assign(api.rooms, { backups: { restore: async () => ({}), restart: () => restarted.resolve() } });
-  const answer = api.request("POST", "/weft/restore");
+  Object.assign(api.modules, { backups: { restore: async () => ({}), restart: () => restarted.resolve() } });
+  const response = api.request("POST", "/weft/restore");
   await restarted.promise;
   assert.deepEqual(steps, ["AuthZPlugin.AuthZReq", "AuthZPlugin.AuthZRes"]);
-  assert.equal((await answer).status, 200);
+  assert.equal((await response).status, 200);
 });

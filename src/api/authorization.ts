@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
 import * as z from "zod";
@@ -11,7 +12,7 @@ import { refuseAmbiguousJson } from "./parse/ambiguous-json.ts";
 import { decodeBody } from "./parse/go-json.ts";
 
 /** A request that has found its route. */
-export interface Asked {
+export interface AuthorizationRequest {
   readonly request: IncomingMessage;
   readonly route: Route;
   /** The path as it was routed, with the query. */
@@ -38,60 +39,58 @@ type Message = Readonly<Record<string, unknown>>;
  */
 export async function authorized(
   authorizers: Authorizers,
-  asked: Asked,
+  requested: AuthorizationRequest,
   handle: () => Promise<Reply | undefined> | Reply,
   signal: AbortSignal,
 ): Promise<Reply | undefined> {
   if (authorizers.names.length === 0) return await handle();
-  if (asked.json !== undefined) refuseAmbiguousJson(asked.json);
-  const request = requestMessage(asked);
-  await askAll(authorizers, { method: "AuthZReq", message: request }, signal);
-  const askAbout = (reply: Reply | undefined) => {
-    const message = { ...request, ...responseMessage(asked.route, reply) };
-    return askAll(authorizers, { method: "AuthZRes", message }, signal);
+  if (requested.json !== undefined) refuseAmbiguousJson(requested.json);
+  const request = requestMessage(requested);
+  await queryPlugins(authorizers, { method: "AuthZReq", message: request }, signal);
+  const requestAuthorization = (reply: Reply | undefined) => {
+    const message = { ...request, ...responseMessage(requested.route, reply) };
+    return queryPlugins(authorizers, { method: "AuthZRes", message }, signal);
   };
-  const orTell = async <T>(act: () => Promise<T> | T): Promise<T> => {
+  const orReport = async <T>(act: () => Promise<T> | T): Promise<T> => {
     try {
       return await act();
     } catch (error) {
       // compat: the plugins hear of a failure without a status, and the client hears the failure whatever they say.
-      await askAbout(undefined).catch(() => {});
+      await requestAuthorization(undefined).catch(() => {});
       throw error;
     }
   };
-  const reply = await orTell(handle);
+  const reply = await orReport(handle);
   if (reply?.kind !== "stream") {
-    await askAbout(reply);
+    await requestAuthorization(reply);
     return reply;
   }
   return {
     ...reply,
     async run(out) {
-      await orTell(() => reply.run(out));
-      await askAbout(reply);
+      await orReport(() => reply.run(out));
+      await requestAuthorization(reply);
     },
   };
 }
 
 const decision = z.object({ Allow: flag, Msg: text });
 
-async function askAll(
+async function queryPlugins(
   { names, plugins, log }: Authorizers,
   { method, message }: { readonly method: "AuthZReq" | "AuthZRes"; readonly message: Message },
   signal: AbortSignal,
 ): Promise<void> {
   for (const name of new Set(names)) {
-    let answer: z.output<typeof decision>;
+    let response: z.output<typeof decision>;
     try {
       await plugins.activate(name, "authz", signal);
-      answer = decodeBody(decision, await plugins.call(name, `AuthZPlugin.${method}`, message, "Err", signal));
+      response = decodeBody(decision, await plugins.call(name, `AuthZPlugin.${method}`, message, "Err", signal));
     } catch (cause) {
       log.warn("a request is refused, because an authorization plugin failed", { name, reason: messageOf(cause) });
-      // compat:
       throw new EngineError("internal", `plugin ${name} failed with error: ${messageOf(cause)}`, { cause });
     }
-    // compat:
-    if (!answer.Allow) throw new EngineError("forbidden", `authorization denied by plugin ${name}: ${answer.Msg}`);
+    if (!response.Allow) throw new EngineError("forbidden", `authorization denied by plugin ${name}: ${response.Msg}`);
   }
 }
 
@@ -105,7 +104,7 @@ const hiddenHeaders: ReadonlySet<string> = new Set([
 ]);
 
 /** compat: a field without a value is left out. */
-function requestMessage({ request, route, uri, json }: Asked): Message {
+function requestMessage({ request, route, uri, json }: AuthorizationRequest): Message {
   const headers = Object.entries(request.headers).filter(([name]) => !hiddenHeaders.has(name));
   return {
     ...userOf(request),

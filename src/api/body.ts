@@ -1,7 +1,7 @@
 import type { Readable } from "node:stream";
 import { DecodeError, EngineError, messageOf } from "../base/errors.ts";
 import { parseForeignJson } from "../base/json.ts";
-import { findJsonFault } from "../base/json-fault.ts";
+import { findJsonSyntaxError } from "../base/json-syntax.ts";
 import { invalid } from "./errors.ts";
 
 /** The limit for bodies of JSON requests. Archives are streamed and have no limit here. */
@@ -44,10 +44,10 @@ export function parseJson(bytes: Uint8Array, contentType: string | undefined): u
   try {
     return parseForeignJson(text);
   } catch (cause) {
-    const { why } = findJsonFault(text) ?? { why: messageOf(cause) };
-    if (why === undefined) throw new EngineError("invalid", "invalid JSON: unexpected EOF", { cause });
-    const isOver = why.endsWith("after top-level value");
-    throw new EngineError("invalid", isOver ? "unexpected content after JSON" : `invalid JSON: ${why}`, { cause });
+    const { why: reason } = findJsonSyntaxError(text) ?? { why: messageOf(cause) };
+    if (reason === undefined) throw new EngineError("invalid", "invalid JSON: unexpected EOF", { cause });
+    const isOver = reason.endsWith("after top-level value");
+    throw new EngineError("invalid", isOver ? "unexpected content after JSON" : `invalid JSON: ${reason}`, { cause });
   }
 }
 
@@ -66,7 +66,7 @@ const parameter = /^\s*[\w!#$%&'*+.^`|~-]+\s*=\s*(?:[\w!#$%&'*+.^`|~-]+|"(?:[^"\
 /** compat: the messages are those of Go's `mime`. */
 function checkContentType(header: string): void {
   const [type = "", ...parameters] = header.split(";");
-  const malformed = (why: string) => invalid(`malformed Content-Type header (${header}): mime: ${why}`);
+  const malformed = (reason: string) => invalid(`malformed Content-Type header (${header}): mime: ${reason}`);
   if (type.trim() === "") throw malformed("no media type");
   const hasLast = parameters.at(-1)?.trim() !== "";
   if (!(hasLast ? parameters : parameters.slice(0, -1)).every((text) => parameter.test(text))) {

@@ -4,6 +4,6 @@ import { type BuildListener, ClassicText, type Progress } from "../engine/mod.ts
 export function inClassicText(progress: (step: Progress) => unknown): BuildListener {
   const text = new ClassicText();
   return async (event) => {
-    for (const step of text.tell(event)) await progress(step);
+    for (const step of text.report(event)) await progress(step);
   };
 }

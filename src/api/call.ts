@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable, Writable } from "node:stream";
 import type { Hijacked } from "../wire/http/mod.ts";
+import type { ApiModules } from "./modules.ts";
 import type { Query } from "./query.ts";
-import type { Rooms } from "./rooms.ts";
 import type { ApiVersion } from "./version.ts";
 
 /** One request, as routes see it. */
@@ -42,12 +42,16 @@ export type Reply =
       readonly run: (out: Writable) => Promise<void>;
     };
 
-export type Handler = (call: Call, rooms: Rooms) => Promise<Reply> | Reply;
+export type Handler = (call: Call, modules: ApiModules) => Promise<Reply> | Reply;
 
 /**
  * Takes the connection over, or returns an ordinary reply. Errors before the call of `accept` are answered as usual.
  */
-type HijackHandler = (call: Call, rooms: Rooms, accept: (tty: boolean) => Hijacked) => Promise<Reply | undefined>;
+type HijackHandler = (
+  call: Call,
+  modules: ApiModules,
+  accept: (tty: boolean) => Hijacked,
+) => Promise<Reply | undefined>;
 
 export type Route = {
   readonly method: "GET" | "HEAD" | "POST" | "PUT" | "DELETE";

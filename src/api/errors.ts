@@ -15,18 +15,18 @@ const statuses: Readonly<Record<ErrorCode, number>> = {
   internal: 500,
 };
 
-interface ErrorAnswer {
+interface ErrorResponse {
   readonly status: number;
   readonly message: string;
   /** Whether this is a fault of weftd and not of the client, so that it is logged. */
-  readonly isFault: boolean;
+  readonly isInternal: boolean;
 }
 
-export function answerFor(error: unknown): ErrorAnswer {
+export function errorResponse(error: unknown): ErrorResponse {
   if (error instanceof EngineError) {
-    return { status: statuses[error.code], message: error.message, isFault: false };
+    return { status: statuses[error.code], message: error.message, isInternal: false };
   }
-  return { status: 500, message: messageOf(error), isFault: true };
+  return { status: 500, message: messageOf(error), isInternal: true };
 }
 
 export function invalid(message: string): EngineError {

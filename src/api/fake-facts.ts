@@ -1,5 +1,5 @@
 import { EngineError } from "../base/errors.ts";
-import type { ApiSettings, HostFacts } from "./rooms.ts";
+import type { ApiSettings, HostFacts } from "./modules.ts";
 
 export const fakeHost: HostFacts = {
   id: "28b23732-ef05-4711-92bf-a51b97d9b079",

@@ -59,7 +59,7 @@ export class FakeImages implements Images {
   async ancestorsOf(): Promise<readonly string[]> {
     return [];
   }
-  async noteParent() {}
+  async recordParent() {}
   async addDigestNames() {}
   async pull(reference: string, options: Parameters<Images["pull"]>[1]) {
     if (reference.includes("early")) throw new EngineError("not-found", `manifest for ${reference} not found`);

@@ -10,17 +10,17 @@ import { fakeHost, fakeSettings } from "./fake-facts.ts";
 import { FakeImages, fakeVolumes } from "./fake-images.ts";
 import { FakeNetworks } from "./fake-networks.ts";
 import { FakeSwarm } from "./fake-swarm.ts";
-import type { ApiSettings, Rooms } from "./rooms.ts";
+import type { ApiModules, ApiSettings } from "./modules.ts";
 
 /** The rooms for tests of the API. They only keep in memory what they are told, and run nothing. */
-export interface FakeRooms extends Rooms {
+export interface FakeModules extends ApiModules {
   readonly containers: FakeContainers;
   readonly images: FakeImages;
   readonly networks: FakeNetworks;
   readonly swarm: FakeSwarm;
 }
 
-export function fakeRooms(settings: Partial<ApiSettings> = {}): FakeRooms {
+export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
   const networks = new FakeNetworks();
   return {
     containers: new FakeContainers(networks),
@@ -50,8 +50,8 @@ export function fakeRooms(settings: Partial<ApiSettings> = {}): FakeRooms {
 
 /** Finds every host healthy. */
 const fakeDoctor: Doctor = {
-  examinePath: () => Promise.reject(new EngineError("not-found", "these rooms are in memory alone")),
-  handleQuery: () => Promise.reject(new EngineError("unsupported", "these rooms are in memory alone")),
+  examinePath: () => Promise.reject(new EngineError("not-found", "these modules are in memory alone")),
+  handleQuery: () => Promise.reject(new EngineError("unsupported", "these modules are in memory alone")),
   [Symbol.asyncDispose]: async () => {},
   glance: async () => ({
     findings: [],
@@ -68,9 +68,9 @@ const fakeDoctor: Doctor = {
   }),
 };
 
-const noPlugins = () => Promise.reject(new EngineError("not-found", "these rooms are in memory alone"));
+const noPlugins = () => Promise.reject(new EngineError("not-found", "these modules are in memory alone"));
 
-const noBackups = () => Promise.reject(new EngineError("unsupported", "these rooms are in memory alone"));
+const noBackups = () => Promise.reject(new EngineError("unsupported", "these modules are in memory alone"));
 
 const fakeBackups: Backups = {
   take: noBackups,

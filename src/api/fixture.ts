@@ -3,21 +3,21 @@ import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLog } from "../base/log.ts";
-import { type FakeRooms, fakeRooms } from "./fake.ts";
-import type { ApiSettings } from "./rooms.ts";
+import { type FakeModules, fakeModules } from "./fake.ts";
+import type { ApiSettings } from "./modules.ts";
 import { type ApiOptions, openApi } from "./server.ts";
 
 /** An API server with fake rooms on its own socket, for tests. */
 export interface ApiFixture extends AsyncDisposable {
-  readonly rooms: FakeRooms;
+  readonly modules: FakeModules;
   readonly socketPath: string;
   /** Sends raw bytes and keeps the socket open. */
   open(bytes: string | Uint8Array): Client;
   /** Sends a request that ends the connection. Returns status, headers and body. */
-  request(method: string, path: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<Answer>;
+  request(method: string, path: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<Response>;
 }
 
-export interface Answer {
+export interface Response {
   readonly status: number;
   readonly head: string;
   readonly text: string;
@@ -58,15 +58,15 @@ export class Client {
 }
 
 export async function openFixture(
-  options: { readonly settings?: Partial<ApiSettings> } & Pick<ApiOptions, "headTimeoutMs" | "mostDiscardedBytes"> = {},
+  options: { readonly settings?: Partial<ApiSettings> } & Pick<ApiOptions, "headTimeoutMs" | "maxDiscardedBytes"> = {},
 ): Promise<ApiFixture> {
   const { settings, ...limits } = options;
   const directory = await mkdtemp(join(tmpdir(), "weft-api-"));
   const socketPath = join(directory, "sock");
-  const rooms = fakeRooms(settings);
+  const modules = fakeModules(settings);
   const api = await openApi(
     {
-      rooms,
+      modules,
       listeners: [{ kind: "unix", path: socketPath, group: "" }],
       log: silentLog,
       ...limits,
@@ -79,7 +79,7 @@ export async function openFixture(
     return client;
   };
   return {
-    rooms,
+    modules,
     socketPath,
     open,
     async request(method, path, body, headers = {}) {
@@ -95,7 +95,7 @@ export async function openFixture(
       const client = open(`${method} ${path} HTTP/1.1\r\n${lines.join("")}\r\n${text}`);
       await client.until("end");
       client.socket.destroy();
-      return parseAnswer(client.received);
+      return parseResponse(client.received);
     },
     async [Symbol.asyncDispose]() {
       await api[Symbol.asyncDispose]();
@@ -104,7 +104,7 @@ export async function openFixture(
   };
 }
 
-function parseAnswer(received: string): Answer {
+function parseResponse(received: string): Response {
   const at = received.indexOf("\r\n\r\n");
   const head = received.slice(0, at);
   const text = received.slice(at + 4);

@@ -33,7 +33,7 @@ test("attach with a TTY answers 101 and carries raw bytes both ways", async () =
     head,
     /^HTTP\/1\.1 101 UPGRADED\r\nContent-Type: application\/vnd\.docker\.raw-stream\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n/,
   );
-  const main = api.rooms.containers.process(id);
+  const main = api.modules.containers.process(id);
   main.stdout.write("$ ");
   await client.until(/\$ $/);
   client.socket.write("ls\n");
@@ -47,7 +47,7 @@ test("attach without a TTY frames stdout and stderr", async () => {
   const id = await container(api);
   const client = attach(api, id);
   await client.until(/vnd\.docker\.multiplexed-stream/);
-  const main = api.rooms.containers.process(id);
+  const main = api.modules.containers.process(id);
   main.stdout.write("out");
   await client.until(frame(1, "out"));
   main.stderr.write("err");
@@ -76,7 +76,7 @@ test("a half-close ends stdin and not the connection", async () => {
   await using api = await openFixture();
   const id = await container(api, { OpenStdin: true, StdinOnce: true });
   const client = attach(api, id, { after: "early " });
-  const main = api.rooms.containers.process(id);
+  const main = api.modules.containers.process(id);
   const stdin: string[] = [];
   main.stdin.on("data", (chunk: Buffer) => stdin.push(String(chunk)));
   const stdinEnded = new Promise((done) => main.stdin.once("end", done));
@@ -98,7 +98,7 @@ test("a half-close at once, without stdin attached, means nothing", async () => 
   client.socket.end();
   await client.until(/\r\n\r\n/);
   await new Promise((done) => setTimeout(done, 30));
-  const main = api.rooms.containers.process(id);
+  const main = api.modules.containers.process(id);
   main.stdout.end("done");
   main.stderr.end();
   await client.until(/done/);
@@ -110,10 +110,10 @@ test("a client that lets go of a TTY leaves stdin open", async () => {
   const client = attach(api, id);
   await client.until(/\r\n\r\n/);
   client.socket.destroy();
-  for (let i = 0; i < 4000 && !api.rooms.containers.calls.includes("detach"); i++)
+  for (let i = 0; i < 4000 && !api.modules.containers.calls.includes("detach"); i++)
     await new Promise((r) => setTimeout(r, 5));
-  assert.ok(api.rooms.containers.calls.includes("detach"));
-  assert.equal(api.rooms.containers.process(id).stdin.writableEnded, false);
+  assert.ok(api.modules.containers.calls.includes("detach"));
+  assert.equal(api.modules.containers.process(id).stdin.writableEnded, false);
 });
 
 test("a client without Upgrade gets 200 and raw bytes, and may send stdin", async () => {
@@ -123,7 +123,7 @@ test("a client without Upgrade gets 200 and raw bytes, and may send stdin", asyn
   const head = await client.until(/\r\n\r\n/);
   assert.match(head, /^HTTP\/1\.1 200 OK\r\nContent-Type: application\/vnd\.docker\.multiplexed-stream\r\n/);
   assert.doesNotMatch(head, /Transfer-Encoding|Upgrade/i);
-  const main = api.rooms.containers.process(id);
+  const main = api.modules.containers.process(id);
   assert.equal(String(main.stdin.read() ?? (await new Promise((done) => main.stdin.once("data", done)))), "input");
   main.stdout.end("out");
   main.stderr.end();
@@ -159,14 +159,14 @@ test("exec start has a JSON body before stdin, in one packet or byte by byte", a
       if (step === 1) await new Promise((done) => setImmediate(done));
     }
     await client.until(/101 UPGRADED/);
-    const main = api.rooms.containers.process(exec);
+    const main = api.modules.containers.process(exec);
     let stdin = "";
     main.stdin.on("data", (chunk: Buffer) => {
       stdin += String(chunk);
     });
     for (let i = 0; i < 4000 && stdin.length < 5; i++) await new Promise((done) => setTimeout(done, 5));
     assert.equal(stdin, "stdin");
-    api.rooms.containers.exitExec(exec, 3);
+    api.modules.containers.exitExec(exec, 3);
     await client.until("end");
     const state = await api.request("GET", `/exec/${exec}/json`);
     assert.equal(state.json()["ExitCode"], 3);
@@ -192,9 +192,9 @@ test("the start of an exec says how its output is framed, whatever its process h
       `POST /exec/${exec}/start HTTP/1.1\r\nHost: docker\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n${upgrade}\r\n${body}`,
     );
     await client.until(ofStart ? /docker\.raw-stream/ : /docker\.multiplexed-stream/);
-    api.rooms.containers.process(exec).stdout.write("text");
+    api.modules.containers.process(exec).stdout.write("text");
     await client.until(ofStart ? /\r\n\r\ntext$/ : frame(1, "text"));
-    api.rooms.containers.exitExec(exec, 0);
+    api.modules.containers.exitExec(exec, 0);
     await client.until("end");
   }
 });
@@ -205,8 +205,8 @@ test("a second start of an exec tells in the stream that there was one, as docke
   await api.request("POST", `/containers/${id}/start`);
   const made = await api.request("POST", `/containers/${id}/exec`, { Cmd: ["tar"], AttachStderr: true });
   const exec = made.json<{ Id: string }>().Id;
-  api.rooms.containers.exitExec(exec, 0);
-  api.rooms.containers.execs.start = () => Promise.reject(new EngineError("conflict", "it has already run"));
+  api.modules.containers.exitExec(exec, 0);
+  api.modules.containers.execs.start = () => Promise.reject(new EngineError("conflict", "it has already run"));
   const again = await api.request("POST", `/exec/${exec}/start`, { Detach: false, Tty: true });
   assert.deepEqual([again.status, again.text], [200, "it has already run\r\n"]);
   const detached = await api.request("POST", `/exec/${exec}/start`, { Detach: true });
@@ -226,7 +226,7 @@ test("a detached exec is an ordinary request, first on its connection or not", a
     await client.until(before === "" ? /^HTTP\/1\.1 200 OK/ : /OK[\s\S]*HTTP\/1\.1 200 OK/);
     client.socket.destroy();
   }
-  assert.equal(api.rooms.containers.calls.filter((call) => call === "exec detached").length, 2);
+  assert.equal(api.modules.containers.calls.filter((call) => call === "exec detached").length, 2);
 });
 
 test("wait sends its headers before the container is started", async () => {
@@ -236,14 +236,14 @@ test("wait sends its headers before the container is started", async () => {
     `POST /containers/${id}/wait?condition=next-exit HTTP/1.1\r\nHost: docker\r\nContent-Length: 0\r\n\r\n`,
   );
   await client.until(/200 OK[\s\S]*\r\n\r\n/);
-  assert.ok(api.rooms.containers.calls.includes("wait next-exit"));
+  assert.ok(api.modules.containers.calls.includes("wait next-exit"));
   await api.request("POST", `/containers/${id}/start`);
-  api.rooms.containers.exit(id, 7);
+  api.modules.containers.exit(id, 7);
   await client.until(/\{"StatusCode":7\}/);
 });
 
 test("an Upgrade header on an ordinary route is ignored", async () => {
   await using api = await openFixture();
-  const answer = await api.request("GET", "/_ping", undefined, { Connection: "Upgrade, close", Upgrade: "h2c" });
-  assert.equal(answer.status, 200);
+  const response = await api.request("GET", "/_ping", undefined, { Connection: "Upgrade, close", Upgrade: "h2c" });
+  assert.equal(response.status, 200);
 });

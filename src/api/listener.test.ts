@@ -8,7 +8,7 @@ import { silentLog } from "../base/log.ts";
 import { systemRandom } from "../base/random.ts";
 import { createAuthority, signNodeCertificate } from "../swarm/ca/authority.ts";
 import { createCertificateRequest } from "../swarm/ca/request.ts";
-import { fakeRooms } from "./fake.ts";
+import { fakeModules } from "./fake.ts";
 import { openApi } from "./server.ts";
 
 const signal = new AbortController().signal;
@@ -44,7 +44,7 @@ function open(
   };
   const listeners = [{ kind: "tcp", host: "127.0.0.1", port: 0, tls }] as const;
   const log = { ...silentLog, warn: (message: string) => void lines.push(message) };
-  return { lines, api: openApi({ rooms: fakeRooms(), listeners, log }, signal) };
+  return { lines, api: openApi({ modules: fakeModules(), listeners, log }, signal) };
 }
 
 test("files of TLS that cannot be used are named, with the reason and without the key", async (t) => {
@@ -70,7 +70,7 @@ test("files of TLS that cannot be used are named, with the reason and without th
 
 test("a private key that everybody may read is told of, and only that", async (t) => {
   const at = await files(t);
-  for (const [mode, isTold] of [
+  for (const [mode, isReported] of [
     [0o600, false],
     [0o640, false],
     [0o644, true],
@@ -78,7 +78,7 @@ test("a private key that everybody may read is told of, and only that", async (t
     await chmod(at("key.pem"), mode);
     const { lines, api } = open(at, {});
     await (await api)[Symbol.asyncDispose]();
-    assert.equal(/everybody on this host can read the private key/.test(lines.join()), isTold, mode.toString(8));
+    assert.equal(/everybody on this host can read the private key/.test(lines.join()), isReported, mode.toString(8));
   }
 });
 
@@ -86,7 +86,7 @@ test("a unix socket is its group's, which has to be there unless it is the defau
   const at = await files(t);
   const path = at("sock");
   const openFor = (group: string) =>
-    openApi({ rooms: fakeRooms(), listeners: [{ kind: "unix", path, group }], log: silentLog }, signal);
+    openApi({ modules: fakeModules(), listeners: [{ kind: "unix", path, group }], log: silentLog }, signal);
   await assert.rejects(openFor("no-such-group"), /cannot listen on \S+\/sock: group no-such-group not found/);
   const groups = process.getuid?.() === 0 ? (["54321", "docker"] as const) : (["docker"] as const);
   for (const group of groups) {

@@ -69,7 +69,7 @@ export async function* listenAll(listeners: readonly Listener[], context: Listen
       case "fd":
         for (const descriptor of activatedDescriptors(listener.wanted, serviceVariables(), process.pid)) {
           const path = await unixSocketPath(descriptor);
-          yield await listenHandedOver({ descriptor, isUnix: path !== undefined }, listener, front);
+          yield await listenOnActivatedSockets({ descriptor, isUnix: path !== undefined }, listener, front);
           if (path !== undefined) served.push(path);
         }
     }
@@ -82,7 +82,7 @@ async function isAmong(path: string, others: readonly string[]): Promise<boolean
   return file !== undefined && files.some((other) => other?.dev === file.dev && other.ino === file.ino);
 }
 
-async function listenHandedOver(
+async function listenOnActivatedSockets(
   { descriptor, isUnix }: { readonly descriptor: number; readonly isUnix: boolean },
   { tls, allowsPlainTcp }: Extract<Listener, { kind: "fd" }>,
   front: Front,
@@ -133,13 +133,13 @@ async function clearStaleSocket(path: string): Promise<void> {
   const found = await lstat(path).catch(() => undefined);
   if (found === undefined) return;
   if (!found.isSocket()) throw new EngineError("conflict", `cannot listen on ${path}: it exists and is not a socket`);
-  if (await answers(path)) {
+  if (await responses(path)) {
     throw new EngineError("conflict", `cannot listen on ${path}: another daemon is listening there`);
   }
   await unlink(path);
 }
 
-function answers(path: string): Promise<boolean> {
+function responses(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = connect(path);
     probe.once("connect", () => {

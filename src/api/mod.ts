@@ -28,10 +28,10 @@ export type { HostTunnels, PeerReport } from "../underlay/mod.ts";
 export { BuildClients } from "./buildkit/mod.ts";
 export { EventLog } from "./event-log.ts";
 export type { Listener, TlsFiles } from "./listener.ts";
+export type { ApiModules, ApiSettings, HostFacts } from "./modules.ts";
 export { parseContainer } from "./parse/container.ts";
-export type { ApiSettings, HostFacts, Rooms } from "./rooms.ts";
 export { type Api, type ApiOptions, openApi } from "./server.ts";
 /** The answer of `GET /weft/encryption`. */
-export type { EncryptionAnswer, EncryptionAnswerPeer } from "./shapes/encryption.ts";
+export type { EncryptionResponse, EncryptionResponsePeer } from "./shapes/encryption.ts";
 export { serviceSpecJson } from "./shapes/service.ts";
 export { currentVersion, dockerVersion, formatVersion, minimumVersion } from "./version.ts";

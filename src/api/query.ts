@@ -47,7 +47,7 @@ export class Query {
   integer(name: string): number | undefined {
     const text = this.text(name);
     if (text === "") return undefined;
-    const refuse = (why: string) => invalid(`strconv.Atoi: parsing ${JSON.stringify(text)}: ${why}`);
+    const refuse = (reason: string) => invalid(`strconv.Atoi: parsing ${JSON.stringify(text)}: ${reason}`);
     if (!/^[+-]?\d+$/.test(text)) throw refuse("invalid syntax");
     if (!Number.isSafeInteger(Number(text))) throw refuse("value out of range");
     return Number(text);

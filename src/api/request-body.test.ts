@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLog } from "../base/log.ts";
 import { sendEndless } from "../base/testing-endless.ts";
-import { fakeRooms } from "./fake.ts";
+import { fakeModules } from "./fake.ts";
 import { openFixture } from "./fixture.ts";
 import { openApi } from "./server.ts";
 
@@ -60,10 +60,10 @@ test("a body in chunks is read as one of known length", { timeout: 120_000 }, as
 test("a body that never ends is answered, then its connection ends, and memory stays", {
   timeout: 120_000,
 }, async () => {
-  const limit = { mostDiscardedBytes: 32 << 20 };
+  const limit = { maxDiscardedBytes: 32 << 20 };
   await using local = await openFixture(limit);
   const listeners = [{ kind: "tcp", host: "127.0.0.1", port: 0, tls: undefined }] as const;
-  const options = { rooms: fakeRooms(), listeners, log: silentLog, ...limit };
+  const options = { modules: fakeModules(), listeners, log: silentLog, ...limit };
   await using remote = await openApi(options, new AbortController().signal);
   const port = Number(remote.addresses[0]?.split(":").at(-1));
   const before = process.memoryUsage().rss;
@@ -74,9 +74,9 @@ test("a body that never ends is answered, then its connection ends, and memory s
       ["GET /_ping HTTP/1.1", 200],
       ["POST /exec/x/start HTTP/1.1\r\nContent-Type: application/json", 400],
     ] as const) {
-      const { answer, sentBytes, isClosed } = await sendEndless(server, request);
+      const { answer: response, sentBytes, isClosed } = await sendEndless(server, request);
       assert.ok(isClosed, `${request}: ${sentBytes >> 20} MiB were read`);
-      assert.ok(answer.startsWith(`HTTP/1.1 ${status} `), `${request}: ${answer}`);
+      assert.ok(response.startsWith(`HTTP/1.1 ${status} `), `${request}: ${response}`);
     }
   }
   const grownBytes = process.memoryUsage().rss - before;

@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 
 /** How much a client may still send after its answer, which is enough for a build context or an image archive. */
-export const mostDiscardedBytes = 1024 ** 3;
+export const maxDiscardedBytes = 1024 ** 3;
 const drainTimeoutMs = 30_000;
 
 /**
@@ -45,7 +45,7 @@ export function bodyOf(request: IncomingMessage): Readable {
  * Reads and discards the rest of a body. Without this, clients that send everything before they read the answer would
  * fail with a broken pipe.
  */
-export function drain(request: IncomingMessage, mostBytes: number, idleMs = drainTimeoutMs): Promise<Drained> {
+export function drain(request: IncomingMessage, maxBytes: number, idleMs = drainTimeoutMs): Promise<Drained> {
   if (request.complete || request.closed) return Promise.resolve("done");
   const { promise, resolve } = Promise.withResolvers<Drained>();
   const timer = setTimeout(() => resolve("cut"), drainTimeoutMs);
@@ -54,7 +54,7 @@ export function drain(request: IncomingMessage, mostBytes: number, idleMs = drai
   const onData = (chunk: Buffer) => {
     idle.refresh();
     size += chunk.length;
-    if (size > mostBytes) resolve("cut");
+    if (size > maxBytes) resolve("cut");
   };
   const onEnd = () => resolve("done");
   request.on("data", onData).on("end", onEnd).on("close", onEnd);

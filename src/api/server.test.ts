@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { test } from "node:test";
 import fc from "fast-check";
 import { silentLog } from "../base/log.ts";
-import { fakeRooms } from "./fake.ts";
+import { fakeModules } from "./fake.ts";
 import { type ApiFixture, openFixture } from "./fixture.ts";
 import { openApi } from "./server.ts";
 
@@ -37,9 +37,9 @@ for (const [name, path, status, message] of [
 ] as const) {
   test(`${name} is answered ${status} with a message`, async () => {
     await using api = await openFixture();
-    const answer = await api.request("GET", path);
-    assert.equal(answer.status, status);
-    const { message: found } = answer.json<{ message: string }>();
+    const response = await api.request("GET", path);
+    assert.equal(response.status, status);
+    const { message: found } = response.json<{ message: string }>();
     if (message !== undefined) assert.equal(found, message);
     else assert.match(found, /^This node is not a swarm manager/);
   });
@@ -76,17 +76,17 @@ for (const [name, body, headers, message] of [
 ] as const) {
   test(`create with ${name} is refused`, async () => {
     await using api = await openFixture();
-    const answer = await api.request("POST", "/containers/create", body, headers);
-    assert.deepEqual([answer.status, answer.json()["message"]], [400, message]);
-    assert.equal(api.rooms.containers.list().length, 0);
+    const response = await api.request("POST", "/containers/create", body, headers);
+    assert.deepEqual([response.status, response.json()["message"]], [400, message]);
+    assert.equal(api.modules.containers.list().length, 0);
   });
 }
 
 test("a body that is too large is refused, and the daemon goes on", async () => {
   await using api = await openFixture();
-  const answer = await api.request("POST", "/containers/create", `{"Image":"${"x".repeat(5 * 1024 * 1024)}"}`);
-  assert.equal(answer.status, 400);
-  assert.match(answer.text, /request body too large/);
+  const response = await api.request("POST", "/containers/create", `{"Image":"${"x".repeat(5 * 1024 * 1024)}"}`);
+  assert.equal(response.status, 400);
+  assert.match(response.text, /request body too large/);
   await isAlive(api);
 });
 
@@ -109,8 +109,8 @@ test("clients that go away in the middle hurt nobody", async () => {
     await new Promise((done) => setTimeout(done, 20));
     client.socket.destroy();
   }
-  for (let i = 0; i < 4000 && api.rooms.events.listeners > 0; i++) await new Promise((done) => setTimeout(done, 5));
-  assert.equal(api.rooms.events.listeners, 0);
+  for (let i = 0; i < 4000 && api.modules.events.listeners > 0; i++) await new Promise((done) => setTimeout(done, 5));
+  assert.equal(api.modules.events.listeners, 0);
   await isAlive(api);
 });
 
@@ -143,7 +143,7 @@ test("a socket that nobody listens on is replaced, a live one and a file are not
   assert.equal(mode.toString(8), "660");
   const open = (path: string) =>
     openApi(
-      { rooms: fakeRooms(), listeners: [{ kind: "unix", path, group: "" }], log: silentLog },
+      { modules: fakeModules(), listeners: [{ kind: "unix", path, group: "" }], log: silentLog },
       new AbortController().signal,
     );
   await assert.rejects(open(api.socketPath), /another daemon is listening there/);
@@ -163,12 +163,16 @@ test("a socket that nobody listens on is replaced, a live one and a file are not
 
 test("tcp:// serves the same API and says its port", async () => {
   const api = await openApi(
-    { rooms: fakeRooms(), listeners: [{ kind: "tcp", host: "127.0.0.1", port: 0, tls: undefined }], log: silentLog },
+    {
+      modules: fakeModules(),
+      listeners: [{ kind: "tcp", host: "127.0.0.1", port: 0, tls: undefined }],
+      log: silentLog,
+    },
     new AbortController().signal,
   );
   await using _closed = api;
-  const answer = await fetch(`${(api.addresses[0] ?? "").replace("tcp", "http")}/v1.50/version`);
-  assert.equal(((await answer.json()) as { readonly ApiVersion: string }).ApiVersion, "1.52");
+  const response = await fetch(`${(api.addresses[0] ?? "").replace("tcp", "http")}/v1.50/version`);
+  assert.equal(((await response.json()) as { readonly ApiVersion: string }).ApiVersion, "1.52");
 });
 
 test("pull: a failure before any progress is a status, later it is the last line", async () => {
@@ -183,15 +187,15 @@ test("pull: a failure before any progress is a status, later it is the last line
 
 test("import: with the platform that is asked for", async () => {
   await using api = await openFixture();
-  const answer = await api.request("POST", "/images/create?fromSrc=-&platform=linux/arm64", "tar");
-  assert.match(answer.text, /"status":"sha256:/);
-  assert.equal(api.rooms.images.importedFor, "linux/arm64");
+  const response = await api.request("POST", "/images/create?fromSrc=-&platform=linux/arm64", "tar");
+  assert.match(response.text, /"status":"sha256:/);
+  assert.equal(api.modules.images.importedFor, "linux/arm64");
 });
 
 test("events: past ones by since, with old fields and nanoseconds", async () => {
   await using api = await openFixture();
   const made = await api.request("POST", "/containers/create?name=box", { Image: "toolbox" });
-  api.rooms.events.publish({
+  api.modules.events.publish({
     type: "container",
     action: "create",
     id: made.json<{ Id: string }>().Id,
@@ -199,9 +203,9 @@ test("events: past ones by since, with old fields and nanoseconds", async () => 
     scope: "local",
     timeMs: 1_767_323_045_678,
   });
-  const answer = await api.request("GET", '/v1.51/events?since=1&until=1767323046&filters={"container":["box"]}');
+  const response = await api.request("GET", '/v1.51/events?since=1&until=1767323046&filters={"container":["box"]}');
   assert.match(
-    answer.text,
+    response.text,
     /"status":"create",.*"from":"toolbox","Type":"container".*"time":1767323045,"timeNano":1767323045678000000\}/,
   );
   for (const [until, count] of [
@@ -217,11 +221,11 @@ test("events: past ones by since, with old fields and nanoseconds", async () => 
 
 test("info does not name crun while runc starts the containers instead", async (t) => {
   await using api = await openFixture();
-  const settings = { ...api.rooms.settings(), usualRuntime: "crun" };
-  t.mock.method(api.rooms, "settings", () => settings);
+  const settings = { ...api.modules.settings(), usualRuntime: "crun" };
+  t.mock.method(api.modules, "settings", () => settings);
   const info = async () => (await api.request("GET", "/info")).json<{ DefaultRuntime: string; Warnings: unknown }>();
   assert.equal((await info()).DefaultRuntime, "crun");
-  t.mock.method(api.rooms.containers, "crunFailure", () => "no such rule");
+  t.mock.method(api.modules.containers, "crunFailure", () => "no such rule");
   const { DefaultRuntime, Warnings } = await info();
   assert.equal(DefaultRuntime, "runc");
   assert.deepEqual(Warnings, ['WARNING: runc started the last container, because crun could not: "no such rule"']);
@@ -229,26 +233,26 @@ test("info does not name crun while runc starts the containers instead", async (
 
 test("events since the time that info tells are those that follow, however close", async (t) => {
   await using api = await openFixture();
-  const timeMs = api.rooms.clock.wall().getTime();
+  const timeMs = api.modules.clock.wall().getTime();
   const publish = (action: string) =>
-    api.rooms.events.publish({ type: "container", action, id: "x", attributes: {}, scope: "local", timeMs });
-  t.mock.method(api.rooms.clock, "wall", () => new Date(timeMs));
+    api.modules.events.publish({ type: "container", action, id: "x", attributes: {}, scope: "local", timeMs });
+  t.mock.method(api.modules.clock, "wall", () => new Date(timeMs));
   publish("before");
   const { SystemTime: time } = (await api.request("GET", "/info")).json<{ SystemTime: string }>();
   publish("after");
   publish("later");
   const [, fraction = ""] = time.split(".");
   const since = `${Math.floor(timeMs / 1000)}.${fraction.replace("Z", "")}`;
-  const answer = await api.request("GET", `/events?since=${since}&until=${since.split(".")[0]}.999999`);
-  assert.deepEqual(answer.text.match(/(?<="Action":")\w+/g), ["after", "later"]);
+  const response = await api.request("GET", `/events?since=${since}&until=${since.split(".")[0]}.999999`);
+  assert.deepEqual(response.text.match(/(?<="Action":")\w+/g), ["after", "later"]);
 });
 
 test("what is no JSON is told before anything is looked for, and no body is one without fields", async () => {
   await using api = await openFixture();
   const refuse = async (path: string, body: string | undefined, message: RegExp, headers = {}) => {
-    const answer = await api.request("POST", path, body, headers);
-    assert.match(answer.json<{ message: string }>().message, message, path);
-    assert.equal(answer.status, 400, path);
+    const response = await api.request("POST", path, body, headers);
+    assert.match(response.json<{ message: string }>().message, message, path);
+    assert.equal(response.status, 400, path);
   };
   const paths = ["/containers/nope/exec", "/exec/nope/start", "/commit?container=nope", "/containers/nope/update"];
   const more = ["/networks/nope/connect", "/networks/nope/disconnect", "/services/create", "/secrets/create"];
@@ -265,23 +269,23 @@ test("what is no JSON is told before anything is looked for, and no body is one 
 test("numbers out of range are told as such, and signals have all of their names", async () => {
   await using api = await openFixture();
   await api.request("POST", "/containers/create?name=box", { Image: "toolbox" });
-  const said = async (path: string) => {
-    const answer = await api.request("POST", `/containers/box/${path}`);
-    return answer.status === 400 ? answer.json<{ message: string }>().message : answer.status;
+  const output = async (path: string) => {
+    const response = await api.request("POST", `/containers/box/${path}`);
+    return response.status === 400 ? response.json<{ message: string }>().message : response.status;
   };
-  assert.equal(await said("resize?h=4294967296&w=1"), 'invalid resize height "4294967296": value out of range');
-  assert.equal(await said("resize?h=1&w=-1"), 'invalid resize width "-1": value out of range');
-  assert.equal(await said("resize?h=x&w=1"), 'invalid resize height "x": invalid syntax');
-  assert.equal(await said("resize?h=4294967295&w=1"), 200);
+  assert.equal(await output("resize?h=4294967296&w=1"), 'invalid resize height "4294967296": value out of range');
+  assert.equal(await output("resize?h=1&w=-1"), 'invalid resize width "-1": value out of range');
+  assert.equal(await output("resize?h=x&w=1"), 'invalid resize height "x": invalid syntax');
+  assert.equal(await output("resize?h=4294967295&w=1"), 200);
   for (const signal of ["65", "-1", "999"]) {
-    const why = `the linux daemon does not support signal ${signal}`;
-    assert.equal(await said(`kill?signal=${signal}`), `cannot kill container: box: ${why}`);
+    const reason = `the linux daemon does not support signal ${signal}`;
+    assert.equal(await output(`kill?signal=${signal}`), `cannot kill container: box: ${reason}`);
   }
   for (const signal of ["0", "bogus", "99999999999999999999"]) {
-    assert.equal(await said(`kill?signal=${signal}`), `cannot kill container: box: invalid signal: ${signal}`);
+    assert.equal(await output(`kill?signal=${signal}`), `cannot kill container: box: invalid signal: ${signal}`);
   }
-  for (const signal of ["028", "%2B28", "SIGCLD", "sigwinch"]) assert.equal(await said(`kill?signal=${signal}`), 204);
-  assert.match(String(await said("stop?t=99999999999999999999")), /value out of range$/);
+  for (const signal of ["028", "%2B28", "SIGCLD", "sigwinch"]) assert.equal(await output(`kill?signal=${signal}`), 204);
+  assert.match(String(await output("stop?t=99999999999999999999")), /value out of range$/);
 });
 
 test("volume prune leaves volumes that were made with options, and those of other drivers", async () => {
@@ -291,7 +295,7 @@ test("volume prune leaves volumes that were made with options, and those of othe
   await api.request("POST", "/volumes/create", { Name: "elsewhere", DriverOpts: options });
   await api.request("POST", "/volumes/create", { Name: "plugged", Driver: "other" });
   for (const deleted of [["plain"], []]) {
-    const answer = await api.request("POST", `/volumes/prune?filters=${encodeURIComponent('{"all":["true"]}')}`);
-    assert.deepEqual(answer.json()["VolumesDeleted"], deleted);
+    const response = await api.request("POST", `/volumes/prune?filters=${encodeURIComponent('{"all":["true"]}')}`);
+    assert.deepEqual(response.json()["VolumesDeleted"], deleted);
   }
 });

@@ -17,11 +17,11 @@ import { type Authorizers, authorized } from "./authorization.ts";
 import { isJsonType, jsonBytes, maximumJsonBytes, parseJson, readBody } from "./body.ts";
 import { browserRefusal } from "./browsers.ts";
 import type { Call, Reply, Route } from "./call.ts";
-import { answerFor } from "./errors.ts";
+import { errorResponse } from "./errors.ts";
 import { type Listener, type Listening, listenAll } from "./listener.ts";
+import type { ApiModules } from "./modules.ts";
 import { Query } from "./query.ts";
-import { bodyOf, drain, mostDiscardedBytes } from "./request-body.ts";
-import type { Rooms } from "./rooms.ts";
+import { bodyOf, drain, maxDiscardedBytes } from "./request-body.ts";
 import { Router } from "./router.ts";
 import { allRoutes } from "./routes/all.ts";
 import { currentVersion, formatVersion, splitVersion } from "./version.ts";
@@ -30,20 +30,20 @@ import { currentVersion, formatVersion, splitVersion } from "./version.ts";
 const headTimeoutMs = 30_000;
 
 /** A refused client gets its answer when it has sent nothing for this long. */
-const answerAfterPauseMs = 250;
+const respondAfterPauseMs = 250;
 
 export interface ApiOptions {
-  readonly rooms: Rooms;
+  readonly modules: ApiModules;
   readonly listeners: readonly Listener[];
   /** The owner of the unix sockets' files, if they may outlive the API. */
   readonly socketFiles?: SocketFiles;
   readonly log: Log;
   /** Called when a request was answered. `route` is its method and path with placeholders. */
-  readonly onAnswer?: (request: { readonly route: string; readonly status: number; readonly ms: number }) => void;
+  readonly onResponse?: (request: { readonly route: string; readonly status: number; readonly ms: number }) => void;
   /** Only set by tests. */
   readonly routes?: readonly Route[];
   readonly headTimeoutMs?: number;
-  readonly mostDiscardedBytes?: number;
+  readonly maxDiscardedBytes?: number;
 }
 
 export interface Api extends AsyncDisposable {
@@ -79,26 +79,26 @@ export async function openApi(options: ApiOptions, signal: AbortSignal): Promise
 }
 
 class ApiServer {
-  readonly #rooms: Rooms;
+  readonly #modules: ApiModules;
   readonly #log: Log;
   readonly #router: Router;
   readonly #signal: AbortSignal;
   readonly #http: HttpServer;
   readonly #headTimeoutMs: number;
-  readonly #mostDiscardedBytes: number;
-  readonly #onAnswer: ApiOptions["onAnswer"];
+  readonly #maxDiscardedBytes: number;
+  readonly #onResponse: ApiOptions["onResponse"];
   readonly #sockets = new Set<Duplex>();
   /** The connections on unix sockets, which web pages cannot reach. */
   readonly #localSockets = new WeakSet<Duplex>();
 
   constructor(options: ApiOptions, signal: AbortSignal) {
-    this.#rooms = options.rooms;
+    this.#modules = options.modules;
     this.#log = options.log;
     this.#router = new Router(options.routes ?? allRoutes);
     this.#signal = signal;
     this.#headTimeoutMs = options.headTimeoutMs ?? headTimeoutMs;
-    this.#mostDiscardedBytes = options.mostDiscardedBytes ?? mostDiscardedBytes;
-    this.#onAnswer = options.onAnswer;
+    this.#maxDiscardedBytes = options.maxDiscardedBytes ?? maxDiscardedBytes;
+    this.#onResponse = options.onResponse;
     this.#http = createServer({
       headersTimeout: this.#headTimeoutMs,
       connectionsCheckingInterval: Math.min(this.#headTimeoutMs, 5_000),
@@ -120,7 +120,9 @@ class ApiServer {
     this.#http.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
       void this.#upgrade(request, socket, head);
     });
-    this.#http.on("clientError", (error: NodeJS.ErrnoException, socket: Duplex) => answerBrokenRequest(error, socket));
+    this.#http.on("clientError", (error: NodeJS.ErrnoException, socket: Duplex) =>
+      rejectMalformedRequest(error, socket),
+    );
   }
 
   /** Makes a listening socket that passes its connections to this server. */
@@ -188,8 +190,8 @@ class ApiServer {
       };
       const handle = () =>
         route.handle === undefined
-          ? route.hijack(call, this.#rooms, (tty) => acceptOverHttp(request, response, contentType(call, tty)))
-          : route.handle(call, this.#rooms);
+          ? route.hijack(call, this.#modules, (tty) => acceptOverHttp(request, response, contentType(call, tty)))
+          : route.handle(call, this.#modules);
       const reply = await authorized(authorizers, { request, route, uri, json }, handle, this.#signal);
       if (reply !== undefined) await send(response, reply);
     } catch (error) {
@@ -197,16 +199,16 @@ class ApiServer {
     } finally {
       socket.off("end", onGone);
       // The body must be read before the next request on the connection can be.
-      discardBody(request, this.#mostDiscardedBytes);
+      discardBody(request, this.#maxDiscardedBytes);
     }
   }
 
   #measure({ method, path }: Route, response: ServerResponse): void {
-    const onAnswer = this.#onAnswer;
-    if (onAnswer === undefined) return;
+    const onResponse = this.#onResponse;
+    if (onResponse === undefined) return;
     const startedMs = performance.now();
     response.once("close", () => {
-      onAnswer({ route: `${method} ${path}`, status: response.statusCode, ms: performance.now() - startedMs });
+      onResponse({ route: `${method} ${path}`, status: response.statusCode, ms: performance.now() - startedMs });
     });
   }
 
@@ -237,7 +239,7 @@ class ApiServer {
           stdinStart: rest,
         });
       };
-      const handle = () => route.hijack(call, this.#rooms, accept);
+      const handle = () => route.hijack(call, this.#modules, accept);
       const reply = await authorized(this.#authorizers(), { request, route, uri, json: body }, handle, this.#signal);
       if (reply !== undefined) {
         refuseHijack(socket, {
@@ -252,25 +254,25 @@ class ApiServer {
         socket.destroy();
         return;
       }
-      const answer =
+      const response =
         error instanceof SyntaxError
-          ? { status: 400, message: `invalid JSON: ${error.message}`, isFault: false }
-          : answerFor(error);
-      if (answer.isFault) this.#log.error("a request failed", { method: request.method, url: request.url, error });
+          ? { status: 400, message: `invalid JSON: ${error.message}`, isInternal: false }
+          : errorResponse(error);
+      if (response.isInternal) this.#log.error("a request failed", { method: request.method, url: request.url, error });
       refuseHijack(socket, {
-        status: answer.status,
-        reason: STATUS_CODES[answer.status] ?? "Error",
-        body: JSON.stringify({ message: answer.message }),
+        status: response.status,
+        reason: STATUS_CODES[response.status] ?? "Error",
+        body: JSON.stringify({ message: response.message }),
       });
     }
   }
 
   #authorizers(): Authorizers {
-    return { names: this.#rooms.settings().authorizationPlugins, plugins: this.#rooms.plugins, log: this.#log };
+    return { names: this.#modules.settings().authorizationPlugins, plugins: this.#modules.plugins, log: this.#log };
   }
 
   #splitVersion(target: string) {
-    return splitVersion(pathOf(target), this.#rooms.settings().minimumApiVersion);
+    return splitVersion(pathOf(target), this.#modules.settings().minimumApiVersion);
   }
 
   /** @throws {EngineError} `forbidden` for requests from web pages. */
@@ -290,25 +292,25 @@ class ApiServer {
   #commonHeaders(): readonly (readonly [string, string])[] {
     return [
       ["Api-Version", formatVersion(currentVersion)],
-      ["Docker-Experimental", String(this.#rooms.settings().experimental)],
+      ["Docker-Experimental", String(this.#modules.settings().experimental)],
       ["Ostype", "linux"],
-      ["Server", `Weft/${this.#rooms.host.weftVersion} (linux)`],
+      ["Server", `Weft/${this.#modules.host.weftVersion} (linux)`],
     ];
   }
 
   async #fail(request: IncomingMessage, response: ServerResponse, error: unknown): Promise<void> {
-    const answer = answerFor(error);
+    const answer = errorResponse(error);
     if (response.headersSent) {
       // The status was already sent. The client can only be told by ending the chunked body early.
       if (!response.writableEnded) response.destroy();
       return;
     }
-    if (answer.isFault && request.destroyed && response.destroyed) {
+    if (answer.isInternal && request.destroyed && response.destroyed) {
       // The client went away during a transfer and reads no answer.
       this.#log.debug("a client went away early", { url: request.url, error: messageOf(error) });
       return;
     }
-    if (answer.isFault) this.#log.error("a request failed", { method: request.method, url: request.url, error });
+    if (answer.isInternal) this.#log.error("a request failed", { method: request.method, url: request.url, error });
     if (answer.status === 304) {
       response.writeHead(304).end();
       return;
@@ -325,7 +327,7 @@ class ApiServer {
     response: ServerResponse,
     { status, message }: { readonly status: number; readonly message: string },
   ): Promise<void> {
-    const first = await drain(request, this.#mostDiscardedBytes, answerAfterPauseMs);
+    const first = await drain(request, this.#maxDiscardedBytes, respondAfterPauseMs);
     if (first === "done") {
       sendJson(response, status, { message });
       return;
@@ -334,8 +336,8 @@ class ApiServer {
     response.writeHead(status, { "Content-Type": "application/json", "Content-Length": body.length });
     response.write(body);
     // A client that is still sending needs a moment to read the answer before its connection ends.
-    if (first === "cut") await new Promise((done) => setTimeout(done, answerAfterPauseMs));
-    const last = first === "cut" ? "cut" : await drain(request, this.#mostDiscardedBytes);
+    if (first === "cut") await new Promise((done) => setTimeout(done, respondAfterPauseMs));
+    const last = first === "cut" ? "cut" : await drain(request, this.#maxDiscardedBytes);
     response.end();
     if (last !== "done") response.destroy();
   }
@@ -395,7 +397,7 @@ function sendJson(response: ServerResponse, status: number, value: unknown): voi
   response.writeHead(status, { "Content-Type": "application/json", "Content-Length": body.length }).end(body);
 }
 
-function answerBrokenRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
+function rejectMalformedRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
   socket.on("error", () => socket.destroy());
   if (error.code === "ECONNRESET" || !socket.writable) {
     socket.destroy();

@@ -39,15 +39,15 @@ test("outside a swarm every route about services says so", async () => {
     ["POST", "/secrets/create", { Name: "s", Data: "eA==" }],
     ["DELETE", "/configs/c"],
   ] as const) {
-    const answer = await api.request(method, path, body);
-    assert.equal(answer.status, 503, `${method} ${path}`);
-    assert.match(answer.text, /This node is not a swarm manager/);
+    const response = await api.request(method, path, body);
+    assert.equal(response.status, 503, `${method} ${path}`);
+    assert.match(response.text, /This node is not a swarm manager/);
   }
 });
 
 test("services: created, listed by filters, inspected with defaults, updated, rolled back, removed", async () => {
   await using api = await manager();
-  const { services } = api.rooms.swarm;
+  const { services } = api.modules.swarm;
   const auth = { "X-Registry-Auth": "eyJ1c2VybmFtZSI6InUifQ==" };
   const made = await api.request("POST", "/services/create", spec("web", { Labels: { a: "b" } }), auth);
   assert.deepEqual([made.status, Object.keys(made.json())], [201, ["ID", "Warnings"]]);
@@ -89,8 +89,8 @@ test("services: created, listed by filters, inspected with defaults, updated, ro
     ["version=1&rollback=zz", "unrecognized rollback option zz"],
     ["version=1&registryAuthFrom=zz", "unsupported registryAuthFrom value"],
   ] as const) {
-    const answer = await update(query);
-    assert.deepEqual([answer.status, answer.json()["message"]], [400, message]);
+    const response = await update(query);
+    assert.deepEqual([response.status, response.json()["message"]], [400, message]);
   }
   assert.equal((await api.request("DELETE", "/services/web")).status, 200);
   const gone = await api.request("DELETE", "/services/web");
@@ -99,7 +99,7 @@ test("services: created, listed by filters, inspected with defaults, updated, ro
 
 test("tasks are found by what the CLI asks for", async () => {
   await using api = await manager();
-  const { services } = api.rooms.swarm;
+  const { services } = api.modules.swarm;
   await api.request("POST", "/services/create", spec("web"));
   const service = services.list[0];
   assert.ok(service);
@@ -145,8 +145,8 @@ test("tasks are found by what the CLI asks for", async () => {
     [{ "desired-state": ["zz"] }, 400, "Invalid desired-state filter: 'zz'"],
     [{ zz: ["a"] }, 400, "invalid filter 'zz'"],
   ] as const) {
-    const answer = await api.request("GET", filtered("/tasks", filters));
-    assert.deepEqual([answer.status, answer.json()["message"]], [status, message]);
+    const response = await api.request("GET", filtered("/tasks", filters));
+    assert.deepEqual([response.status, response.json()["message"]], [status, message]);
   }
   assert.equal((await api.request("GET", "/tasks/aaa")).json()["Slot"], 1);
   assert.equal((await api.request("GET", "/tasks/zzz")).json()["message"], "task zzz not found");
@@ -154,7 +154,7 @@ test("tasks are found by what the CLI asks for", async () => {
 
 test("lines of a service's tasks say whose they are, as frames or raw", async () => {
   await using api = await manager();
-  const { services } = api.rooms.swarm;
+  const { services } = api.modules.swarm;
   await api.request("POST", "/services/create", spec("web"));
   const [service] = services.list;
   services.lines.push({
@@ -166,11 +166,14 @@ test("lines of a service's tasks say whose they are, as frames or raw", async ()
     data: Buffer.from("hello\n"),
     attributes: { "a b": "c" },
   });
-  const answer = await api.request("GET", "/services/web/logs?stdout=1&stderr=1&details=1&timestamps=1&tail=7&since=5");
-  assert.match(answer.head, /application\/vnd\.docker\.multiplexed-stream/);
+  const response = await api.request(
+    "GET",
+    "/services/web/logs?stdout=1&stderr=1&details=1&timestamps=1&tail=7&since=5",
+  );
+  assert.match(response.head, /application\/vnd\.docker\.multiplexed-stream/);
   const details = `a+b=c,com.docker.swarm.node.id=n1,com.docker.swarm.service.id=${service?.id},com.docker.swarm.task.id=t1`;
   const line = `2026-01-02T03:04:05.000000006Z ${details} hello\n`;
-  assert.ok(answer.text.includes(`\x02\0\0\0\0\0\0${String.fromCharCode(line.length)}${line}`), answer.text);
+  assert.ok(response.text.includes(`\x02\0\0\0\0\0\0${String.fromCharCode(line.length)}${line}`), response.text);
   assert.deepEqual(services.calls, [`logs ${service?.id} 7 1970-01-01T00:00:05.000000000Z false`]);
   const none = await api.request("GET", "/services/web/logs");
   assert.deepEqual([none.status, none.json()["message"]], [400, "Bad parameters: you must choose at least one stream"]);
@@ -191,7 +194,7 @@ test("secrets and configs: created, listed, inspected without and with data, upd
     const one = (await api.request("GET", `/${kind}s/${kind}-1`)).json<{ Spec: Json; ID: string }>();
     assert.equal(one.Spec["Data"], shown);
     assert.equal((await api.request("POST", `/${kind}s/${kind}-1/update?version=4`, body)).status, 200);
-    assert.equal(api.rooms.swarm.services.calls.at(-1), `update ${kind} ${one.ID} 4`);
+    assert.equal(api.modules.swarm.services.calls.at(-1), `update ${kind} ${one.ID} 4`);
     const wrong = await api.request("POST", `/${kind}s/${kind}-1/update`, body);
     assert.match(wrong.text, new RegExp(`invalid ${kind} version`));
     assert.equal((await api.request("DELETE", `/${kind}s/${kind}-1`)).status, 204);
@@ -201,7 +204,7 @@ test("secrets and configs: created, listed, inspected without and with data, upd
 
 test("a swarm network shows the services on it to those who ask for more", async () => {
   await using api = await manager();
-  const { networks } = api.rooms;
+  const { networks } = api.modules;
   const record = {
     endpointId: "e1",
     name: "web.1.t1",
@@ -234,7 +237,7 @@ test("a swarm network shows the services on it to those who ask for more", async
 
 test("who publishes ports of a service on the host's network, or misspells a label, is told that it has no effect", async () => {
   await using api = await manager();
-  const { networks } = api.rooms.networks;
+  const { networks } = api.modules.networks;
   const host = networks.find(({ spec: { driver } }) => driver === "host");
   assert.ok(host);
   networks.push({ ...host, id: "swarmhost", scope: "swarm" });
@@ -254,7 +257,7 @@ test("who publishes ports of a service on the host's network, or misspells a lab
 
 test("for clients of before 1.30 the image is pinned to its digest, or the answer warns", async () => {
   await using api = await manager();
-  const { images, swarm } = api.rooms;
+  const { images, swarm } = api.modules;
   const imageOf = (at: number) => {
     const runtime = swarm.services.list[at]?.spec?.task?.runtime;
     return runtime?.case === "container" ? runtime.value.image : undefined;

@@ -58,8 +58,8 @@ test("container inspect has the fields of dockerd 28, through API 1.24 too", asy
   await using api = await openFixture();
   await runningContainer(api);
   for (const version of ["v1.24", "v1.41", "v1.50"]) {
-    const answer = await api.request("GET", `/${version}/containers/c1/json`);
-    await assertShape("container", answer.json<Json>());
+    const response = await api.request("GET", `/${version}/containers/c1/json`);
+    await assertShape("container", response.json<Json>());
   }
   const old = (await api.request("GET", "/v1.24/containers/c1/json")).text;
   assert.match(old, /"Aliases":\["0001[0-9a-f]{8}"\]/);
@@ -166,7 +166,7 @@ test("a health check without a test of its own shows none", async () => {
 test("the list of containers looks at their images only, however many there are", async () => {
   await using api = await openFixture();
   await runningContainer(api);
-  const { images } = api.rooms;
+  const { images } = api.modules;
   const image = await images.find("toolbox");
   images.toRun = async () => image;
   images.find = () => assert.fail("it reads all images");
@@ -185,7 +185,7 @@ test("containers are found and named as in Docker: by links, sources of mounts a
     Image: "toolbox",
     HostConfig: { Links: ["db:base", "db"] },
   });
-  const db = api.rooms.containers.find("db");
+  const db = api.modules.containers.find("db");
   const mount = {
     type: "bind",
     name: "",
@@ -196,13 +196,13 @@ test("containers are found and named as in Docker: by links, sources of mounts a
     readonly: false,
     propagation: "",
   };
-  api.rooms.containers.records.set(db.id, { ...db, mounts: [mount] as const } as typeof db);
+  api.modules.containers.records.set(db.id, { ...db, mounts: [mount] as const } as typeof db);
   const names = async (filters: object) => {
-    const answer = await api.request(
+    const response = await api.request(
       "GET",
       `/containers/json?all=1&filters=${encodeURIComponent(JSON.stringify(filters))}`,
     );
-    return answer.json<readonly { Names: readonly string[] }[]>().map((one) => one.Names.join());
+    return response.json<readonly { Names: readonly string[] }[]>().map((one) => one.Names.join());
   };
   const all = "/db,/web/base,/web/db";
   assert.deepEqual(await names({ name: ["^db$"] }), [all]);
@@ -228,8 +228,8 @@ test("containers are found by their networks, whatever either was called when th
   await create("plain", "");
   const found = async (network: string) => {
     const filters = encodeURIComponent(JSON.stringify({ network: [network] }));
-    const answer = await api.request("GET", `/containers/json?all=1&filters=${filters}`);
-    return answer.json<readonly { Names: readonly string[] }[]>().map(({ Names: names }) => names.join());
+    const response = await api.request("GET", `/containers/json?all=1&filters=${filters}`);
+    return response.json<readonly { Names: readonly string[] }[]>().map(({ Names: names }) => names.join());
   };
   for (const term of ["front", id, id.slice(0, 12)]) {
     assert.deepEqual(await found(term), ["/by-name", "/by-id", "/endpoint"], term);
@@ -250,8 +250,8 @@ test("before API 1.28 the list of networks has their members", async () => {
   await using api = await openFixture();
   await runningContainer(api);
   const members = async (version: string) => {
-    const answer = await api.request("GET", `/${version}/networks`);
-    const networks = answer.json<readonly { Containers: Readonly<Record<string, Json>> }[]>();
+    const response = await api.request("GET", `/${version}/networks`);
+    const networks = response.json<readonly { Containers: Readonly<Record<string, Json>> }[]>();
     return networks.flatMap(({ Containers: of }) => Object.values(of).map(({ Name: name }) => name));
   };
   assert.deepEqual([await members("v1.27"), await members("v1.28")], [["c1"], []]);
@@ -274,8 +274,8 @@ test("the name filter of networks is a pattern", async () => {
   for (const Name of ["front", "front-2", "back"]) await api.request("POST", "/networks/create", { Name });
   const names = async (name: string) => {
     const filters = encodeURIComponent(JSON.stringify({ name: [name] }));
-    const answer = await api.request("GET", `/networks?filters=${filters}`);
-    return answer.json<readonly { Name: string }[]>().map((one) => one.Name);
+    const response = await api.request("GET", `/networks?filters=${filters}`);
+    return response.json<readonly { Name: string }[]>().map((one) => one.Name);
   };
   assert.deepEqual(await names("^front$"), ["front"]);
   assert.deepEqual(await names("ck"), ["back"]);
@@ -325,7 +325,7 @@ test("system df tells sums since API 1.52, and each object where the client asks
 test("images have their manifests for clients that ask, which add up the content", async () => {
   await using api = await openFixture();
   await api.request("POST", "/containers/create", { Image: "toolbox" });
-  const [{ id: user = "" } = {}] = api.rooms.containers.list();
+  const [{ id: user = "" } = {}] = api.modules.containers.list();
   const listed = async (path: string) => (await api.request("GET", path)).json<readonly Json[]>()[0]?.["Manifests"];
   const manifest = {
     ID: `sha256:${"4".repeat(64)}`,

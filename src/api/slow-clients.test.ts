@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Progress } from "../engine/mod.ts";
 import type { Call, Reply } from "./call.ts";
-import { type FakeRooms, fakeRooms } from "./fake.ts";
+import { type FakeModules, fakeModules } from "./fake.ts";
 import { Query } from "./query.ts";
 import { containerStatsRoutes } from "./routes/containers-stats.ts";
 import { eventRoutes } from "./routes/events.ts";
@@ -50,8 +50,8 @@ const turns = async (count: number) => {
 test("statistics wait until the client has read the last ones", async () => {
   const stop = new AbortController();
   let samples = 0;
-  const fake = fakeRooms();
-  const rooms: FakeRooms = Object.assign(fake, {
+  const fake = fakeModules();
+  const modules: FakeModules = Object.assign(fake, {
     clock: { ...fake.clock, sleep: () => nextTurn() },
     containers: Object.assign(fake.containers, {
       find: () => ({ id: "x", name: "x" }),
@@ -65,7 +65,7 @@ test("statistics wait until the client has read the last ones", async () => {
     }),
   });
   const client = new SlowClient();
-  const run = await streamOf(containerStatsRoutes[0]?.handle?.(callOf("x", stop.signal), rooms));
+  const run = await streamOf(containerStatsRoutes[0]?.handle?.(callOf("x", stop.signal), modules));
   const running = run(client);
   await turns(50);
   assert.equal(samples, 1);
@@ -77,38 +77,38 @@ test("statistics wait until the client has read the last ones", async () => {
 });
 
 test("a client that is far behind gets the events that wait for it, and then the end", async () => {
-  const rooms = fakeRooms();
+  const modules = fakeModules();
   const client = new SlowClient();
-  const run = await streamOf(eventRoutes[0]?.handle?.(callOf("", new AbortController().signal), rooms));
+  const run = await streamOf(eventRoutes[0]?.handle?.(callOf("", new AbortController().signal), modules));
   const running = run(client);
   const event = { type: "container", action: "start", id: "x", scope: "local", attributes: {}, timeMs: 1 } as const;
-  for (let i = 0; i < 20_000; i++) rooms.events.publish(event);
+  for (let i = 0; i < 20_000; i++) modules.events.publish(event);
   client.read();
   await running;
   assert.equal(client.lines.length, 10_000);
-  assert.equal(rooms.events.listeners, 0);
+  assert.equal(modules.events.listeners, 0);
 });
 
 test("of a layer's progress only the last amount waits for the client; other lines all do, and tell the work to wait", async () => {
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   const amount = (id: string, currentBytes: number): Progress => ({ id, status: "Downloading", currentBytes });
   const work = async (progress: (step: Progress) => unknown) => {
     progress({ id: "a", status: "Pulling fs layer" });
     // The client has received the first line, and reads no more.
     await turns(5);
-    for (let i = 0; i < 5000; i++) told.push(progress(amount(i % 2 === 0 ? "a" : "b", i)));
-    told.push(progress({ id: "a", status: "Download complete" }));
-    told.push(progress({ id: "a", status: "Extracting", currentBytes: 7 }));
-    for (let i = 0; i < 2000; i++) told.push(progress({ stream: `${i}\n` }));
+    for (let i = 0; i < 5000; i++) reported.push(progress(amount(i % 2 === 0 ? "a" : "b", i)));
+    reported.push(progress({ id: "a", status: "Download complete" }));
+    reported.push(progress({ id: "a", status: "Extracting", currentBytes: 7 }));
+    for (let i = 0; i < 2000; i++) reported.push(progress({ stream: `${i}\n` }));
   };
   const client = new SlowClient();
   const running = (await streamOf(withProgress(work)))(client);
   await turns(20);
-  assert.equal(told[0], undefined);
-  assert.ok(told.at(-1) instanceof Promise);
+  assert.equal(reported[0], undefined);
+  assert.ok(reported.at(-1) instanceof Promise);
   client.read();
   await running;
-  await told.at(-1);
+  await reported.at(-1);
   const lines = client.lines.map((line) => JSON.parse(line) as { status?: string; progressDetail?: unknown });
   assert.deepEqual(
     lines.slice(0, 5).map(({ status, progressDetail }) => [status, progressDetail]),

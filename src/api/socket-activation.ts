@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { readFile, readlink } from "node:fs/promises";
 import { EngineError } from "../base/errors.ts";
 
@@ -17,7 +18,6 @@ export function activatedDescriptors(
 ): readonly number[] {
   const count = environment["LISTEN_PID"] === String(pid) ? Number(environment["LISTEN_FDS"] ?? "0") : 0;
   if (!Number.isInteger(count) || count <= 0) {
-    // compat:
     const text = "no sockets found via socket activation: make sure the service was started by systemd";
     throw new EngineError("invalid", text);
   }

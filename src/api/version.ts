@@ -29,7 +29,7 @@ export function splitVersion(
   const match = /^\/v(\d{1,4})\.(\d{1,4})(\/.*)$/.exec(path);
   if (match === null) return { version: unnamedVersion, rest: path };
   const [major, minor] = [Number(match[1]), Number(match[2])];
-  const asked = `${major}.${minor}`;
+  const requested = `${major}.${minor}`;
   const isNewer = major > 1 || (major === 1 && minor > currentVersion);
   // Clients that ask for our API version by `/_ping` may do so in a newer version, and then use ours.
   if (isNewer && match[3] === "/_ping") return { version: currentVersion, rest: "/_ping" };
@@ -37,13 +37,13 @@ export function splitVersion(
     // compat: some clients read the supported version from this text.
     throw new EngineError(
       "invalid",
-      `client version ${asked} is too new. Maximum supported API version is ${formatVersion(currentVersion)}`,
+      `client version ${requested} is too new. Maximum supported API version is ${formatVersion(currentVersion)}`,
     );
   }
   if (major < 1 || minor < minimum) {
     throw new EngineError(
       "invalid",
-      `client version ${asked} is too old. Minimum supported API version is ${formatVersion(minimum)}, please upgrade your client to a newer version`,
+      `client version ${requested} is too old. Minimum supported API version is ${formatVersion(minimum)}, please upgrade your client to a newer version`,
     );
   }
   return { version: minor, rest: match[3] as string };

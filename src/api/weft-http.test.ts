@@ -15,13 +15,13 @@ async function manager(): Promise<ApiFixture> {
 }
 
 async function enable(api: ApiFixture, body: object): Promise<void> {
-  const answer = await api.request("POST", "/weft/http/enable", body);
-  assert.equal(answer.status, 200, answer.text);
+  const response = await api.request("POST", "/weft/http/enable", body);
+  assert.equal(response.status, 200, response.text);
 }
 
 /** Reads the settings, constraints and authority that are in force. */
-async function inForce({ rooms }: ApiFixture, name = "weft-http") {
-  const { services } = rooms.swarm;
+async function inForce({ modules }: ApiFixture, name = "weft-http") {
+  const { services } = modules.swarm;
   const { task } = (await services.findService(name)).spec ?? {};
   assert.ok(task !== undefined);
   const account = (await services.secrets()).find(({ spec }) => spec?.annotations?.name === accountSecretName);
@@ -62,7 +62,7 @@ test("what is not given to weft http enable stays as it is", async () => {
 test("constraints that docker service update has set stay too", async () => {
   await using api = await manager();
   await enable(api, {});
-  const { placement } = (await api.rooms.swarm.services.findService("weft-http")).spec?.task ?? {};
+  const { placement } = (await api.modules.swarm.services.findService("weft-http")).spec?.task ?? {};
   placement?.constraints.push("node.role==worker");
   await enable(api, { log: "all" });
   assert.deepEqual((await inForce(api)).constraints, ["node.role==worker"]);
@@ -70,7 +70,7 @@ test("constraints that docker service update has set stay too", async () => {
 
 test("nodes that join after weft http enable get no proxy until a manager trusts them", async () => {
   await using api = await manager();
-  const { swarm } = api.rooms;
+  const { swarm } = api.modules;
   const worker = (id: string) =>
     create(NodeSchema, {
       ...{ id, role: NodeRole.WORKER, spec: { annotations: { labels: { zone: "a" } } } },
@@ -79,7 +79,7 @@ test("nodes that join after weft http enable get no proxy until a manager trusts
   const untrusted = async () => {
     const { nodes } = (await api.request("GET", "/weft/http")).json<{ nodes: { name: string; fault: string }[] }>();
     return nodes
-      .filter(({ fault }) => /not trusted.*--label-add weft\.trusted=true/.test(fault))
+      .filter(({ fault: problem }) => /not trusted.*--label-add weft\.trusted=true/.test(problem))
       .map(({ name }) => name);
   };
   swarm.workers.push(worker("early"));
@@ -95,7 +95,7 @@ test("nodes that join after weft http enable get no proxy until a manager trusts
 });
 
 /** Lets the `failing`-th write to the swarm fail, before or after it has taken effect. Returns whether it came. */
-function failWrite(t: TestContext, { rooms: { swarm } }: ApiFixture, failing: number, when: "before" | "after") {
+function failWrite(t: TestContext, { modules: { swarm } }: ApiFixture, failing: number, when: "before" | "after") {
   let writes = 0;
   const failable =
     <A extends unknown[], R>(write: (...args: A) => Promise<R>) =>
@@ -129,7 +129,7 @@ for (const [name, earlier, body] of [
   test(`weft http enable is completed by the next one after a failure at any write: ${name}`, async (t) => {
     const outcome = async (failing: number, when: "before" | "after") => {
       await using api = await manager();
-      const { swarm } = api.rooms;
+      const { swarm } = api.modules;
       if (earlier !== "never") await enable(api, all);
       if (earlier === "disabled") await api.request("POST", "/weft/http/disable", {});
       swarm.workers.push(plainWorker("one"), plainWorker("two"));
@@ -159,7 +159,7 @@ for (const [name, earlier, body] of [
 
 test("a refused weft http enable leaves the nodes' labels as they were", async (t) => {
   await using api = await manager();
-  const { swarm } = api.rooms;
+  const { swarm } = api.modules;
   const labels = [{ zone: "a" }, { "weft.trusted": "false" }];
   swarm.workers.push(plainWorker("one", labels[0]), plainWorker("two", labels[1]));
   t.mock.method(swarm.services, "createService", () => Promise.reject(new EngineError("invalid", "port in use")));
@@ -188,8 +188,8 @@ test("after weft http disable, and for another set of proxies, the defaults hold
 
 test("a root certificate alone names no authority", async () => {
   await using api = await manager();
-  const answer = await api.request("POST", "/weft/http/enable", { authority: { rootPem: "PEM" } });
-  assert.deepEqual([answer.status, api.rooms.swarm.services.list], [400, []]);
+  const response = await api.request("POST", "/weft/http/enable", { authority: { rootPem: "PEM" } });
+  assert.deepEqual([response.status, api.modules.swarm.services.list], [400, []]);
 });
 
 test("the status and the answer to docker service create say why a router of Traefik's is not served", async () => {
@@ -213,10 +213,10 @@ test("the status and the answer to docker service create say why a router of Tra
   const { routes } = (await api.request("GET", "/weft/http")).json<{
     readonly routes: readonly { readonly service: string; readonly fault: string }[];
   }>();
-  const faults = new Map(routes.map(({ service, fault }) => [service, fault]));
-  assert.match(faults.get("admin") ?? "", /internal is port 9000/);
-  assert.match(faults.get("shop") ?? "", /^is for HTTPS only and has no certificate: /);
-  assert.equal(faults.get("web"), "no running task");
+  const problems = new Map(routes.map(({ service, fault: problem }) => [service, problem]));
+  assert.match(problems.get("admin") ?? "", /internal is port 9000/);
+  assert.match(problems.get("shop") ?? "", /^is for HTTPS only and has no certificate: /);
+  assert.equal(problems.get("web"), "no running task");
 });
 
 test("a proxy is what runs as weft http enable made it, whatever labels say", async () => {
@@ -233,8 +233,8 @@ test("a proxy is what runs as weft http enable made it, whatever labels say", as
   const update = async (container: Spec["TaskTemplate"]["ContainerSpec"]) => {
     const { ID, Version, Spec } = await read();
     Spec.TaskTemplate.ContainerSpec = container;
-    const answer = await api.request("POST", `/services/${ID}/update?version=${Version.Index}`, Spec);
-    assert.equal(answer.status, 200, answer.text);
+    const response = await api.request("POST", `/services/${ID}/update?version=${Version.Index}`, Spec);
+    assert.equal(response.status, 200, response.text);
   };
   const made = (await read()).Spec.TaskTemplate.ContainerSpec;
   const { StartInterval: _, ...healthcheck } = made["Healthcheck"] as Record<string, unknown>;

@@ -5,7 +5,7 @@ import { ArchiveWriter, readArchive } from "./archive.ts";
 import type { BackupContents } from "./contents.ts";
 import { sealed, unsealed } from "./sealing.ts";
 
-const told: Omit<BackupContents, "digests"> = {
+const reported: Omit<BackupContents, "digests"> = {
   weftVersion: "0.1.0",
   hostname: "loom",
   createdAt: "2026-01-02T03:04:05.000Z",
@@ -36,7 +36,7 @@ async function archive(): Promise<Buffer> {
   const read = whole(writer.chunks);
   await writer.begin();
   for (const [name, bytes] of Object.entries(streams)) await writer.add(name, chunked(bytes, 100_000));
-  await writer.end(told);
+  await writer.end(reported);
   return await read;
 }
 
@@ -45,7 +45,7 @@ async function readAll(source: AsyncIterable<Uint8Array>): Promise<Record<string
   const { digests, ...contents } = await readArchive(source, async (name, chunks) => {
     found[name] = await whole(chunks);
   });
-  assert.deepEqual(contents, told);
+  assert.deepEqual(contents, reported);
   assert.deepEqual(Object.keys(digests), Object.keys(streams));
   return found;
 }

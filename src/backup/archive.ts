@@ -4,8 +4,8 @@ import { extract, pack } from "tar-stream";
 import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { parseStored } from "../base/stored-json.ts";
+import { fixedChunks } from "./chunks.ts";
 import { type BackupContents, formatVersion, parseContents } from "./contents.ts";
-import { pieces } from "./pieces.ts";
 
 // The tar begins with `weft-backup.json` ({"format":1}). Then come the streams, each as `<name>/00000000`,
 // `<name>/00000001`, …, because its length is unknown at the start. The last entry is `contents.json`.
@@ -38,7 +38,7 @@ export class ArchiveWriter {
   async add(name: string, source: AsyncIterable<Uint8Array>): Promise<number> {
     const hash = createHash("sha256");
     let [bytes, part] = [0, 0];
-    for await (const chunk of pieces(source, partBytes)) {
+    for await (const chunk of fixedChunks(source, partBytes)) {
       hash.update(chunk);
       await this.#entry(`${name}/${String(part).padStart(8, "0")}`, chunk);
       bytes += chunk.length;

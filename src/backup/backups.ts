@@ -34,7 +34,7 @@ export interface BackupRequest {
 }
 
 /** A backup that is being written. */
-export interface TakenBackup {
+export interface CreatedBackup {
   /** The id for the method `contents`. */
   readonly id: string;
   readonly chunks: AsyncIterable<Uint8Array>;
@@ -53,7 +53,7 @@ export interface Backups {
    * @throws {EngineError} before the first byte if something that was named does not exist, or if the manager is
    * locked.
    */
-  take(request: BackupRequest, signal: AbortSignal): Promise<TakenBackup>;
+  take(request: BackupRequest, signal: AbortSignal): Promise<CreatedBackup>;
   /**
    * The contents of a backup that was read to its end.
    * @throws {EngineError} `not-found` for others.

@@ -3,16 +3,16 @@
  * images, and volumes on request. The format is described in docs/backup.md. A restore prepares everything
  * beside this host's own state. The next start of weftd puts it in place before it opens anything.
  */
-export type { BackupRequest, Backups, RestoreReport, TakenBackup } from "./backups.ts";
+export type { BackupRequest, Backups, CreatedBackup, RestoreReport } from "./backups.ts";
 export type { BackupContents } from "./contents.ts";
-export { placeRestored, readyDirectory, stagingDirectory } from "./place.ts";
+export { installRestored, readyDirectory, stagingDirectory } from "./staging.ts";
 
 import { EngineError } from "../base/errors.ts";
 import { newHexId } from "../base/ids.ts";
 import type { BackupDeps, Backups } from "./backups.ts";
 import type { BackupContents } from "./contents.ts";
-import { occupantsOf, readBackup, restoreBackup } from "./restore.ts";
-import { planBackup, takeBackup } from "./take.ts";
+import { createBackup, planBackup } from "./create.ts";
+import { existingObjectsOf, readBackup, restoreBackup } from "./restore.ts";
 
 /**
  * The number of backups whose contents are remembered, because clients ask for them after they have read the backup.
@@ -30,7 +30,7 @@ export function openBackups(deps: BackupDeps): Backups {
         taken.set(id, { ...contents, digests: {} });
         for (const old of [...taken.keys()].slice(0, -rememberedContents)) taken.delete(old);
       };
-      return { id, chunks: takeBackup(deps, plan, done, signal) };
+      return { id, chunks: createBackup(deps, plan, done, signal) };
     },
     contents(id) {
       const contents = taken.get(id);
@@ -41,7 +41,7 @@ export function openBackups(deps: BackupDeps): Backups {
       readBackup(file, key, async (_name, chunks) => {
         for await (const _ of chunks); // the content must be read to be verified
       }),
-    occupants: () => occupantsOf(deps),
+    occupants: () => existingObjectsOf(deps),
     async restore(file, key, signal) {
       if (isRestoring) throw new EngineError("conflict", "another restore is running on this host");
       isRestoring = true;

@@ -11,10 +11,10 @@ import { syncFileSystem } from "../kernel/files/mod.ts";
 import { readArchive } from "./archive.ts";
 import type { BackupDeps, RestoreReport } from "./backups.ts";
 import type { BackupContents } from "./contents.ts";
-import { readyDirectory, stagingDirectory } from "./place.ts";
+import { predefined } from "./create.ts";
 import { adoptRecords } from "./records.ts";
 import { unsealed } from "./sealing.ts";
-import { predefined } from "./take.ts";
+import { readyDirectory, stagingDirectory } from "./staging.ts";
 import { unpackDirectory } from "./volume-files.ts";
 
 type Take = Parameters<typeof readArchive>[1];
@@ -51,7 +51,7 @@ export async function readBackup(
 /**
  * The objects on this host that conflict with a restore. Images do not, because those of the backup are added to them.
  */
-export async function occupantsOf(deps: BackupDeps): Promise<readonly string[]> {
+export async function existingObjectsOf(deps: BackupDeps): Promise<readonly string[]> {
   const counted = (names: readonly string[], one: string, more: string) => {
     if (names.length === 0) return [];
     const shown = names.slice(0, 5).join(", ") + (names.length > 5 ? ", …" : "");
@@ -81,7 +81,7 @@ export async function restoreBackup(
   key: Secret<string> | undefined,
   signal: AbortSignal,
 ): Promise<RestoreReport> {
-  const occupants = await occupantsOf(deps);
+  const occupants = await existingObjectsOf(deps);
   if (occupants.length > 0) {
     const text = `nothing was restored, because this host is not empty: it has ${occupants.join(", ")}`;
     // A client that has missed the answer to its restore must learn that it has worked.

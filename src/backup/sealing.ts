@@ -2,7 +2,7 @@ import { randomBytes, scrypt } from "node:crypto";
 import { EngineError } from "../base/errors.ts";
 import type { Secret } from "../base/secret.ts";
 import { aesSeal, type Seal } from "../store/mod.ts";
-import { pieces } from "./pieces.ts";
+import { fixedChunks } from "./chunks.ts";
 
 // An encrypted file begins with a line, `weft-sealed-backup 1 unlock-key` or `… passphrase`. Then comes the salt, and
 // then frames, each with its length (4 bytes, big-endian) and up to 1 MiB of encrypted data. Each frame is bound to its
@@ -14,10 +14,10 @@ const maxSealedBytes = frameBytes + 64;
 const cost = { N: 1 << 15, r: 8, p: 1, maxmem: 64 << 20 } as const;
 
 /** The kind of key that decrypts a backup. */
-export type Opener = "unlock-key" | "passphrase";
+export type KeySource = "unlock-key" | "passphrase";
 
 export interface BackupKey {
-  readonly opener: Opener;
+  readonly opener: KeySource;
   readonly text: Secret<string>;
 }
 
@@ -33,7 +33,7 @@ export async function* sealed(source: AsyncIterable<Uint8Array>, key: BackupKey)
   };
   let held: Uint8Array | undefined;
   let at = 0;
-  for await (const piece of pieces(source, frameBytes)) {
+  for await (const piece of fixedChunks(source, frameBytes)) {
     if (held !== undefined) yield frame(held, at++, false);
     held = piece;
   }

@@ -54,15 +54,15 @@ export async function unpackDirectory(
 }
 
 function endOf(tar: ReturnType<typeof spawn>, what: string, fine: readonly number[]): Promise<void> {
-  let said = "";
+  let output = "";
   tar.stderr?.on("data", (chunk: Buffer) => {
-    if (said.length < 4096) said += String(chunk);
+    if (output.length < 4096) output += String(chunk);
   });
   return new Promise((resolve, reject) => {
     tar.once("error", (cause) => reject(new EngineError("internal", `${what}: ${cause.message}`, { cause })));
     tar.once("close", (code) => {
       if (code !== null && fine.includes(code)) resolve();
-      else reject(new EngineError("internal", `${what}: ${said.trim().split("\n")[0] ?? `tar ended with ${code}`}`));
+      else reject(new EngineError("internal", `${what}: ${output.trim().split("\n")[0] ?? `tar ended with ${code}`}`));
     });
   });
 }

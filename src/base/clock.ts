@@ -16,7 +16,7 @@ export interface Clock {
 }
 
 /** The longest delay that Node supports, about 24 days. With a longer one the timer would fire at once. */
-const longestTimerMs = 2 ** 31 - 1;
+const maxTimerMs = 2 ** 31 - 1;
 
 export const systemClock: Clock = {
   now: () => performance.now(),
@@ -42,7 +42,7 @@ export const systemClock: Clock = {
     });
   },
   // Node only accepts whole numbers here, and `now()` has fractions.
-  timeout: (delayMs) => AbortSignal.timeout(Math.ceil(Math.min(Math.max(0, delayMs), longestTimerMs))),
+  timeout: (delayMs) => AbortSignal.timeout(Math.ceil(Math.min(Math.max(0, delayMs), maxTimerMs))),
   after(delayMs, run) {
     let timer = startTimer(delayMs, run, (next) => {
       timer = next.unref();
@@ -53,6 +53,6 @@ export const systemClock: Clock = {
 
 /** @param onNext called with each timer that replaces the previous one. */
 function startTimer(delayMs: number, run: () => void, onNext: (timer: NodeJS.Timeout) => void): NodeJS.Timeout {
-  if (delayMs <= longestTimerMs) return setTimeout(run, delayMs);
-  return setTimeout(() => onNext(startTimer(delayMs - longestTimerMs, run, onNext)), longestTimerMs);
+  if (delayMs <= maxTimerMs) return setTimeout(run, delayMs);
+  return setTimeout(() => onNext(startTimer(delayMs - maxTimerMs, run, onNext)), maxTimerMs);
 }

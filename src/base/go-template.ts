@@ -161,7 +161,7 @@ function unquote(text: string, quoted: string): string {
   }
 }
 
-function refuse(text: string, why: string): EngineError {
+function refuse(text: string, reason: string): EngineError {
   const shown = text.length > 200 ? `${text.slice(0, 200)}…` : text;
-  return new EngineError("invalid", `cannot expand the template ${JSON.stringify(shown)}: ${why}`);
+  return new EngineError("invalid", `cannot expand the template ${JSON.stringify(shown)}: ${reason}`);
 }

@@ -43,14 +43,14 @@ const closing = new Set([0x5d, 0x7d]);
 function levelsOf(text: string): number {
   // Each level needs two characters, so this text cannot have too many levels.
   if (text.length <= 2 * maximumLevels) return 0;
-  let [levels, most, isString] = [0, 0, false];
-  for (let at = 0; at < text.length && most <= maximumLevels; at++) {
+  let [levels, max, isString] = [0, 0, false];
+  for (let at = 0; at < text.length && max <= maximumLevels; at++) {
     const code = text.charCodeAt(at);
     if (isString && code === backslash) at += 1;
     else if (code === quote) isString = !isString;
     else if (isString) continue;
-    else if (opening.has(code)) most = Math.max(most, ++levels);
+    else if (opening.has(code)) max = Math.max(max, ++levels);
     else if (closing.has(code)) levels -= 1;
   }
-  return most;
+  return max;
 }

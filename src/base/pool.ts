@@ -5,7 +5,7 @@ const triesForEach = 8;
 
 /** Items by name. A few of them can be drawn at random without looking at all others. */
 export class Pool<T extends { readonly name: string }> {
-  readonly #places = new Map<string, number>();
+  readonly #slots = new Map<string, number>();
   readonly #items: T[] = [];
 
   get size(): number {
@@ -13,7 +13,7 @@ export class Pool<T extends { readonly name: string }> {
   }
 
   get(name: string): T | undefined {
-    const place = this.#places.get(name);
+    const place = this.#slots.get(name);
     return place === undefined ? undefined : this.#items[place];
   }
 
@@ -24,19 +24,19 @@ export class Pool<T extends { readonly name: string }> {
 
   /** Adds an item, or replaces the one with the same name. */
   put(item: T): void {
-    const place = this.#places.get(item.name) ?? this.#items.length;
-    this.#places.set(item.name, place);
+    const place = this.#slots.get(item.name) ?? this.#items.length;
+    this.#slots.set(item.name, place);
     this.#items[place] = item;
   }
 
   delete(name: string): void {
-    const place = this.#places.get(name);
+    const place = this.#slots.get(name);
     const last = this.#items.at(-1);
     if (place === undefined || last === undefined) return;
     this.#items[place] = last;
-    this.#places.set(last.name, place);
+    this.#slots.set(last.name, place);
     this.#items.pop();
-    this.#places.delete(name);
+    this.#slots.delete(name);
   }
 
   /** Draws up to `count` different items that fit. There are fewer only if the pool has no more. */

@@ -2,19 +2,19 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { getPriority, setPriority } from "node:os";
 import { test } from "node:test";
-import { inTurn, takeTurns } from "./priority.ts";
+import { atUsualPriority, restoreUsualPriority } from "./priority.ts";
 
 test("what runs before others while it starts has the usual priority later, and its children have it at once", () => {
   const usual = getPriority();
   try {
-    assert.deepEqual(inTurn(), []);
+    assert.deepEqual(atUsualPriority(), []);
     setPriority(usual - 10);
     process.env["WEFT_USUAL_NICE"] = String(usual);
-    const [nice = "", ...rest] = [...inTurn(), "nice"];
+    const [nice = "", ...rest] = [...atUsualPriority(), "nice"];
     assert.equal(Number(execFileSync(nice, rest, { encoding: "utf8" })), usual);
-    takeTurns();
+    restoreUsualPriority();
     assert.equal(getPriority(), usual);
-    assert.deepEqual(inTurn(), []);
+    assert.deepEqual(atUsualPriority(), []);
   } finally {
     setPriority(usual);
   }

@@ -8,7 +8,7 @@ import { getPriority, setPriority } from "node:os";
 const note = "WEFT_USUAL_NICE";
 
 /** Gives weftd the usual priority again. */
-export function takeTurns(): void {
+export function restoreUsualPriority(): void {
   const usual = process.env[note];
   delete process.env[note];
   if (usual === undefined) return;
@@ -27,7 +27,7 @@ export function takeTurns(): void {
 /**
  * The beginning of a command that starts a lasting child with the usual priority, which its own children then have too.
  */
-export function inTurn(): readonly string[] {
+export function atUsualPriority(): readonly string[] {
   const usual = process.env[note];
   return usual === undefined ? [] : ["nice", "-n", String(Number(usual) - getPriority())];
 }

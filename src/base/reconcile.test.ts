@@ -8,7 +8,7 @@ import { KeyedLoop } from "./reconcile.ts";
 function open(apply: (key: string) => Promise<void> = async () => {}) {
   const looked: string[] = [];
   const refusals: string[] = [];
-  const faults = new Map<string, string>();
+  const problems = new Map<string, string>();
   const retries: (() => void)[] = [];
   const loop = new KeyedLoop<string>({
     clock: {
@@ -21,13 +21,13 @@ function open(apply: (key: string) => Promise<void> = async () => {}) {
     apply: async (key) => {
       looked.push(key);
       await apply(key);
-      const fault = faults.get(key);
-      if (fault !== undefined) throw new Error(fault);
+      const problem = problems.get(key);
+      if (problem !== undefined) throw new Error(problem);
     },
     onRefused: (key, error) => refusals.push(`${key}: ${(error as Error).message}`),
     keysPerTurn: 2,
   });
-  return { loop, looked, refusals, faults, retries };
+  return { loop, looked, refusals, faults: problems, retries };
 }
 
 test("a key that is marked often before its turn is looked at once, one marked meanwhile again", async () => {
@@ -44,18 +44,18 @@ test("a key that is marked often before its turn is looked at once, one marked m
 });
 
 test("what is refused is told once for each reason, tried again, and waited for by nobody but who asks", async () => {
-  const { loop, looked, refusals, faults, retries } = open();
-  faults.set("bad", "full");
+  const { loop, looked, refusals, faults: problems, retries } = open();
+  problems.set("bad", "full");
   loop.mark(["bad", "good"]);
   await assert.rejects(loop.ready("bad"), /full/);
   await loop.settle();
   assert.match(String(loop.refused.get("bad")), /full/);
   retries.pop()?.();
   await loop.settle();
-  faults.set("bad", "gone");
+  problems.set("bad", "gone");
   retries.pop()?.();
   await loop.settle();
-  faults.clear();
+  problems.clear();
   retries.pop()?.();
   await loop.ready("bad");
   assert.deepEqual(looked, ["bad", "good", "bad", "bad", "bad"]);
@@ -64,8 +64,8 @@ test("what is refused is told once for each reason, tried again, and waited for 
 });
 
 test("a key that is forgotten is not tried again", async () => {
-  const { loop, looked, faults, retries } = open();
-  faults.set("bad", "full");
+  const { loop, looked, faults: problems, retries } = open();
+  problems.set("bad", "full");
   loop.mark(["bad"]);
   await loop.settle();
   loop.forget("bad");

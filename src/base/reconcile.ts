@@ -87,7 +87,7 @@ export class KeyedLoop<Key> {
     for (const [key, { promise, resolve }] of this.#marked) {
       this.#marked.delete(key);
       this.#current = { key, done: promise };
-      resolve(await this.#look(key));
+      resolve(await this.#check(key));
       this.#current = undefined;
       looked += 1;
       if (looked % this.#options.keysPerTurn === 0) await nextTurn();
@@ -103,7 +103,7 @@ export class KeyedLoop<Key> {
    * Handles one key.
    * @returns its error, or undefined.
    */
-  async #look(key: Key): Promise<unknown> {
+  async #check(key: Key): Promise<unknown> {
     const { signal } = this.#stop;
     if (signal.aborted) return signal.reason;
     try {

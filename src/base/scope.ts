@@ -28,7 +28,7 @@ export class Scope implements AsyncDisposable {
   /** Starts work that ends by itself or when its signal aborts. */
   run(name: string, work: (signal: AbortSignal) => Promise<void>): void {
     this.#track(
-      work(this.signal).catch((error: unknown) => this.#tell("a task in the background failed", name, error)),
+      work(this.signal).catch((error: unknown) => this.#report("a task in the background failed", name, error)),
     );
   }
 
@@ -47,13 +47,13 @@ export class Scope implements AsyncDisposable {
       try {
         return await loop(this.signal);
       } catch (error) {
-        this.#tell("a loop failed and is begun again", name, error);
+        this.#report("a loop failed and is begun again", name, error);
         await this.#clock.sleep(retryMs, this.signal).catch(() => {}); // the scope was closed
       }
     }
   }
 
-  #tell(what: string, name: string, error: unknown): void {
+  #report(what: string, name: string, error: unknown): void {
     if (!this.signal.aborted) this.#log.error(what, { name, error });
   }
 

@@ -2,7 +2,7 @@ import { connect } from "node:net";
 
 const chunk = Buffer.from(`10000\r\n${"x".repeat(1 << 16)}\r\n`);
 /** Far more than any of the limits that tests set. */
-const mostBytes = 512 << 20;
+const maxBytes = 512 << 20;
 
 /**
  * Sends a request whose body never ends, until the server closes the connection. For tests.
@@ -23,7 +23,7 @@ export async function sendEndless(
     isClosed = true;
   });
   socket.write(`${request}\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n`);
-  while (!isClosed && sentBytes < mostBytes) {
+  while (!isClosed && sentBytes < maxBytes) {
     // A write fails when the server has closed the connection, a moment before this side is closed.
     const written = new Promise<void>((resolve) => socket.write(chunk, (error) => error || resolve()));
     await Promise.race([written, closed]);

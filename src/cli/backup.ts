@@ -7,8 +7,8 @@ import { pipeline } from "node:stream/promises";
 import type { BackupContents, RestoreReport } from "../api/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { formatContents, formatTaken } from "./backup-contents.ts";
-import type { Command, Given } from "./command.ts";
-import { answerOf, askDaemon, restartOf, sendToDaemon } from "./daemon.ts";
+import type { Command, ParsedArguments } from "./command.ts";
+import { callDaemon, responseOf, restartOf, sendToDaemon } from "./daemon.ts";
 
 const passphrase = {
   "passphrase-file": {
@@ -17,7 +17,7 @@ const passphrase = {
   },
 } as const;
 /** How long weftd may take to restart. A host with many containers can need this long. */
-const restartPatienceMs = 120_000;
+const restartTimeoutMs = 120_000;
 const asks = "Talks to the weftd in DOCKER_HOST, or to the one on this host.";
 
 /** The commands `weft backup` and `weft restore`. */
@@ -62,7 +62,10 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
   },
 ];
 
-async function backup({ words: [file = "", ...names], has, value }: Given, signal: AbortSignal): Promise<void> {
+async function backup(
+  { words: [file = "", ...names], has, value }: ParsedArguments,
+  signal: AbortSignal,
+): Promise<void> {
   if (names.length > 0 && !has("volumes"))
     throw new Error(`weft backup: --volumes is missing before the volume ${names[0]}`);
   const key = await keyOf(value("passphrase-file"));
@@ -71,13 +74,13 @@ async function backup({ words: [file = "", ...names], has, value }: Given, signa
     images: has("images"),
     ...(key === undefined ? {} : { passphrase: key }),
   };
-  const ask = async (target: NodeJS.WritableStream, until: AbortSignal) => {
+  const request = async (target: NodeJS.WritableStream, until: AbortSignal) => {
     const reply = await sendToDaemon({ path: "/weft/backup", json: body }, process.env, until);
     await pipeline(reply, target, { signal: until });
     return String(reply.headers["weft-backup"]);
   };
-  const id = file === "-" ? await ask(process.stdout, signal) : await writeWhole(file, ask, signal);
-  const contents = (await askDaemon(`/weft/backup/${id}`, process.env, signal)) as BackupContents;
+  const id = file === "-" ? await request(process.stdout, signal) : await writeWhole(file, request, signal);
+  const contents = (await callDaemon(`/weft/backup/${id}`, process.env, signal)) as BackupContents;
   const bytes = file === "-" ? undefined : (await stat(file)).size;
   // This is written to standard error, because standard output may carry the backup.
   process.stderr.write(formatTaken(contents, { file, bytes, isSealed: contents.swarm.isLocked || key !== undefined }));
@@ -131,18 +134,18 @@ async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-async function list(given: Given, signal: AbortSignal): Promise<void> {
+async function list(given: ParsedArguments, signal: AbortSignal): Promise<void> {
   process.stdout.write(formatContents(await read(given, signal)));
 }
 
-async function read({ words: [file = ""], value }: Given, signal: AbortSignal): Promise<BackupContents> {
+async function read({ words: [file = ""], value }: ParsedArguments, signal: AbortSignal): Promise<BackupContents> {
   const wanted = { path: "/weft/backup/read", file, key: await keyOf(value("passphrase-file")) };
-  return (await answerOf(await upload(wanted, signal))) as BackupContents;
+  return (await responseOf(await upload(wanted, signal))) as BackupContents;
 }
 
-async function tryOut(given: Given, signal: AbortSignal): Promise<void> {
+async function tryOut(given: ParsedArguments, signal: AbortSignal): Promise<void> {
   process.stdout.write(formatContents(await read(given, signal)));
-  const { occupants } = (await askDaemon("/weft/restore", process.env, signal)) as {
+  const { occupants } = (await callDaemon("/weft/restore", process.env, signal)) as {
     readonly occupants: readonly string[];
   };
   if (occupants.length > 0)
@@ -150,15 +153,15 @@ async function tryOut(given: Given, signal: AbortSignal): Promise<void> {
   process.stdout.write("\nThe file is complete and can be restored here. Nothing was changed.\n");
 }
 
-async function restore({ words: [file = ""], value }: Given, signal: AbortSignal): Promise<void> {
+async function restore({ words: [file = ""], value }: ParsedArguments, signal: AbortSignal): Promise<void> {
   const key = await keyOf(value("passphrase-file"));
   const reply = await upload({ path: "/weft/restore", file, key }, signal);
   // The socket is kept in a variable, because the answer has none any more when it was read.
   const { socket } = reply;
-  const report = (await answerOf(reply)) as RestoreReport;
+  const report = (await responseOf(reply)) as RestoreReport;
   process.stdout.write(formatContents(report.contents));
   for (const warning of report.warnings) process.stderr.write(`warning: ${warning}\n`);
-  await restartOf(socket, process.env, restartPatienceMs, signal);
+  await restartOf(socket, process.env, restartTimeoutMs, signal);
   process.stdout.write(`\nRestored.${report.contents.swarm.role === "none" ? "" : nextSteps(report.contents)}\n`);
 }
 

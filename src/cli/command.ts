@@ -17,7 +17,7 @@ export interface Command {
   readonly handsOn?: string;
   readonly example: string;
   /** @returns the exit status; undefined means 0. */
-  readonly run: (given: Given, signal: AbortSignal) => Promise<number | undefined>;
+  readonly run: (given: ParsedArguments, signal: AbortSignal) => Promise<number | undefined>;
 }
 
 export interface Argument {
@@ -38,7 +38,7 @@ export interface Option {
 }
 
 /** The parsed command line. */
-export interface Given {
+export interface ParsedArguments {
   readonly words: readonly string[];
   has(option: string): boolean;
   value(option: string): string | undefined;
@@ -55,7 +55,7 @@ export class UsageError extends Error {
 }
 
 /** @throws {UsageError} that names the wrong or missing word. */
-export function parseWords(command: Command, args: readonly string[]): Given {
+export function parseArguments(command: Command, args: readonly string[]): ParsedArguments {
   const { takes = [], options = {} } = command;
   if (command.handsOn !== undefined) return given(args, {});
   const types = Object.entries(options).map(([name, { short, value }]) => {
@@ -66,7 +66,7 @@ export function parseWords(command: Command, args: readonly string[]): Given {
   try {
     parsed = parseArgs({ args: [...args], options: Object.fromEntries(types), allowPositionals: true });
   } catch (error) {
-    throw new UsageError(command, optionFault(messageOf(error), Object.keys(options)));
+    throw new UsageError(command, optionProblem(messageOf(error), Object.keys(options)));
   }
   for (const [name, text] of Object.entries(parsed.values)) {
     const allowed = options[name]?.takes;
@@ -81,7 +81,7 @@ export function parseWords(command: Command, args: readonly string[]): Given {
   return given(words, parsed.values);
 }
 
-function given(words: readonly string[], values: Readonly<Record<string, unknown>>): Given {
+function given(words: readonly string[], values: Readonly<Record<string, unknown>>): ParsedArguments {
   return {
     words,
     has: (option) => values[option] !== undefined,
@@ -90,7 +90,7 @@ function given(words: readonly string[], values: Readonly<Record<string, unknown
 }
 
 /** Shortens Node's message to its first sentence, because the rest does not help users. */
-function optionFault(message: string, known: readonly string[]): string {
+function optionProblem(message: string, known: readonly string[]): string {
   const unknown = /^Unknown option '([^']+)'/.exec(message)?.[1];
   if (unknown === undefined) return message.split("\n")[0] ?? message;
   const meant = nearestName(unknown.replace(/^-+/, ""), known);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Command, helpOf, parseWords, UsageError } from "./command.ts";
+import { type Command, helpOf, parseArguments, UsageError } from "./command.ts";
 import { commands, findCommand, overview } from "./commands.ts";
 
 /** Makes as many words as the command needs. */
@@ -25,19 +25,19 @@ for (const command of commands) {
     const [, words = ""] = /weft ([^<)]+)/.exec(example) ?? [];
     const found = findCommand(words.trim().split(/\s+/));
     assert.equal(found.command, command);
-    parseWords(command, found.rest);
+    parseArguments(command, found.rest);
   });
 
   test(`weft ${name} refuses what it does not know, with its own usage`, () => {
     assert.equal(findCommand(name.split(" ")).command, command);
     const refuses = (args: readonly string[], message: RegExp) =>
       assert.throws(
-        () => parseWords(command, args),
+        () => parseArguments(command, args),
         (error) => error instanceof UsageError && error.command === command && message.test(error.message),
         args.join(" "),
       );
     if (handsOn !== undefined) {
-      assert.deepEqual(parseWords(command, ["--no-such", "x"]).words, ["--no-such", "x"]);
+      assert.deepEqual(parseArguments(command, ["--no-such", "x"]).words, ["--no-such", "x"]);
       return;
     }
     refuses([...needed(command), "--no-such"], new RegExp(`^weft ${name}: unknown option "--no-such"$`));

@@ -10,7 +10,7 @@ import { parseJsonObject } from "../base/json.ts";
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The address of a daemon as the user has configured it. */
-export interface DaemonPlace {
+export interface DaemonAddress {
   readonly address: string;
   /** The setting that the address comes from, for messages. */
   readonly source: string;
@@ -28,7 +28,7 @@ export interface DaemonPlace {
  * Reads the context that DOCKER_CONTEXT names.
  * @throws {EngineError} if there is none of that name.
  */
-export function contextIn(environment: Environment): DaemonPlace | undefined {
+export function contextIn(environment: Environment): DaemonAddress | undefined {
   return named(environment["DOCKER_CONTEXT"] ?? "", environment);
 }
 
@@ -36,12 +36,12 @@ export function contextIn(environment: Environment): DaemonPlace | undefined {
  * Reads the context that was chosen by `docker context use`.
  * @throws {EngineError} if it does not exist any more.
  */
-export function currentContext(environment: Environment): DaemonPlace | undefined {
+export function currentContext(environment: Environment): DaemonAddress | undefined {
   const { currentContext: name } = readObject(join(directoryOf(environment), "config.json")) ?? {};
   return typeof name === "string" ? named(name, environment) : undefined;
 }
 
-function named(name: string, environment: Environment): DaemonPlace | undefined {
+function named(name: string, environment: Environment): DaemonAddress | undefined {
   // With this name Docker means that no context is used.
   if (name === "" || name === "default") return undefined;
   const contexts = join(directoryOf(environment), "contexts");

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { askDaemon } from "./daemon.ts";
+import { callDaemon } from "./daemon.ts";
 
 test("what a daemon answers or refuses with is text for a terminal", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "weft-cli-"));
@@ -19,7 +19,7 @@ test("what a daemon answers or refuses with is text for a terminal", async (t) =
   });
   const path = join(directory, "sock");
   await once(server.listen(path), "listening");
-  const ask = (what: string) => askDaemon(what, { DOCKER_HOST: `unix://${path}` }, AbortSignal.timeout(60_000));
-  assert.deepEqual(await ask("/good"), [{ node: "web\\n\\u001b[2J" }]);
-  await assert.rejects(ask("/bad"), { message: "no\\r\\u001b[31m" });
+  const request = (what: string) => callDaemon(what, { DOCKER_HOST: `unix://${path}` }, AbortSignal.timeout(60_000));
+  assert.deepEqual(await request("/good"), [{ node: "web\\n\\u001b[2J" }]);
+  await assert.rejects(request("/bad"), { message: "no\\r\\u001b[31m" });
 });

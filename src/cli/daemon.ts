@@ -8,24 +8,24 @@ import { parseJsonObject } from "../base/json.ts";
 import type { Environment } from "./context.ts";
 import { type Endpoint, endpointOf } from "./endpoint.ts";
 
-const answerTimeoutMs = 30_000;
+const responseTimeoutMs = 30_000;
 const retryMs = 100;
 
 /**
  * Sends a request to the weftd in DOCKER_HOST or on this host. It is a POST if there is a body.
  * @throws {EngineError} with the daemon's message.
  */
-export async function askDaemon(
+export async function callDaemon(
   path: string,
   environment: Environment,
   signal: AbortSignal,
   body?: object,
 ): Promise<unknown> {
   const wanted = body === undefined ? { path } : { path, json: body };
-  return await answerOf(await sendToDaemon({ ...wanted, timeoutMs: answerTimeoutMs }, environment, signal));
+  return await responseOf(await sendToDaemon({ ...wanted, timeoutMs: responseTimeoutMs }, environment, signal));
 }
 
-export interface Wanted {
+export interface DaemonRequest {
   readonly path: string;
   /** This is sent by POST, and so is `body`. */
   readonly json?: object;
@@ -35,9 +35,9 @@ export interface Wanted {
   readonly timeoutMs?: number;
 }
 
-/** The same as `askDaemon`, but returns the response as a stream. */
+/** The same as `callDaemon`, but returns the response as a stream. */
 export async function sendToDaemon(
-  wanted: Wanted,
+  wanted: DaemonRequest,
   environment: Environment,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
@@ -79,7 +79,7 @@ function reasonOf(error: unknown): string {
  * Parses a JSON response. Control characters are made visible, because others may have written parts of the answer, and
  * a terminal would obey them.
  */
-export async function answerOf(reply: IncomingMessage): Promise<unknown> {
+export async function responseOf(reply: IncomingMessage): Promise<unknown> {
   return allVisible<unknown>(JSON.parse(await textOf(reply)));
 }
 
@@ -90,16 +90,16 @@ export async function answerOf(reply: IncomingMessage): Promise<unknown> {
 export async function restartOf(
   socket: Socket,
   environment: Environment,
-  patienceMs: number,
+  timeoutMs: number,
   signal: AbortSignal,
 ): Promise<void> {
   // Without this call the process would end here, because idle connections do not keep it alive.
   socket.ref();
   if (!socket.closed) await new Promise((resolve) => socket.once("close", resolve));
-  const end = performance.now() + patienceMs;
+  const end = performance.now() + timeoutMs;
   for (;;) {
     try {
-      await askDaemon("/info", environment, signal);
+      await callDaemon("/info", environment, signal);
       return;
     } catch (error) {
       if (signal.aborted || performance.now() > end) throw error;
@@ -112,17 +112,17 @@ async function textOf(reply: IncomingMessage): Promise<string> {
   return Buffer.concat(await Array.fromAsync(reply as AsyncIterable<Buffer>)).toString("utf8");
 }
 
-function send(endpoint: Endpoint, wanted: Wanted, signal: AbortSignal): Promise<IncomingMessage> {
+function send(endpoint: Endpoint, wanted: DaemonRequest, signal: AbortSignal): Promise<IncomingMessage> {
   const { path, json, body, timeoutMs = 0 } = wanted;
   const headers = { ...wanted.headers, ...(json === undefined ? {} : { "content-type": "application/json" }) };
   const method = json === undefined && body === undefined ? "GET" : "POST";
   return new Promise((resolve, reject) => {
-    const asking = endpoint.request({ path, method, headers, signal, timeout: timeoutMs }, resolve);
-    asking.on("timeout", () => asking.destroy(new Error(`no answer in ${timeoutMs / 1000} s`)));
-    asking.on("error", reject);
-    if (body === undefined) asking.end(json === undefined ? undefined : JSON.stringify(json));
+    const requesting = endpoint.request({ path, method, headers, signal, timeout: timeoutMs }, resolve);
+    requesting.on("timeout", () => requesting.destroy(new Error(`no answer in ${timeoutMs / 1000} s`)));
+    requesting.on("error", reject);
+    if (body === undefined) requesting.end(json === undefined ? undefined : JSON.stringify(json));
     // The error is delayed, because a refusal may arrive before the body was sent. That is more useful than the broken
     // pipe.
-    else pipeline(body, asking).catch((error: unknown) => setTimeout(retryMs).then(() => reject(error)));
+    else pipeline(body, requesting).catch((error: unknown) => setTimeout(retryMs).then(() => reject(error)));
   });
 }

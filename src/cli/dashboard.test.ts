@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseWords } from "./command.ts";
+import { parseArguments } from "./command.ts";
 import { dashboardCommand, parseListen } from "./dashboard.ts";
 
 test("parseListen() takes an address with its port", () => {
@@ -19,7 +19,7 @@ test("parseListen() takes an address with its port", () => {
 
 test("what others can reach needs a certificate", async () => {
   const run = (...args: readonly string[]) =>
-    dashboardCommand.run(parseWords(dashboardCommand, args), new AbortController().signal);
+    dashboardCommand.run(parseArguments(dashboardCommand, args), new AbortController().signal);
   await assert.rejects(run("--listen", "0.0.0.0:9338"), /add --tlscert and --tlskey, or leave out --listen/);
   await assert.rejects(run("--tlscert", "cert.pem"), /needed together/);
   await assert.rejects(run("--tlscert", "/no/cert", "--tlskey", "/no/key"), /cannot read \/no\/cert: ENOENT/);

@@ -3,8 +3,8 @@ import type { Readable } from "node:stream";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { type Daemon, openDashboard, readPage } from "../ui/mod.ts";
 import type { Command } from "./command.ts";
-import { askDaemon, sendToDaemon } from "./daemon.ts";
-import { say } from "./output.ts";
+import { callDaemon, sendToDaemon } from "./daemon.ts";
+import { printLine } from "./output.ts";
 
 /** The port for the dashboard: "weft" on a telephone's keys. */
 const usualPort = 9338;
@@ -31,23 +31,23 @@ It talks to the daemon in DOCKER_HOST, or to the one on this host. On a manager 
       );
     }
     // If the daemon does not answer, the user should see it here and not only on the page.
-    await askDaemon("/info", process.env, signal);
+    await callDaemon("/info", process.env, signal);
     const files = await readPage();
     await using dashboard = await openDashboard({ ...where, tls, files, daemon });
-    say(`The dashboard is open at\n\n  ${dashboard.url}\n`);
+    printLine(`The dashboard is open at\n\n  ${dashboard.url}\n`);
     if (loopback.test(where.host)) {
-      say(
+      printLine(
         `From another machine: ssh -L ${dashboard.port}:${where.host}:${dashboard.port} THIS-HOST, then open the same link there.`,
       );
     }
-    say("Ctrl-C ends it.");
+    printLine("Ctrl-C ends it.");
     await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
     return 0;
   },
 };
 
 const daemon: Daemon = {
-  get: (path, signal) => askDaemon(path, process.env, signal),
+  get: (path, signal) => callDaemon(path, process.env, signal),
   lines: async (path, signal) => jsonLines(await sendToDaemon({ path }, process.env, signal)),
 };
 

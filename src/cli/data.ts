@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import type { VersionReport } from "../api/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import type { Command } from "./command.ts";
-import { askDaemon } from "./daemon.ts";
+import { callDaemon } from "./daemon.ts";
 
 /** The commands for secrets and configs. */
 export const dataCommands: readonly Command[] = [commandFor("secret"), commandFor("config")];
@@ -20,7 +20,7 @@ function commandFor(kind: "secret" | "config"): Command {
     run: async ({ words: [name = "", file = ""] }, signal) => {
       const data = file === "-" ? Buffer.concat(await Array.fromAsync(process.stdin)) : await readData(kind, file);
       const path = `/weft/${kind}s/${encodeURIComponent(name)}/data`;
-      const report = (await askDaemon(path, process.env, signal, { data: data.toString("base64") })) as VersionReport;
+      const report = (await callDaemon(path, process.env, signal, { data: data.toString("base64") })) as VersionReport;
       process.stdout.write(formatVersion(name, report));
       return 0;
     },

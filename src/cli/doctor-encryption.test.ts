@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { EncryptionAnswer, EncryptionAnswerPeer } from "../api/mod.ts";
+import type { EncryptionResponse, EncryptionResponsePeer } from "../api/mod.ts";
 import { parseIp } from "../base/ip.ts";
 import { formatEncryption } from "./doctor-encryption.ts";
 
-const peer: EncryptionAnswerPeer = {
+const peer: EncryptionResponsePeer = {
   vtep: parseIp("10.0.0.2"),
   isEncrypted: true,
   reason: null,
@@ -18,7 +18,7 @@ const peer: EncryptionAnswerPeer = {
   replayed: 0,
   unauthentic: 0,
 };
-const healthy: EncryptionAnswer = {
+const healthy: EncryptionResponse = {
   fault: null,
   keyTags: [7, 8, 9],
   keysAgeS: 60,
@@ -26,7 +26,7 @@ const healthy: EncryptionAnswer = {
     { id: "n1", name: "sealed", vnis: [4097], isUp: true, isGuarded: true, peers: [peer], stoppedOut: 3, stoppedIn: 0 },
   ],
 };
-const withNetwork = (extra: Partial<EncryptionAnswer["networks"][number]>): EncryptionAnswer => ({
+const withNetwork = (extra: Partial<EncryptionResponse["networks"][number]>): EncryptionResponse => ({
   ...healthy,
   networks: healthy.networks.map((network) => ({ ...network, ...extra })),
 });
@@ -47,9 +47,9 @@ Nothing is wrong.
   });
 
   it("says what is wrong, and what to do", () => {
-    const answer = { ...healthy, fault: "the kernel has no ESP", keyTags: [], keysAgeS: null, networks: [] };
+    const response = { ...healthy, fault: "the kernel has no ESP", keyTags: [], keysAgeS: null, networks: [] };
     assert.match(
-      formatEncryption(answer, [{ what: "this host cannot encrypt", remedy: "modprobe esp4" }]),
+      formatEncryption(response, [{ what: "this host cannot encrypt", remedy: "modprobe esp4" }]),
       /^kernel: cannot encrypt: the kernel has no ESP\nkeys: none received from a manager\nthis host has no encrypted networks\n\n1 problem:\n {2}this host cannot encrypt\n {4}-> modprobe esp4/,
     );
   });

@@ -1,28 +1,28 @@
-import type { EncryptionAnswer, EncryptionAnswerPeer, Finding } from "../api/mod.ts";
+import type { EncryptionResponse, EncryptionResponsePeer, Finding } from "../api/mod.ts";
 
-type Network = EncryptionAnswer["networks"][number];
+type Network = EncryptionResponse["networks"][number];
 
 /** The output of `weft doctor encryption`. Pure. */
 export function formatEncryption(
-  answer: EncryptionAnswer,
+  response: EncryptionResponse,
   problems: readonly Pick<Finding, "what" | "remedy">[],
 ): string {
   const lines = [
-    `kernel: ${answer.fault === null ? "can encrypt" : `cannot encrypt: ${answer.fault}`}`,
-    keysLine(answer),
-    ...answer.networks.flatMap(formatNetwork),
+    `kernel: ${response.fault === null ? "can encrypt" : `cannot encrypt: ${response.fault}`}`,
+    keysLine(response),
+    ...response.networks.flatMap(formatNetwork),
   ];
-  if (answer.networks.length === 0) lines.push("this host has no encrypted networks");
+  if (response.networks.length === 0) lines.push("this host has no encrypted networks");
   lines.push("", problems.length === 0 ? "Nothing is wrong." : counted(problems.length));
   for (const { what, remedy } of problems) lines.push(`  ${what}`, `    -> ${remedy}`);
   return `${lines.join("\n")}\n`;
 }
 
-function keysLine({ keyTags, keysAgeS }: EncryptionAnswer): string {
+function keysLine({ keyTags, keysAgeS }: EncryptionResponse): string {
   if (keyTags.length === 0) return "keys: none received from a manager";
   // Reference: network-data-plane 3.2.
-  const told = keyTags.map((tag, i) => (i === 1 ? `${tag} (sends)` : `${tag}`)).join(", ");
-  return `keys: ${told}; received ${keysAgeS === null ? "at an unknown time" : `${formatAge(keysAgeS)} ago`}`;
+  const reported = keyTags.map((tag, i) => (i === 1 ? `${tag} (sends)` : `${tag}`)).join(", ");
+  return `keys: ${reported}; received ${keysAgeS === null ? "at an unknown time" : `${formatAge(keysAgeS)} ago`}`;
 }
 
 function formatNetwork({ name, vnis, isUp, peers, stoppedOut, stoppedIn }: Network): readonly string[] {
@@ -33,7 +33,7 @@ function formatNetwork({ name, vnis, isUp, peers, stoppedOut, stoppedIn }: Netwo
   return [`${head}:`, ...none, ...peers.map(formatPeer), stopped];
 }
 
-function formatPeer(peer: EncryptionAnswerPeer): string {
+function formatPeer(peer: EncryptionResponsePeer): string {
   const { vtep, isEncrypted, reason, sendSpi, receiveSpis, keyAgeS } = peer;
   if (!isEncrypted) return `  ${vtep}  NOT ENCRYPTED: ${reason ?? "no reason known"}`;
   const spis = `SPI ${sendSpi === null ? "none" : hex(sendSpi)} out, ${receiveSpis.map(hex).join(" ") || "none"} in`;

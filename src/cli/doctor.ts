@@ -1,13 +1,13 @@
-import type { DoctorReport, EncryptionAnswer, Finding, PathReport } from "../api/mod.ts";
+import type { DoctorReport, EncryptionResponse, Finding, PathReport } from "../api/mod.ts";
 import { EngineError } from "../base/errors.ts";
 import type { Command } from "./command.ts";
-import { askDaemon } from "./daemon.ts";
+import { callDaemon } from "./daemon.ts";
 import { formatEncryption } from "./doctor-encryption.ts";
 import { formatPath, formatReport } from "./doctor-report.ts";
 import { portNumber } from "./option-values.ts";
 import { print } from "./output.ts";
 
-const asked =
+const requested =
   "Talks to the weftd in DOCKER_HOST, or to the one on this host. The exit status is 1 if something is wrong.";
 
 /** The commands that report what is wrong, with evidence and a remedy. The exit status is 1 if anything is wrong. */
@@ -15,7 +15,7 @@ export const doctorCommands: readonly Command[] = [
   {
     name: "doctor",
     summary: "Find out what is wrong on this host, or why container A cannot reach container B",
-    details: `${asked}
+    details: `${requested}
 A and B are names or ids of containers, tasks (web.1) or services. On a manager they may be on any Weft node. Packets
 go from A to B and back, and a TCP connection is opened to each port that B serves. The exit status is 2 if nothing was
 found but no packets could be sent between them.`,
@@ -34,11 +34,11 @@ found but no packets could be sent between them.`,
         if (to === undefined)
           throw new EngineError("invalid", `weft doctor: name a second container, which ${from} does not reach`);
         const query = new URLSearchParams({ from, to, port: value("port") ?? "" });
-        const report = (await askDaemon(`/weft/doctor/path?${query}`, process.env, signal)) as PathReport;
+        const report = (await callDaemon(`/weft/doctor/path?${query}`, process.env, signal)) as PathReport;
         print(formatPath(report, has("all")), report, has("json"));
         return report.findings.length > 0 ? 1 : report.untried === null ? 0 : 2;
       }
-      const report = (await askDaemon("/weft/doctor", process.env, signal)) as DoctorReport;
+      const report = (await callDaemon("/weft/doctor", process.env, signal)) as DoctorReport;
       print(formatReport(report, has("all")), report, has("json"));
       return report.findings.length === 0 ? 0 : 1;
     },
@@ -46,13 +46,13 @@ found but no packets could be sent between them.`,
   {
     name: "doctor encryption",
     summary: "Show whether traffic is encrypted, for each encrypted network and host",
-    details: asked,
+    details: requested,
     options: { json: { about: "print JSON" } },
     example: "weft doctor encryption",
     run: async ({ has }, signal) => {
       const query = "/weft/doctor?check=swarm&check=encryption";
-      const { findings } = (await askDaemon(query, process.env, signal)) as DoctorReport;
-      const now = (await askDaemon("/weft/encryption", process.env, signal)) as EncryptionAnswer;
+      const { findings } = (await callDaemon(query, process.env, signal)) as DoctorReport;
+      const now = (await callDaemon("/weft/encryption", process.env, signal)) as EncryptionResponse;
       const problems = findings.filter(isAboutEncryption);
       print(formatEncryption(now, problems), { ...now, problems }, has("json"));
       return problems.length === 0 ? 0 : 1;

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { rootCertificates } from "node:tls";
-import { askDaemon } from "./daemon.ts";
+import { callDaemon } from "./daemon.ts";
 import { endpointOf } from "./endpoint.ts";
 
 const { signal } = new AbortController();
@@ -70,11 +70,11 @@ test("a daemon is reached by ssh, through the docker command over there", () =>
     process.env["PATH"] = `${directory}:${PATH}`;
     try {
       const environment = { DOCKER_HOST: "ssh://me@host1:2222/run/it's;id/%24x.sock" };
-      assert.deepEqual(await askDaemon("/info", environment, signal), { asked: "/info" });
-      const said = "-l me -p 2222 -- host1 docker --host 'unix:///run/it'\\''s;id/$x.sock' system dial-stdio\n";
-      assert.equal((await readFile(`${directory}/said`, "utf8")).replace(/^.*-T /, ""), said);
+      assert.deepEqual(await callDaemon("/info", environment, signal), { asked: "/info" });
+      const output = "-l me -p 2222 -- host1 docker --host 'unix:///run/it'\\''s;id/$x.sock' system dial-stdio\n";
+      assert.equal((await readFile(`${directory}/said`, "utf8")).replace(/^.*-T /, ""), output);
       await writeFile(ssh, "#!/bin/sh\nexit 255\n");
-      await assert.rejects(askDaemon("/info", environment, signal), /Cannot reach weftd at ssh:\/\/me@host1:2222/);
+      await assert.rejects(callDaemon("/info", environment, signal), /Cannot reach weftd at ssh:\/\/me@host1:2222/);
     } finally {
       process.env["PATH"] = PATH;
       server.close();

@@ -7,7 +7,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
 import { EngineError, messageOf } from "../base/errors.ts";
-import { contextIn, currentContext, type DaemonPlace, type Environment } from "./context.ts";
+import { contextIn, currentContext, type DaemonAddress, type Environment } from "./context.ts";
 
 /** The sockets of `./weft up` and of dockerd. */
 const sockets = ["/run/weft/docker.sock", "/var/run/docker.sock"];
@@ -17,7 +17,7 @@ export interface Endpoint {
   /** The address as people write it. */
   readonly name: string;
   /** Sends a request. The connection stays open until either side ends it. */
-  readonly request: (options: RequestOptions, onAnswer: (answer: IncomingMessage) => void) => ClientRequest;
+  readonly request: (options: RequestOptions, onResponse: (response: IncomingMessage) => void) => ClientRequest;
 }
 
 /**
@@ -25,14 +25,14 @@ export interface Endpoint {
  * context is.
  */
 export function endpointOf(environment: Environment): Endpoint {
-  const place = placeInVariables(environment) ?? contextIn(environment);
-  if (place !== undefined) return endpointAt(place);
+  const address = addressInVariables(environment) ?? contextIn(environment);
+  if (address !== undefined) return endpointAt(address);
   const local = sockets.find((path) => existsSync(path));
   const current = local === undefined ? currentContext(environment) : undefined;
   return current === undefined ? socketAt(local ?? (sockets[0] as string)) : endpointAt(current);
 }
 
-function placeInVariables(environment: Environment): DaemonPlace | undefined {
+function addressInVariables(environment: Environment): DaemonAddress | undefined {
   const address = environment["DOCKER_HOST"] ?? "";
   if (address === "") return undefined;
   // As in the docker command, any value means yes, even "0".
@@ -43,7 +43,7 @@ function placeInVariables(environment: Environment): DaemonPlace | undefined {
   return { address, source: "DOCKER_HOST", ...(isTls && { tls }) };
 }
 
-function endpointAt({ address, source, tls }: DaemonPlace): Endpoint {
+function endpointAt({ address, source, tls }: DaemonAddress): Endpoint {
   if (address.startsWith("unix://")) return socketAt(address.slice("unix://".length));
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url?.protocol === "ssh:" && url.hostname !== "" && url.password === "") return overSsh(url);
@@ -59,7 +59,7 @@ function endpointAt({ address, source, tls }: DaemonPlace): Endpoint {
   const agent = new https.Agent({ keepAlive: true });
   return {
     name,
-    request: (options, onAnswer) => https.request({ ...options, host, port, ...secure, agent }, onAnswer),
+    request: (options, onResponse) => https.request({ ...options, host, port, ...secure, agent }, onResponse),
   };
 }
 
@@ -92,7 +92,7 @@ function overSsh(url: URL): Endpoint {
   };
   const agent = new http.Agent({ keepAlive: true });
   agent.createConnection = connect;
-  return { name: url.href, request: (wanted, onAnswer) => http.request({ ...wanted, agent }, onAnswer) };
+  return { name: url.href, request: (wanted, onResponse) => http.request({ ...wanted, agent }, onResponse) };
 }
 
 const quoted = (word: string) => `'${word.replaceAll("'", "'\\''")}'`;
@@ -108,16 +108,16 @@ function decoded(part: string): string {
 
 const socketAt = (socketPath: string) => plain(socketPath, { socketPath });
 
-function plain(name: string, place: RequestOptions): Endpoint {
+function plain(name: string, address: RequestOptions): Endpoint {
   const agent = new http.Agent({ keepAlive: true });
-  return { name, request: (options, onAnswer) => http.request({ ...options, ...place, agent }, onAnswer) };
+  return { name, request: (options, onResponse) => http.request({ ...options, ...address, agent }, onResponse) };
 }
 
 /**
  * Reads the certificates. A client may have none of its own.
  * @throws {EngineError} `invalid` if a file that is needed cannot be read.
  */
-function filesIn({ directory, hasOwnAuthority }: NonNullable<DaemonPlace["tls"]>): SecureContextOptions {
+function filesIn({ directory, hasOwnAuthority }: NonNullable<DaemonAddress["tls"]>): SecureContextOptions {
   const read = (name: string, isNeeded: boolean) => {
     const path = join(directory, name);
     try {

@@ -1,6 +1,6 @@
 import type { FirewallReport, HostTunnels, PortReport, Reach } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { askDaemon } from "./daemon.ts";
+import { callDaemon } from "./daemon.ts";
 import { print } from "./output.ts";
 
 type Report = FirewallReport & { readonly tunnels?: HostTunnels };
@@ -12,7 +12,7 @@ export const firewallCommand: Command = {
   options: { json: { about: "print JSON" } },
   example: "weft firewall",
   run: async ({ has }, signal) => {
-    const report = (await askDaemon("/weft/firewall", process.env, signal)) as Report;
+    const report = (await callDaemon("/weft/firewall", process.env, signal)) as Report;
     print(formatFirewall(report), report, has("json"));
     return 0;
   },
@@ -34,7 +34,7 @@ export function formatFirewall(report: Report): string {
 function formatPort({ publish, container, network, target, reach, warnings }: PortReport): readonly string[] {
   return [
     `${publish} -> ${container} (${network}) ${target}`,
-    ...reach.map(({ who, verdict, why }) => `  ${callers[who].padEnd(14)}  ${verdict.padEnd(5)}  ${why}`),
+    ...reach.map(({ who, verdict, why: reason }) => `  ${callers[who].padEnd(14)}  ${verdict.padEnd(5)}  ${reason}`),
     ...warnings.map((warning) => `  warning: ${warning}`),
   ];
 }

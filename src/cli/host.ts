@@ -1,6 +1,6 @@
 import { hostDown, hostRestart, hostStatus, hostUp, isService, releaseDockerNames } from "../host/mod.ts";
 import type { Command } from "./command.ts";
-import { say } from "./output.ts";
+import { printLine } from "./output.ts";
 
 /**
  * The exit status of `weft status`. It is the same as that of `systemctl status`: scripts expect 3 if weftd is stopped.
@@ -15,7 +15,7 @@ export const hostCommands: readonly Command[] = [
     handsOn: "weftd: 'weftd --help' lists them",
     example: "weft up --live-restore",
     run: async ({ words }, signal) => {
-      await hostUp(words, say, signal);
+      await hostUp(words, printLine, signal);
       return 0;
     },
   },
@@ -24,14 +24,14 @@ export const hostCommands: readonly Command[] = [
     summary: "Show whether weftd runs on this host, and where its socket and log are",
     details: "The exit status is 0 if weftd answers, 1 if it runs but does not answer, and 3 if it does not run.",
     example: "weft status",
-    run: async () => exitOfStatus[await hostStatus(say)],
+    run: async () => exitOfStatus[await hostStatus(printLine)],
   },
   {
     name: "restart",
     summary: "Restart weftd; containers keep running",
     example: "weft restart",
     run: async () => {
-      await hostRestart(say);
+      await hostRestart(printLine);
       return 0;
     },
   },
@@ -46,7 +46,7 @@ export const hostCommands: readonly Command[] = [
     example: "weft down --all",
     run: async (given, signal) => {
       if (given.has("release")) await release(signal);
-      else await hostDown({ everything: given.has("all") }, say, signal);
+      else await hostDown({ everything: given.has("all") }, printLine, signal);
       return 0;
     },
   },
@@ -55,7 +55,7 @@ export const hostCommands: readonly Command[] = [
 /** Leaves the host to Docker. After a take-over that is not finished, this is the way back. */
 async function release(signal: AbortSignal): Promise<void> {
   const { canGoBack, goBack } = await import("../take-over/mod.ts");
-  if (canGoBack()) return await goBack({ leave: true }, say, signal);
-  await hostDown({ everything: true }, say, signal);
+  if (canGoBack()) return await goBack({ leave: true }, printLine, signal);
+  await hostDown({ everything: true }, printLine, signal);
   if (isService()) await releaseDockerNames();
 }

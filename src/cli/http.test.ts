@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type Command, parseWords } from "./command.ts";
+import { type Command, parseArguments } from "./command.ts";
 import { formatEnabled, formatStatus, type HttpStatus, httpCommands, settingsOf } from "./http.ts";
 
 const route = { route: "a.example/", service: "shop", running: 2, wanted: 2, certificate: "-", leadsTo: "", fault: "" };
@@ -31,15 +31,18 @@ host2: no proxy runs, the node is down
 });
 
 test("weft http enable names what will not work yet", () => {
-  const answer = { httpPort: 80, withTraefik: [], unable: [] };
-  assert.equal(formatEnabled(answer).split("\n").length, 2);
-  assert.match(formatEnabled({ ...answer, withTraefik: ["web"] }), /of web are ignored\. .*--traefik-labels/);
-  assert.match(formatEnabled({ ...answer, unable: ["host2"] }), /host2.*apt install haproxy/);
-  assert.match(formatEnabled({ ...answer, untrusted: ["n1"] }), /on n1,.*docker node update .*weft\.trusted=true n1\n/);
+  const response = { httpPort: 80, withTraefik: [], unable: [] };
+  assert.equal(formatEnabled(response).split("\n").length, 2);
+  assert.match(formatEnabled({ ...response, withTraefik: ["web"] }), /of web are ignored\. .*--traefik-labels/);
+  assert.match(formatEnabled({ ...response, unable: ["host2"] }), /host2.*apt install haproxy/);
+  assert.match(
+    formatEnabled({ ...response, untrusted: ["n1"] }),
+    /on n1,.*docker node update .*weft\.trusted=true n1\n/,
+  );
 });
 
 test("weft http enable sends only what is given", async () => {
-  const sent = (...args: readonly string[]) => settingsOf(parseWords(httpCommands[0] as Command, args));
+  const sent = (...args: readonly string[]) => settingsOf(parseArguments(httpCommands[0] as Command, args));
   assert.deepEqual(await sent(), { cluster: "" });
   assert.deepEqual(await sent("--trust", "", "--constraint", ""), { cluster: "", constraints: [], trusted: [] });
   assert.deepEqual(await sent("--trust", "10.0.0.1,10.1.0.0/16"), {
@@ -75,7 +78,7 @@ test("weft http enable sends only what is given", async () => {
 test("a wrong value is refused with what was given and what is expected", () => {
   const refused = (...args: readonly string[]) => {
     try {
-      parseWords(httpCommands[0] as Command, args);
+      parseArguments(httpCommands[0] as Command, args);
       return "";
     } catch (error) {
       return (error as Error).message;

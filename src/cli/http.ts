@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import type { Command, Given } from "./command.ts";
-import { askDaemon } from "./daemon.ts";
+import type { Command, ParsedArguments } from "./command.ts";
+import { callDaemon } from "./daemon.ts";
 import { isPort, listOf, networks, oneOf, partsOf, portNumber } from "./option-values.ts";
 
 const asks = "Run it on a manager, or name one in DOCKER_HOST.";
@@ -65,8 +65,8 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
     example: "weft http enable --email ops@example.com",
     run: async (given, signal) => {
       const body = await settingsOf(given);
-      const answer = (await askDaemon("/weft/http/enable", process.env, signal, body)) as Enabled;
-      process.stdout.write(formatEnabled(answer));
+      const response = (await callDaemon("/weft/http/enable", process.env, signal, body)) as Enabled;
+      process.stdout.write(formatEnabled(response));
       return 0;
     },
   },
@@ -77,7 +77,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
     options: { cluster: clusterOption },
     example: "weft http disable",
     run: async ({ value }, signal) => {
-      await askDaemon("/weft/http/disable", process.env, signal, { cluster: value("cluster") ?? "" });
+      await callDaemon("/weft/http/disable", process.env, signal, { cluster: value("cluster") ?? "" });
       process.stdout.write("HTTP routing is disabled. The services keep running.\n");
       return 0;
     },
@@ -88,14 +88,14 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
     details: asks,
     example: "weft http status",
     run: async (_given, signal) => {
-      process.stdout.write(formatStatus((await askDaemon("/weft/http", process.env, signal)) as HttpStatus));
+      process.stdout.write(formatStatus((await callDaemon("/weft/http", process.env, signal)) as HttpStatus));
       return 0;
     },
   },
 ];
 
 /** The settings that are given on the command line. All others keep their values. */
-export async function settingsOf({ value, has }: Pick<Given, "has" | "value">) {
+export async function settingsOf({ value, has }: Pick<ParsedArguments, "has" | "value">) {
   const [http, https, log, trust] = [value("http"), value("https"), value("log"), value("trust")];
   const authority = await authorityOf({ has, value });
   const [constraint, entryPoints] = [value("constraint"), value("entrypoint")];
@@ -126,7 +126,7 @@ function entryPointOf(text: string) {
 }
 
 /** The authority for certificates. null: there will be no certificates any more; undefined: it does not change. */
-async function authorityOf({ has, value }: Pick<Given, "has" | "value">) {
+async function authorityOf({ has, value }: Pick<ParsedArguments, "has" | "value">) {
   const url = value("ca") ?? (has("staging") ? "staging" : undefined);
   if (url === "none") return null;
   const [email, root, eab, dns] = [value("email"), value("ca-root"), value("eab"), value("dns")];
@@ -198,12 +198,12 @@ export function formatEnabled({ httpPort, withTraefik, unable, untrusted = [] }:
 export function formatStatus({ isEnabled, routes, nodes }: HttpStatus): string {
   const cells = [
     ["ROUTE", "SERVICE", "TASKS", "CERTIFICATE", "STATUS"],
-    ...routes.map(({ route, service, running, wanted, certificate, leadsTo, fault }) => [
+    ...routes.map(({ route, service, running, wanted, certificate, leadsTo, fault: problem }) => [
       route,
       service,
       `${running}/${wanted}`,
       certificate,
-      fault || (isEnabled ? (leadsTo === "" ? "served" : `leads to ${leadsTo}`) : "HTTP routing is not enabled"),
+      problem || (isEnabled ? (leadsTo === "" ? "served" : `leads to ${leadsTo}`) : "HTTP routing is not enabled"),
     ]),
   ];
   const widths = [0, 1, 2, 3].map((column) => Math.max(...cells.map((row) => (row[column] ?? "").length)));
@@ -211,6 +211,6 @@ export function formatStatus({ isEnabled, routes, nodes }: HttpStatus): string {
   if (!isEnabled) return `${table.join("\n")}\nHTTP routing is not enabled. Run: weft http enable\n`;
   const missing = nodes
     .filter(({ isServing }) => !isServing)
-    .map(({ name, fault }) => `${name}: no proxy runs, ${fault || "see docker service ps weft-http"}`);
+    .map(({ name, fault: problem }) => `${name}: no proxy runs, ${problem || "see docker service ps weft-http"}`);
   return `${[...table, ...missing].join("\n")}\n`;
 }

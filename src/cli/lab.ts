@@ -1,7 +1,7 @@
 import { EngineError } from "../base/errors.ts";
 import { labDown, labEnv, labStatus, labUp, openLabPaths } from "../lab/mod.ts";
 import type { Command } from "./command.ts";
-import { say } from "./output.ts";
+import { printLine } from "./output.ts";
 
 /**
  * The commands for labs: hosts in network namespaces of this machine, each with its own weftd. WEFT_LAB selects another
@@ -29,9 +29,9 @@ export const labCommands: readonly Command[] = [
         hasDataNetwork: has("data-network"),
         ...(flags.length > 0 && { flags }),
       };
-      await labUp(lab, wholeNumber(count), say, signal);
+      await labUp(lab, wholeNumber(count), printLine, signal);
       const named = process.env["WEFT_LAB"] === undefined ? "" : `WEFT_LAB=${paths.name} `;
-      say(`the lab is up; use it with:  eval "$(${named}./weft lab env 1)"`);
+      printLine(`the lab is up; use it with:  eval "$(${named}./weft lab env 1)"`);
       return 0;
     },
   },
@@ -42,7 +42,7 @@ export const labCommands: readonly Command[] = [
     example: 'eval "$(./weft lab env 1)"',
     run: async ({ words: [host] }) => {
       const paths = openLabPaths(process.env);
-      for (const line of await labEnv(paths, host === undefined ? undefined : wholeNumber(host))) say(line);
+      for (const line of await labEnv(paths, host === undefined ? undefined : wholeNumber(host))) printLine(line);
       return 0;
     },
   },
@@ -53,7 +53,7 @@ export const labCommands: readonly Command[] = [
     run: async () => {
       for (const { host, pid, answering } of await labStatus(openLabPaths(process.env))) {
         const state = answering ? "up" : pid === undefined ? "down" : "not answering";
-        say(`${host.hostname}  ${host.address}  ${state}  ${host.socket}  log ${host.logFile}`);
+        printLine(`${host.hostname}  ${host.address}  ${state}  ${host.socket}  log ${host.logFile}`);
       }
       return 0;
     },
@@ -63,7 +63,7 @@ export const labCommands: readonly Command[] = [
     summary: "Remove the lab with all its hosts",
     example: "weft lab down",
     run: async () => {
-      await labDown(openLabPaths(process.env), say);
+      await labDown(openLabPaths(process.env), printLine);
       return 0;
     },
   },

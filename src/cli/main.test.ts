@@ -9,6 +9,6 @@ test("a command whose reader has gone ends without a word", async () => {
   const program = fileURLToPath(new URL("main.ts", import.meta.url));
   const child = spawn(process.execPath, [program, "help"], { stdio: ["ignore", "pipe", "pipe"] });
   child.stdout.destroy();
-  const [said, [code]] = await Promise.all([text(child.stderr), once(child, "exit")]);
-  assert.deepEqual([said, code], ["", 141]);
+  const [output, [code]] = await Promise.all([text(child.stderr), once(child, "exit")]);
+  assert.deepEqual([output, code], ["", 141]);
 });

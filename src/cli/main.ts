@@ -1,15 +1,15 @@
 import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { messageOf } from "../base/errors.ts";
 import { packageVersion } from "../base/installation.ts";
-import { helpOf, parseWords, UsageError, usageOf } from "./command.ts";
+import { helpOf, parseArguments, UsageError, usageOf } from "./command.ts";
 import { findCommand, groupOf, isCommand, overview } from "./commands.ts";
-import { say } from "./output.ts";
+import { printLine } from "./output.ts";
 
 async function main(args: readonly string[], signal: AbortSignal): Promise<number> {
   const [first = "help", second] = args;
   if (["help", "-h", "--help"].includes(first)) return printHelp(args.slice(1));
   if (["version", "--version"].includes(first)) {
-    say(`weft ${packageVersion()}`);
+    printLine(`weft ${packageVersion()}`);
     return 0;
   }
   const isGroup = !isCommand(first) && groupOf(first).length > 0;
@@ -19,7 +19,7 @@ async function main(args: readonly string[], signal: AbortSignal): Promise<numbe
     process.stdout.write(helpOf(command));
     return 0;
   }
-  return (await command.run(parseWords(command, rest), signal)) ?? 0;
+  return (await command.run(parseArguments(command, rest), signal)) ?? 0;
 }
 
 /** Handles `weft help` and `weft help COMMAND`. */
@@ -51,9 +51,9 @@ process.once("SIGINT", () => stop.abort(new Error("interrupted")));
 try {
   process.exitCode = await main(process.argv.slice(2), stop.signal);
 } catch (error) {
-  const said = messageOf(error);
+  const output = messageOf(error);
   // Some messages already start with the command.
-  const text = /^weft [a-z-]+/.test(said) ? said : `weft: ${said}`;
+  const text = /^weft [a-z-]+/.test(output) ? output : `weft: ${output}`;
   process.stderr.write(`${text}\n`);
   if (error instanceof UsageError) {
     process.stderr.write(`\nUsage:  ${usageOf(error.command)}\nMore:   weft ${error.command.name} --help\n`);

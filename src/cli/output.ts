@@ -1,5 +1,5 @@
 /** Prints a line for the user. */
-export function say(line: string): void {
+export function printLine(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 

@@ -1,6 +1,6 @@
 import type { RebalanceReport } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { askDaemon } from "./daemon.ts";
+import { callDaemon } from "./daemon.ts";
 
 export const rebalanceCommand: Command = {
   name: "rebalance",
@@ -13,7 +13,7 @@ export const rebalanceCommand: Command = {
   example: "weft rebalance --dry-run web",
   run: async ({ words: services, has }, signal) => {
     const dryRun = has("dry-run");
-    const report = (await askDaemon("/weft/rebalance", process.env, signal, { services, dryRun })) as RebalanceReport;
+    const report = (await callDaemon("/weft/rebalance", process.env, signal, { services, dryRun })) as RebalanceReport;
     process.stdout.write(formatRebalance(report, dryRun));
     return 0;
   },
@@ -21,10 +21,10 @@ export const rebalanceCommand: Command = {
 
 /** The output of `weft rebalance`. Pure. */
 export function formatRebalance({ moves, skipped }: RebalanceReport, isDryRun: boolean): string {
-  const lines = moves.map(({ service, slot, from, to, why, order }) => {
-    return `${service}.${slot}: ${from} -> ${to}  (${why}; ${order})`;
+  const lines = moves.map(({ service, slot, from, to, why: reason, order }) => {
+    return `${service}.${slot}: ${from} -> ${to}  (${reason}; ${order})`;
   });
-  const left = skipped.map(({ service, why }) => `${service}: not moved, because ${why}`);
+  const left = skipped.map(({ service, why: reason }) => `${service}: not moved, because ${reason}`);
   return `${[...lines, ...left, lastLine(moves.length, isDryRun)].join("\n")}\n`;
 }
 

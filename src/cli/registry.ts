@@ -1,5 +1,5 @@
 import type { Command } from "./command.ts";
-import { askDaemon } from "./daemon.ts";
+import { callDaemon } from "./daemon.ts";
 import { table } from "./output.ts";
 
 const server = { name: "SERVER[/PATH]", about: "the registry, or a part of it such as registry.example.com/team" };
@@ -25,7 +25,7 @@ export const registryCommands: readonly Command[] = [
         throw new Error("weft registry login: --password-stdin is missing: the password is read from standard input");
       const input = Buffer.concat(await Array.fromAsync(process.stdin)).toString();
       const password = input.replace(/\r?\n$/, "");
-      await askDaemon("/weft/registries", process.env, signal, { server: name, username, password });
+      await callDaemon("/weft/registries", process.env, signal, { server: name, username, password });
       process.stdout.write(`Login Succeeded. All services use it to pull from ${name}.\n`);
       return 0;
     },
@@ -36,7 +36,7 @@ export const registryCommands: readonly Command[] = [
     takes: [server],
     example: "weft registry logout registry.example.com",
     run: async ({ words: [name = ""] }, signal) => {
-      await askDaemon("/weft/registries/remove", process.env, signal, { server: name });
+      await callDaemon("/weft/registries/remove", process.env, signal, { server: name });
       process.stdout.write(`Deleted the login for ${name}.\n`);
       return 0;
     },
@@ -46,7 +46,7 @@ export const registryCommands: readonly Command[] = [
     summary: "List the registries with stored credentials",
     example: "weft registry ls",
     run: async (_given, signal) => {
-      const rows = (await askDaemon("/weft/registries", process.env, signal)) as readonly RegistryLoginRow[];
+      const rows = (await callDaemon("/weft/registries", process.env, signal)) as readonly RegistryLoginRow[];
       process.stdout.write(formatRegistries(rows));
       return 0;
     },

@@ -1,6 +1,6 @@
 import type { KeyRotationReport, KeyTags } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { askDaemon } from "./daemon.ts";
+import { callDaemon } from "./daemon.ts";
 
 export const rotateKeysCommand: Command = {
   name: "rotate-keys",
@@ -8,18 +8,18 @@ export const rotateKeysCommand: Command = {
   details: "Run it on a manager, or name one in DOCKER_HOST. They are also replaced automatically every 12 hours.",
   example: "weft rotate-keys",
   run: async (_given, signal) => {
-    const report = (await askDaemon("/weft/rotate-keys", process.env, signal, {})) as KeyRotationReport;
+    const report = (await callDaemon("/weft/rotate-keys", process.env, signal, {})) as KeyRotationReport;
     process.stdout.write(formatRotation(report));
     return 0;
   },
 };
 
 /** The output of `weft rotate-keys`. It shows tags that identify the keys, and never the keys. Pure. */
-export function formatRotation({ gossip, encryption, told, away }: KeyRotationReport): string {
+export function formatRotation({ gossip, encryption, told: reported, away }: KeyRotationReport): string {
   const lines = [
     keysLine("gossip", gossip),
     keysLine("encrypted networks", encryption),
-    `sent to: ${told.length === 0 ? "no node" : told.join(", ")}`,
+    `sent to: ${reported.length === 0 ? "no node" : reported.join(", ")}`,
   ];
   if (away.length > 0) lines.push(`offline, get the keys when they return: ${away.join(", ")}`);
   return `${lines.join("\n")}\n`;

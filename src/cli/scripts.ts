@@ -2,9 +2,9 @@ import { spawn } from "node:child_process";
 import { EngineError } from "../base/errors.ts";
 import { home, isCheckout } from "../base/installation.ts";
 import { demo, demoClusterStore, demoHttp, openLabPaths } from "../lab/mod.ts";
-import type { Command, Given } from "./command.ts";
+import type { Command, ParsedArguments } from "./command.ts";
 import { oneOf, wholeNumber } from "./option-values.ts";
-import { say } from "./output.ts";
+import { printLine } from "./output.ts";
 
 const seed = {
   about: "the number that decides all random choices (default: a random one)",
@@ -20,7 +20,7 @@ const hosts = (usual: number) => ({
 });
 
 /** These options, if they were given, as flags for a script. */
-function flagsOf(given: Given, ...names: readonly string[]): readonly string[] {
+function flagsOf(given: ParsedArguments, ...names: readonly string[]): readonly string[] {
   return names.flatMap((name) => (given.value(name) === undefined ? [] : `--${name}=${given.value(name)}`));
 }
 
@@ -31,7 +31,7 @@ export const scriptCommands: readonly Command[] = [
     summary: "Start three hosts on this machine with a swarm, an overlay network and a service; print each command",
     example: "weft demo",
     run: async (_given, signal) => {
-      await demo(openLabPaths(process.env), say, signal);
+      await demo(openLabPaths(process.env), printLine, signal);
       return 0;
     },
   },
@@ -40,7 +40,7 @@ export const scriptCommands: readonly Command[] = [
     summary: "Show HTTP routing on three hosts: services behind one port, by host name and path",
     example: "weft demo http",
     run: async (_given, signal) => {
-      await demoHttp(openLabPaths(process.env), say, signal);
+      await demoHttp(openLabPaths(process.env), printLine, signal);
       return 0;
     },
   },
@@ -49,7 +49,7 @@ export const scriptCommands: readonly Command[] = [
     summary: "Show an overlay network without a swarm: three hosts that share an etcd",
     example: "weft demo cluster-store",
     run: async (_given, signal) => {
-      await demoClusterStore(openLabPaths(process.env), say, signal);
+      await demoClusterStore(openLabPaths(process.env), printLine, signal);
       return 0;
     },
   },

@@ -1,7 +1,7 @@
 import { Secret } from "../base/secret.ts";
 import { keyOf } from "./backup.ts";
 import type { Command } from "./command.ts";
-import { print, say } from "./output.ts";
+import { print, printLine } from "./output.ts";
 
 export const takeOverCommand: Command = {
   name: "take-over",
@@ -27,9 +27,9 @@ export const takeOverCommand: Command = {
       print(room.formatReport(report), report, given.has("json"));
       return report.isPossible ? 0 : 1;
     }
-    if (given.has("finish")) await room.finish(say, signal);
-    else if (given.has("back")) await room.goBack(options, say, signal);
-    else await room.takeOver(options, say, signal);
+    if (given.has("finish")) await room.finish(printLine, signal);
+    else if (given.has("back")) await room.goBack(options, printLine, signal);
+    else await room.takeOver(options, printLine, signal);
     return 0;
   },
 };

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeTunnels, PeerReport, UnderlayStatus } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { askDaemon } from "./daemon.ts";
+import { callDaemon } from "./daemon.ts";
 import { isPort, portNumber } from "./option-values.ts";
-import { print, say, table } from "./output.ts";
+import { print, printLine, table } from "./output.ts";
 
 const onManager = "Run it on a manager, or name one in DOCKER_HOST.";
 /** `enable` waits so long for direct paths, so that it shows what will stay. */
@@ -34,15 +34,15 @@ export const underlayCommands: readonly Command[] = [
         ...{ subnet: value("subnet"), port: number("port"), fallbackPort: number("fallback-port") },
         allowsPartial: has("allow-partial") || undefined,
       };
-      await askDaemon("/weft/underlay/enable", process.env, signal, request);
-      let status = await askStatus(signal);
-      for (let look = 1; look < settle.looks && !isSettled(status); look++) {
+      await callDaemon("/weft/underlay/enable", process.env, signal, request);
+      let status = await fetchStatus(signal);
+      for (let check = 1; check < settle.looks && !isSettled(status); check++) {
         await sleep(settle.apartMs, undefined, { signal });
-        status = await askStatus(signal);
+        status = await fetchStatus(signal);
       }
       const port = status.nodes.find(({ tunnels }) => tunnels !== null)?.tunnels?.port ?? "51820";
-      say(`The tunnels are on. Allow UDP ${port} in the firewalls of the managers and of other public hosts.`);
-      say("Hosts join with the command that 'docker swarm join-token worker' shows.\n");
+      printLine(`The tunnels are on. Allow UDP ${port} in the firewalls of the managers and of other public hosts.`);
+      printLine("Hosts join with the command that 'docker swarm join-token worker' shows.\n");
       process.stdout.write(formatUnderlay(status));
       return 0;
     },
@@ -54,7 +54,7 @@ export const underlayCommands: readonly Command[] = [
     options: { json: { about: "print JSON" } },
     example: "weft underlay status",
     run: async ({ has }, signal) => {
-      const status = await askStatus(signal);
+      const status = await fetchStatus(signal);
       print(formatUnderlay(status), status, has("json"));
       return 0;
     },
@@ -65,15 +65,15 @@ export const underlayCommands: readonly Command[] = [
     details: `${onManager} It is refused while a node is behind NAT.`,
     example: "weft underlay disable",
     run: async (_given, signal) => {
-      await askDaemon("/weft/underlay/disable", process.env, signal, {});
-      say("The tunnels are off. Hosts need TCP and UDP 7946 and UDP 4789 between each other.");
+      await callDaemon("/weft/underlay/disable", process.env, signal, {});
+      printLine("The tunnels are off. Hosts need TCP and UDP 7946 and UDP 4789 between each other.");
       return 0;
     },
   },
 ];
 
-async function askStatus(signal: AbortSignal): Promise<UnderlayStatus> {
-  return (await askDaemon("/weft/underlay", process.env, signal)) as UnderlayStatus;
+async function fetchStatus(signal: AbortSignal): Promise<UnderlayStatus> {
+  return (await callDaemon("/weft/underlay", process.env, signal)) as UnderlayStatus;
 }
 
 function isSettled({ nodes }: UnderlayStatus): boolean {

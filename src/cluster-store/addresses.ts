@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../base/errors.ts";
 import { type Cidr, contains, formatCidr, type IpAddress, nthAddress, spanOf } from "../base/ip.ts";
 import { type IpamPool, ipam, type Network } from "../network/mod.ts";
@@ -29,7 +30,6 @@ export class Addresses {
   async take(network: Network, wanted: IpAddress | undefined, signal: AbortSignal): Promise<TakenAddress> {
     const pools = network.pools.filter(({ subnet }) => wanted === undefined || contains(subnet, wanted));
     if (wanted !== undefined && pools.length === 0) {
-      // compat:
       const text = `invalid address ${wanted}: It does not belong to any of this network's subnets`;
       throw new EngineError("invalid", text);
     }
@@ -37,7 +37,6 @@ export class Addresses {
       const address = await this.#takeFrom(network, pool, wanted, signal);
       if (address !== undefined) return { address, poolId: poolIdOf(pool) };
     }
-    // compat:
     const text = `no available IPv4 addresses on this network's address pools: ${network.spec.name} (${network.id})`;
     throw new EngineError("exhausted", text);
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { Clock } from "../base/clock.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
@@ -236,7 +237,7 @@ function heldBy({ gateway, auxiliary }: IpamPool): readonly IpAddress[] {
 }
 
 function sameName(name: string): EngineError {
-  return new EngineError("conflict", `network with name ${name} already exists`); // compat:
+  return new EngineError("conflict", `network with name ${name} already exists`);
 }
 
 /** Refuses options that no host supports, before anything is written. */
@@ -246,7 +247,7 @@ function refuseWhatNobodyCan(spec: NetworkSpec): void {
       "unsupported",
       `cannot create network ${JSON.stringify(spec.name)} in the cluster store: ${reason}`,
     );
-  if (spec.ingress) throw new EngineError("forbidden", "Ingress network can only be global scope network"); // compat:
+  if (spec.ingress) throw new EngineError("forbidden", "Ingress network can only be global scope network");
   if (spec.configFrom !== undefined) throw refuse("its configuration cannot come from a network of one host");
   if (spec.enableIpv6) throw refuse("its networks have IPv4 only");
   if (spec.options["encrypted"] !== undefined) throw refuse("only a swarm has keys for encrypted networks");

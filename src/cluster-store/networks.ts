@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { anySignal, deferred, KeyedMutex, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
@@ -81,7 +82,7 @@ export class StoreNetworks implements SwarmNetworks {
   remove(networkId: string, signal: AbortSignal): Promise<void> {
     return this.#work(async (until) => {
       const network = this.list().find(({ id }) => id === networkId);
-      if (network === undefined) throw new EngineError("not-found", `network ${networkId} not found`); // compat:
+      if (network === undefined) throw new EngineError("not-found", `network ${networkId} not found`);
       await this.#deps.directory.remove(network, until);
       await this.#seen(() => !this.#has(networkId));
     }, signal);
@@ -153,7 +154,7 @@ export class StoreNetworks implements SwarmNetworks {
     const found =
       this.list().find(({ id, spec }) => id === term || spec.name === term) ??
       this.#deps.claims.all().find(({ network }) => network.id === term)?.network;
-    if (found === undefined) throw new EngineError("not-found", `network ${term} not found`); // compat:
+    if (found === undefined) throw new EngineError("not-found", `network ${term} not found`);
     return found;
   }
 

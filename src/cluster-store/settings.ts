@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../base/errors.ts";
 import { familyOf, formatHostPort, type IpAddress, isLoopback, isUnspecified, tryParseIp } from "../base/ip.ts";
 import type { LinkInfo } from "../kernel/mod.ts";
@@ -49,7 +50,6 @@ export function parseClusterStore(given: GivenClusterStore): ClusterStoreSetting
   const { store, advertise, options } = given;
   if (store === "") {
     if (advertise !== "") {
-      // compat:
       const text =
         "invalid cluster configuration. --cluster-advertise must be accompanied by --cluster-store configuration";
       throw new SyntaxError(text);
@@ -90,7 +90,7 @@ export function resolveAdvertise(
   links: readonly LinkInfo[],
 ): { readonly address: IpAddress; readonly port: string; readonly key: string } {
   const { host, port } = splitAdvertise(advertise);
-  const refuse = (reason: string) => new EngineError("invalid", `discovery advertise parsing failed (${reason})`); // compat:
+  const refuse = (reason: string) => new EngineError("invalid", `discovery advertise parsing failed (${reason})`);
   const ip = tryParseIp(host);
   if (ip !== undefined) {
     if (familyOf(ip) === 4 && !isUnspecified(ip)) return { address: ip, port, key: `${ip}:${port}` };
@@ -133,17 +133,17 @@ function parsePeriods(options: GivenClusterStore["options"], kind: ClusterStoreS
       ? givenTtl / heartbeatsPerTtl
       : defaultHeartbeatSeconds;
   const ttl = isGiven("discovery.ttl") ? givenTtl : heartbeat * heartbeatsPerTtl;
-  if (ttl <= heartbeat) throw new SyntaxError("discovery.ttl timer must be greater than discovery.heartbeat"); // compat:
+  if (ttl <= heartbeat) throw new SyntaxError("discovery.ttl timer must be greater than discovery.heartbeat");
   if (kind === "consul" && ttl < shortestConsulTtlSeconds) {
     throw new SyntaxError(`discovery.ttl is ${ttl}: Consul needs at least ${shortestConsulTtlSeconds}`);
   }
   return { heartbeatMs: heartbeat * 1000, ttlMs: ttl * 1000 };
 }
 
-function seconds(options: GivenClusterStore["options"], name: string, fallback: number, least: 0 | 1): number {
+function seconds(options: GivenClusterStore["options"], name: string, fallback: number, min: 0 | 1): number {
   const text = options[name];
   if (text === undefined) return fallback;
-  if (/^-?0*$/.test(text) ? least === 1 : text.startsWith("-")) throw new SyntaxError(`${name} must be positive`); // compat:
+  if (/^-?0*$/.test(text) ? min === 1 : text.startsWith("-")) throw new SyntaxError(`${name} must be positive`);
   if (!/^\d{1,8}$/.test(text)) throw new SyntaxError(`${name} is ${JSON.stringify(text)}: expected whole seconds`);
   return Number(text);
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../base/errors.ts";
 import type { Network } from "../network/mod.ts";
 import type { Kv, Swaps } from "./kv/mod.ts";
@@ -32,7 +33,7 @@ export class Vnis {
       if (entry === undefined) throw removed(network);
       const record = decodeOverlay(entry.value);
       if (record.secure) {
-        throw new EngineError("unsupported", "cannot join secure network: encryption keys not present"); // compat:
+        throw new EngineError("unsupported", "cannot join secure network: encryption keys not present");
       }
       const missing = record.subnets.filter(({ Vni }) => Vni === 0).length;
       if (missing === 0) return { ...network, vnis: record.subnets.map(({ Vni }) => Vni) };

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../base/errors.ts";
 import { parseForeignJson } from "../base/json.ts";
-import { findJsonFault } from "../base/json-fault.ts";
+import { findJsonSyntaxError } from "../base/json-syntax.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { fileOnlyKeys, type Option, options, strayKeys } from "./options.ts";
 import type { Given, Value } from "./values.ts";
@@ -93,10 +93,10 @@ function parseObject(path: string, text: string): Readonly<Record<string, unknow
   try {
     value = parseForeignJson(text);
   } catch (cause) {
-    const { why, at } = findJsonFault(text) ?? { why: messageOf(cause), at: 0 };
+    const { why: reason, at } = findJsonSyntaxError(text) ?? { why: messageOf(cause), at: 0 };
     const before = text.slice(0, at).split("\n");
     const place = `line ${before.length}, column ${(before.at(-1) ?? "").length + 1}`;
-    throw inFile(path, `invalid JSON: ${why ?? "unexpected end of JSON input"} (${place})`, cause);
+    throw inFile(path, `invalid JSON: ${reason ?? "unexpected end of JSON input"} (${place})`, cause);
   }
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw inFile(path, "it must hold one JSON object");
@@ -231,6 +231,6 @@ function goText(value: unknown): string {
   return String(value);
 }
 
-function inFile(path: string, why: string, cause?: unknown): SyntaxError {
-  return new SyntaxError(`unable to configure the Docker daemon with file ${path}: ${why}`, { cause });
+function inFile(path: string, reason: string, cause?: unknown): SyntaxError {
+  return new SyntaxError(`unable to configure the Docker daemon with file ${path}: ${reason}`, { cause });
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { currentVersion, formatVersion, type Listener, minimumVersion } from "../api/mod.ts";
 import { EngineError } from "../base/errors.ts";
 import { parseGoSize } from "../base/go-values.ts";
@@ -174,7 +175,6 @@ function checkStatus(given: Given): readonly string[] {
 function takeOldName(given: Map<string, Value>): void {
   const graph = given.get("graph");
   if (graph === undefined) return;
-  // compat:
   if (given.has("data-root")) throw new SyntaxError('cannot specify both "--graph" and "--data-root" option');
   given.set("data-root", graph);
 }
@@ -206,9 +206,9 @@ export class Reader {
     return this.#value(name) as Readonly<Record<string, string>>;
   }
 
-  integer(name: string, least: number, most: number): number {
+  integer(name: string, min: number, max: number): number {
     const value = this.#value(name) as number;
-    if (value < least || value > most) throw this.refuse(name, `it must be between ${least} and ${most}`);
+    if (value < min || value > max) throw this.refuse(name, `it must be between ${min} and ${max}`);
     return value;
   }
 
@@ -246,8 +246,8 @@ export class Reader {
     return parsed;
   }
 
-  refuse(name: string, why: string): SyntaxError {
-    return new SyntaxError(`invalid value ${JSON.stringify(this.#value(name))} for --${name}: ${why}`);
+  refuse(name: string, reason: string): SyntaxError {
+    return new SyntaxError(`invalid value ${JSON.stringify(this.#value(name))} for --${name}: ${reason}`);
   }
 
   #value(name: string): Value {
@@ -261,8 +261,8 @@ function parseMinimumVersion(text: Value | undefined): number {
   if (text === undefined || text === "") return minimumVersion;
   const minor = Number(/^1\.(\d{1,3})$/.exec(String(text))?.[1] ?? "NaN");
   if (minor >= minimumVersion && minor <= currentVersion) return minor;
-  const [least, most] = [formatVersion(minimumVersion), formatVersion(currentVersion)];
-  throw new SyntaxError(`invalid minimum API version ${JSON.stringify(text)}: it must be between ${least} and ${most}`);
+  const [min, max] = [formatVersion(minimumVersion), formatVersion(currentVersion)];
+  throw new SyntaxError(`invalid minimum API version ${JSON.stringify(text)}: it must be between ${min} and ${max}`);
 }
 
 function parseLabels(get: Reader): readonly string[] {
@@ -285,7 +285,6 @@ function parseNetworks(get: Reader): NetworksConfig {
   const bridge = get.text("bridge");
   for (const own of ["bip", "bip6"]) {
     if (bridge === "" || get.text(own) === "") continue;
-    // compat:
     const text = `You specified -b & --${own}, mutually exclusive options. Please specify only one`;
     throw new SyntaxError(text);
   }
@@ -380,17 +379,17 @@ function parsePools(get: Reader): NetworksConfig["defaultAddressPools"] {
   const texts = get.list("default-address-pool");
   if (texts.length === 0) return undefined;
   return texts.map((text) => {
-    const refuse = (why: string) =>
-      new SyntaxError(`invalid value ${JSON.stringify(text)} for --default-address-pool: ${why}`);
+    const refuse = (reason: string) =>
+      new SyntaxError(`invalid value ${JSON.stringify(text)} for --default-address-pool: ${reason}`);
     const fields = new Map(text.split(",").map((field) => field.split("=", 2) as [string, string]));
     const unknown = [...fields.keys()].find((key) => key !== "base" && key !== "size");
     if (unknown !== undefined) throw refuse(`unexpected key '${unknown}'`);
     const base = tryParseCidr(fields.get("base") ?? "");
     const size = Number(fields.get("size") ?? "NaN");
     if (base === undefined) throw refuse("base must be a subnet");
-    const most = base.address.includes(":") ? 128 : 32;
-    if (!Number.isInteger(size) || size < base.prefix || size > most)
-      throw refuse(`size must be between ${base.prefix} and ${most}`);
+    const max = base.address.includes(":") ? 128 : 32;
+    if (!Number.isInteger(size) || size < base.prefix || size > max)
+      throw refuse(`size must be between ${base.prefix} and ${max}`);
     return { base, size };
   });
 }
@@ -422,7 +421,7 @@ function parseLogOptions(get: Reader): Readonly<Record<string, string>> {
     if (Object.keys(logOptions).length > 0) parseLogLimits(get.text("log-driver"), logOptions);
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
-    throw new SyntaxError(`failed to set log opts: ${error.message}`); // compat:
+    throw new SyntaxError(`failed to set log opts: ${error.message}`);
   }
   return logOptions;
 }

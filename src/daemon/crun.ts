@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import { findProgram } from "../base/programs.ts";
 
 /** Older versions are not used: with 1.4, 1.8.4, 1.14 and 1.18 some users of Docker could not start containers. */
-const leastVersion = [1, 21] as const;
+const minVersion = [1, 21] as const;
 const needed = ["CAP", "SECCOMP", "EBPF", "SYSTEMD"];
 
 /** Finds a crun that can run Docker's containers on this host. It starts them faster than runc. */
@@ -24,6 +24,6 @@ export async function findCrun(): Promise<string | undefined> {
 /** Whether a crun is new enough and has the needed features. `text` is the output of `crun --version`. Pure. */
 export function isSuitable(text: string): boolean {
   const [major = 0, minor = 0] = (/^crun version (\d+)\.(\d+)/.exec(text) ?? []).slice(1).map(Number);
-  const isNew = major > leastVersion[0] || (major === leastVersion[0] && minor >= leastVersion[1]);
+  const isNew = major > minVersion[0] || (major === minVersion[0] && minor >= minVersion[1]);
   return isNew && needed.every((feature) => text.includes(`+${feature}`));
 }

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { type Api, BuildClients, dockerVersion, EventLog, type HostFacts, openApi } from "../api/mod.ts";
-import { placeRestored } from "../backup/mod.ts";
+import { installRestored } from "../backup/mod.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Log, RecentLines } from "../base/log.ts";
 import { noMeter } from "../base/meter.ts";
@@ -13,9 +13,9 @@ import { refuseOthersData } from "./data-root.ts";
 import { closeToOthers, ensureWritable } from "./directories.ts";
 import { publishEvents } from "./events.ts";
 import { gatherHostFacts } from "./host-facts.ts";
+import { type OpenedModules, openModules } from "./modules.ts";
 import { claimPidFile } from "./pid-file.ts";
 import { reloadAttributes } from "./reload-event.ts";
-import { type OpenedRooms, openRooms } from "./rooms.ts";
 import { stopContainers } from "./stop-containers.ts";
 
 export interface DaemonOptions {
@@ -49,47 +49,47 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   const { config, log, clock } = options;
   await using stack = new AsyncDisposableStack();
   const { dataRoot, execRoot, pidFile, apiGroup } = config();
-  const ownRoot = join(dataRoot, "weft");
+  const weftRoot = join(dataRoot, "weft");
   refuseOthersData(dataRoot);
   await ensureWritable(dataRoot, "the data root", 0o710);
   await ensureWritable(execRoot, "the exec root", 0o711);
-  await ensureWritable(ownRoot, "a directory of the data root", 0o700);
+  await ensureWritable(weftRoot, "a directory of the data root", 0o700);
   stack.use(await claimPidFile(pidFile, "pid file"));
-  stack.use(await claimPidFile(join(ownRoot, "weftd.pid"), "data root's lock"));
+  stack.use(await claimPidFile(join(weftRoot, "weftd.pid"), "data root's lock"));
 
-  if (await placeRestored(dataRoot)) log.info("the state of a backup is in place");
+  if (await installRestored(dataRoot)) log.info("the state of a backup is in place");
   await closeToOthers([dataRoot, join(dataRoot, "volumes")], apiGroup);
   const events = new EventLog();
-  const [key, id] = await Promise.all([sealKey(join(ownRoot, "seal.key")), engineId(join(ownRoot, "engine-id"))]);
+  const [key, id] = await Promise.all([sealKey(join(weftRoot, "seal.key")), engineId(join(weftRoot, "engine-id"))]);
   const { metricsAddress } = config();
   // This room is only loaded if metrics are served.
   const metrics = metricsAddress && (await import("../metrics/mod.ts")).openMetrics({ log });
   const meter = metrics?.meter ?? noMeter;
   const { promise: listening, resolve: listens } = Promise.withResolvers<void>();
-  const identity = { ownRoot, sealKey: key, engineId: id };
-  const rooms = stack.use(await openRooms({ ...options, ...identity, meter, listening }, signal));
-  stack.use(publishEvents(rooms, events, clock));
-  const host = await gatherHostFacts({ id, ...rooms.runtime });
+  const identity = { weftRoot, sealKey: key, engineId: id };
+  const modules = stack.use(await openModules({ ...options, ...identity, meter, listening }, signal));
+  stack.use(publishEvents(modules, events, clock));
+  const host = await gatherHostFacts({ id, ...modules.runtime });
   // A daemon that could not listen must not stop the containers.
   const serving = { begun: false };
   stack.defer(async () => {
-    if (serving.begun) await stopContainers(rooms, (await options.isLastStop()) ? "host" : "daemon", options);
+    if (serving.begun) await stopContainers(modules, (await options.isLastStop()) ? "host" : "daemon", options);
   });
-  const onAnswer = metrics && { onAnswer: metrics.answered };
+  const onResponse = metrics && { onResponse: metrics.answered };
   const api: Api = stack.use(
     await openApi(
       {
-        rooms: apiRooms(rooms, host, events, options),
+        modules: apiModules(modules, host, events, options),
         listeners: config().listeners,
-        socketFiles: rooms.socketFiles,
+        socketFiles: modules.socketFiles,
         log,
-        ...onAnswer,
+        ...onResponse,
       },
       signal,
     ),
   );
   if (metricsAddress && metrics) {
-    stack.use(await metrics.serve(metricsAddress, { ...rooms, host, events, dockerVersion }));
+    stack.use(await metrics.serve(metricsAddress, { ...modules, host, events, dockerVersion }));
   }
   serving.begun = true;
   listens();
@@ -102,9 +102,9 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   };
 }
 
-function apiRooms(rooms: OpenedRooms, host: HostFacts, events: EventLog, options: DaemonOptions) {
+function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, options: DaemonOptions) {
   const { config, clock, log, recentLines } = options;
-  const { containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor } = rooms;
+  const { containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor } = modules;
   // Each request asks for the settings several times. A configuration is frozen, and SIGHUP brings another one.
   const settingsOf = new WeakMap<DaemonConfig, ReturnType<typeof apiSettings>>();
   return {

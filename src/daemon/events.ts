@@ -3,17 +3,17 @@ import type { Clock } from "../base/clock.ts";
 import type { EngineEvent } from "../engine/mod.ts";
 import type { NetworkEvent } from "../network/mod.ts";
 import type { SwarmChange } from "../swarm/mod.ts";
-import type { OpenedRooms } from "./rooms.ts";
+import type { OpenedModules } from "./modules.ts";
 
 /** Publishes the events of all rooms for `docker events`. */
-export function publishEvents(rooms: OpenedRooms, events: EventLog, clock: Clock): Disposable {
+export function publishEvents(modules: OpenedModules, events: EventLog, clock: Clock): Disposable {
   const publish = (event: EngineEvent) => events.publish(event);
   const stack = new DisposableStack();
-  stack.use(rooms.containers.events(publish));
-  stack.use(rooms.images.events(publish));
-  stack.use(rooms.volumes.events(publish));
-  stack.use(rooms.networks.events((event) => publish(networkEvent(event, clock.wall().getTime()))));
-  stack.use(rooms.swarm.changes((change) => publish(swarmEvent(change, clock.wall().getTime()))));
+  stack.use(modules.containers.events(publish));
+  stack.use(modules.images.events(publish));
+  stack.use(modules.volumes.events(publish));
+  stack.use(modules.networks.events((event) => publish(networkEvent(event, clock.wall().getTime()))));
+  stack.use(modules.swarm.changes((change) => publish(swarmEvent(change, clock.wall().getTime()))));
   return stack;
 }
 

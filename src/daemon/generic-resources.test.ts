@@ -20,8 +20,8 @@ describe("node-generic-resources", () => {
       [["foo=1", "foo=2"], "mixed discrete and named resources in expression 'foo=[1 2]'"],
       [["foo=-1"], "cannot ask for negative resource foo"],
     ];
-    for (const [words, why] of cases) {
-      assert.throws(() => parseGenericResources(words), { message: `could not parse GenericResource: ${why}` });
+    for (const [words, reason] of cases) {
+      assert.throws(() => parseGenericResources(words), { message: `could not parse GenericResource: ${reason}` });
     }
   });
 });

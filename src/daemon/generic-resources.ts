@@ -40,6 +40,6 @@ function isAmount(text: string): boolean {
   return /^[+-]?\d{1,18}$/.test(text);
 }
 
-function wrong(why: string): SyntaxError {
-  return new SyntaxError(`could not parse GenericResource: ${why}`);
+function wrong(reason: string): SyntaxError {
+  return new SyntaxError(`could not parse GenericResource: ${reason}`);
 }

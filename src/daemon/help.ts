@@ -25,8 +25,8 @@ function leftColumn(option: Option): string {
 
 function rightColumn(option: Option): string {
   // Some texts name the default themselves, because it depends on the host.
-  const isTold = ["", "0"].includes(option.fallback) || option.help.includes("(default ");
-  const fallback = isTold ? "" : ` (default ${quoted(option)})`;
+  const isReported = ["", "0"].includes(option.fallback) || option.help.includes("(default ");
+  const fallback = isReported ? "" : ` (default ${quoted(option)})`;
   const mark = { done: "", "no-effect": " [no effect]", refused: " [not supported]" }[option.status.kind];
   return `${option.help}${fallback}${mark}`;
 }

@@ -23,10 +23,10 @@ export function listenerWarnings(listeners: readonly Listener[]): readonly strin
     if (listener.kind !== "tcp" || listener.tls?.clientCaFile !== undefined) return [];
     const { host, port, tls } = listener;
     const where = `${tls === undefined ? "http" : "https"}://${formatHostPort(host, port)}`;
-    const lack = tls === undefined ? "encryption" : "TLS client verification";
+    const missing = tls === undefined ? "encryption" : "TLS client verification";
     // compat: dockerd's words.
     return [
-      `API is accessible on ${where} without ${lack}.\n` +
+      `API is accessible on ${where} without ${missing}.\n` +
         "         Access to the remote API is equivalent to root access on the host. Refer\n" +
         "         to the 'Docker daemon attack surface' section in the documentation for\n" +
         "         more information: https://docs.docker.com/go/attack-surface/",
@@ -35,7 +35,7 @@ export function listenerWarnings(listeners: readonly Listener[]): readonly strin
 }
 
 function parseHost(host: string, tls: TlsFiles | undefined, get: Reader): Listener {
-  const refuse = (why: string) => new SyntaxError(`invalid value ${JSON.stringify(host)} for --host: ${why}`);
+  const refuse = (reason: string) => new SyntaxError(`invalid value ${JSON.stringify(host)} for --host: ${reason}`);
   const [scheme, rest] = host.includes("://") ? (host.split("://", 2) as [string, string]) : ["tcp", host];
   switch (scheme) {
     case "unix": {

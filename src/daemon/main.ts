@@ -6,18 +6,18 @@ import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { packageVersion } from "../base/installation.ts";
 import { type Log, openLog, RecentLines } from "../base/log.ts";
-import { takeTurns } from "../base/priority.ts";
+import { restoreUsualPriority } from "../base/priority.ts";
 import { systemRandom } from "../base/random.ts";
 import { serviceVariables, takeServiceVariables } from "../base/service-variables.ts";
 import { endProcess } from "../kernel/mod.ts";
 import { parseCommandLine } from "./command-line.ts";
+import { compactMemoryWhenIdle } from "./compact-memory.ts";
 import { buildConfig, type DaemonConfig, reloaded, settingsForRestart } from "./config.ts";
 import { readConfigFile } from "./config-file.ts";
 import { findCrun } from "./crun.ts";
 import { openDaemon } from "./daemon.ts";
 import { helpText } from "./help.ts";
-import { isHostShuttingDown, tellServiceManager } from "./service-manager.ts";
-import { staySmall } from "./stay-small.ts";
+import { isHostShuttingDown, sendServiceStatus } from "./service-manager.ts";
 import type { Given } from "./values.ts";
 
 /** Runs weftd. The log, or the reason why it could not start, goes to standard error. */
@@ -56,7 +56,7 @@ async function run(flags: Given, started: ReadConfig): Promise<number> {
   process.on("exit", (code) => endProcess(code));
   onSignals(stop, log);
   onDumpRequest(config.execRoot, log);
-  onFaults(log);
+  onFatalErrors(log);
   let isRestarted = false;
   const restart = () => {
     isRestarted = true;
@@ -85,23 +85,23 @@ async function run(flags: Given, started: ReadConfig): Promise<number> {
       stop.abort(new Error("stopped by SIGUSR2"));
     });
     process.on("SIGHUP", () => {
-      tellServiceManager("RELOADING=1", log);
+      sendServiceStatus("RELOADING=1", log);
       // `reload` logs its own failures.
       void reload(flags, { config, startedFile: started.file }, log).then((fresh) => {
-        tellServiceManager("READY=1", log);
+        sendServiceStatus("READY=1", log);
         if (fresh === undefined) return;
         config = fresh;
         daemon.reloaded();
       });
     });
     log.info("ready", { addresses: daemon.addresses, startMs: Math.round(performance.now()) });
-    tellServiceManager("READY=1", log);
-    takeTurns();
+    sendServiceStatus("READY=1", log);
+    restoreUsualPriority();
     // Otherwise Node would only write its compile cache at the end of the process, which may be killed.
     flushCompileCache();
-    staySmall();
+    compactMemoryWhenIdle();
     await aborted(stop.signal);
-    tellServiceManager(isRestarted ? "RELOADING=1" : "STOPPING=1", log);
+    sendServiceStatus(isRestarted ? "RELOADING=1" : "STOPPING=1", log);
     log.info("stopping");
   } catch (error) {
     if (!stop.signal.aborted) {
@@ -157,16 +157,16 @@ async function reload(
 }
 
 function onSignals(stop: AbortController, log: Log): void {
-  let asked = 0;
-  const ask = (signal: NodeJS.Signals) => {
-    asked += 1;
+  let requested = 0;
+  const request = (signal: NodeJS.Signals) => {
+    requested += 1;
     log.info("signal", { signal });
     stop.abort(new Error(`stopped by ${signal}`));
     // compat: three signals end dockerd at once.
-    if (asked === 3) process.exit(130);
+    if (requested === 3) process.exit(130);
   };
-  process.on("SIGTERM", ask);
-  process.on("SIGINT", ask);
+  process.on("SIGTERM", request);
+  process.on("SIGINT", request);
   // Without a handler Node would end the process. dockerd writes its stacks at this signal.
   process.on("SIGQUIT", () => log.info("signal", { signal: "SIGQUIT" }));
   process.on("SIGPIPE", () => {});
@@ -197,7 +197,7 @@ function onDumpRequest(execRoot: string, log: Log): void {
 }
 
 /** Ends the process after an unexpected error. Containers continue, and the next start recovers. */
-function onFaults(log: Log): void {
+function onFatalErrors(log: Log): void {
   const fail = (error: unknown) => {
     log.error("a fault that nobody handled", { error });
     process.exit(1);
@@ -218,6 +218,6 @@ function say(text: string): number {
 
 // This is also needed if weftd ends before it has ever answered, because the raised priority may be that of a whole
 // terminal.
-process.on("exit", takeTurns);
+process.on("exit", restoreUsualPriority);
 // The process is ended explicitly, because native handles and open sockets would keep it alive.
 process.exit(await main(process.argv.slice(2)));

@@ -109,10 +109,10 @@ test("daemon.json is read in the encoding that its byte-order mark names, or ref
   for (const bytes of [Buffer.from(text), Buffer.from(`\uFEFF${text}`), utf16, Buffer.from(utf16).swap16()]) {
     assert.equal(textOf("/d.json", bytes), text);
   }
-  const refuse = (bytes: Buffer, why: string) =>
+  const refuse = (bytes: Buffer, reason: string) =>
     assert.throws(() => textOf("/d.json", bytes), {
       name: "SyntaxError",
-      message: `unable to configure the Docker daemon with file /d.json: ${why}`,
+      message: `unable to configure the Docker daemon with file /d.json: ${reason}`,
     });
   refuse(Buffer.from(text, "latin1"), "it is not UTF-8: save it as UTF-8");
   refuse(
@@ -364,13 +364,13 @@ test("the default bridge's addresses are read in both families", () => {
   assert.equal(networks.userlandProxy, false);
   assert.equal(networks.directRouting, true);
   assert.equal(config("--bridge", "none").networks.bridgeDisabled, true);
-  for (const [args, why] of [
+  for (const [args, reason] of [
     [["-b", "br0", "--bip", "10.1.0.1/16"], /You specified -b & --bip, mutually exclusive options/],
     [["--bip6", "10.1.0.1/16"], /must be an IPv6 address with its prefix/],
     [["--host-gateway-ip", "1.1.1.1", "--host-gateway-ip", "2.2.2.2"], /only one IPv4 address is allowed/],
     [["--default-network-opt", "bridge=x"], /must be driver=option=value/],
   ] as const) {
-    assert.throws(() => config(...args), why);
+    assert.throws(() => config(...args), reason);
   }
 });
 

@@ -27,8 +27,8 @@ export interface Option {
 }
 
 const done: OptionStatus = { kind: "done" };
-const ignored = (why: string): OptionStatus => ({ kind: "no-effect", why });
-const refused = (why: string): OptionStatus => ({ kind: "refused", why });
+const ignored = (reason: string): OptionStatus => ({ kind: "no-effect", why: reason });
+const refused = (reason: string): OptionStatus => ({ kind: "refused", why: reason });
 
 interface Extra {
   readonly short?: string;

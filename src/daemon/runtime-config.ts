@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { checkUlimits, isShimName, isStockRuntime, type Ulimit } from "../engine/mod.ts";
 import type { Reader } from "./config.ts";
 
@@ -39,7 +40,6 @@ export function parseRuntime(get: Reader, crun: string | undefined): RuntimeConf
   const cgroupDriver = parseExecOptions(get);
   const cgroupParent = get.text("cgroup-parent");
   if (cgroupDriver === "systemd" && cgroupParent !== "" && !/^.+\.slice$/.test(cgroupParent)) {
-    // compat:
     throw get.refuse("cgroup-parent", 'cgroup-parent for systemd cgroup should be a valid slice named as "xxx.slice"');
   }
   if (cgroupParent.split("/").includes("..")) throw get.refuse("cgroup-parent", "it must not contain '..'");
@@ -90,7 +90,6 @@ function parseRuntimes(
   const runtimes: Record<string, string> = {};
   for (const text of get.list("add-runtime")) {
     const [, name = "", path = ""] = /^([^=]+)=(.+)$/.exec(text) ?? [];
-    // compat:
     if (name === "") throw get.refuse("add-runtime", `invalid runtime, expected format: 'name=path', found ${text}`);
     if (isStockRuntime(name)) throw get.refuse("add-runtime", `runtime name '${name}' is reserved`);
     if (name in runtimes) throw get.refuse("add-runtime", `runtime '${name}' was already defined`);
@@ -99,7 +98,6 @@ function parseRuntimes(
   }
   const defaultRuntime = get.text("default-runtime");
   if (!isStockRuntime(defaultRuntime) && !(defaultRuntime in runtimes) && !isShimName(defaultRuntime)) {
-    // compat:
     throw new SyntaxError(`specified default runtime '${defaultRuntime}' does not exist`);
   }
   return {
@@ -117,7 +115,6 @@ function parseExecOptions(get: Reader): "cgroupfs" | "systemd" | undefined {
   let driver: "cgroupfs" | "systemd" | undefined;
   for (const option of get.list("exec-opt")) {
     const [key, value] = option.split("=", 2);
-    // compat:
     if (key?.toLowerCase() !== "native.cgroupdriver") throw get.refuse("exec-opt", `unknown option ${key}`);
     if (value !== "cgroupfs" && value !== "systemd") {
       throw get.refuse("exec-opt", "native.cgroupdriver option is cgroupfs or systemd");

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { cgroupParentOf } from "../base/cgroup.ts";
@@ -65,7 +66,6 @@ function grantRealtime(config: RuntimeConfig, parent: string): void {
   if (config.cpuRealtimePeriodUs === 0 && config.cpuRealtimeRuntimeUs === 0) return;
   const root = "/sys/fs/cgroup/cpu";
   if (!existsSync(join(root, "cpu.rt_runtime_us"))) {
-    // compat:
     throw new EngineError(
       "unsupported",
       "daemon-scoped cpu-rt-period and cpu-rt-runtime are not implemented for cgroup v2",

@@ -6,7 +6,7 @@ import type { Runtime } from "../doctor/mod.ts";
 import type { Containerd } from "../engine/mod.ts";
 
 /** The time limit for containerd's answer. It normally answers in a millisecond. */
-const answerTimeoutMs = 2000;
+const responseTimeoutMs = 2000;
 
 /**
  * The versions of the containerd and runc in use, as far as they report them. This is cheap, except for the first call
@@ -23,17 +23,17 @@ export function runtimesOf(
     const { ino, mtimeMs } = await stat(path);
     const file = `${path} ${ino} ${mtimeMs}`;
     // If the file has changed, the version may have changed too.
-    if (known?.file !== file) known = { file, told: askRunc(path) };
+    if (known?.file !== file) known = { file, told: queryRunc(path) };
     return await known.told;
   };
   const containerd = async (): Promise<readonly Runtime[]> => {
-    const { version, revision } = await client.version.version({}, { timeoutMs: answerTimeoutMs });
+    const { version, revision } = await client.version.version({}, { timeoutMs: responseTimeoutMs });
     return [{ name: "containerd", version: version.replace(/^v/, ""), source: revision, pid: containerdPid() }];
   };
-  return async () => (await Promise.all([runc(), containerd()].map((told) => told.catch(() => [])))).flat();
+  return async () => (await Promise.all([runc(), containerd()].map((reported) => reported.catch(() => [])))).flat();
 }
 
-async function askRunc(path: string): Promise<readonly Runtime[]> {
+async function queryRunc(path: string): Promise<readonly Runtime[]> {
   const { stdout } = await promisify(execFile)(path, ["--version"], { timeout: 10_000 });
   const version = /^runc version (\S+)/m.exec(stdout)?.[1] ?? "";
   return [{ name: "runc", version, source: /^commit: (\S+)/m.exec(stdout)?.[1] ?? "" }];

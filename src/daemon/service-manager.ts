@@ -5,7 +5,7 @@ import { serviceVariables } from "../base/service-variables.ts";
 import { notifyServiceManager } from "../kernel/mod.ts";
 
 /** Reports our state to systemd, if it started us. A unit of `Type=notify` waits for `READY=1`. */
-export function tellServiceManager(
+export function sendServiceStatus(
   state: "READY=1" | "STOPPING=1" | "RELOADING=1" | `EXTEND_TIMEOUT_USEC=${number}`,
   log: Log,
 ): void {

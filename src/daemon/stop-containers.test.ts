@@ -21,9 +21,12 @@ async function limitFor(
     return new AbortController().signal;
   };
   const config = () => ({ liveRestore: false, shutdownTimeoutSeconds, runtime: { stopTimeoutSeconds: 10 } });
-  const rooms = { containers: { list: () => records, stopAll: async () => {} }, swarm: { stopTasks: async () => {} } };
+  const modules = {
+    containers: { list: () => records, stopAll: async () => {} },
+    swarm: { stopTasks: async () => {} },
+  };
   const options = { config, clock: { timeout }, log: silentLog };
-  await stopContainers(rooms as unknown as Given[0], ending, options as unknown as Given[2]);
+  await stopContainers(modules as unknown as Given[0], ending, options as unknown as Given[2]);
   return limitMs / 1000;
 }
 

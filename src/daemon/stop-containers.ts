@@ -1,7 +1,7 @@
 import type { ContainerRecord, HostContainers } from "../engine/mod.ts";
 import type { OpenSwarm } from "../node/mod.ts";
 import type { DaemonOptions } from "./daemon.ts";
-import { tellServiceManager } from "./service-manager.ts";
+import { sendServiceStatus } from "./service-manager.ts";
 
 /** The value of TimeoutStopSec in tools/package/systemd/weftd.service. */
 const serviceStopSeconds = 60;
@@ -34,7 +34,7 @@ export async function stopContainers(
   );
   // The time limit of the unit itself is left for everything that comes after the containers.
   const extendedUs = Math.min((limitSeconds + serviceStopSeconds) * 1e6, Number.MAX_SAFE_INTEGER);
-  tellServiceManager(`EXTEND_TIMEOUT_USEC=${extendedUs}`, log);
+  sendServiceStatus(`EXTEND_TIMEOUT_USEC=${extendedUs}`, log);
   const limit = clock.timeout(limitSeconds * 1000);
   const results = await Promise.allSettled([
     containers.stopAll(isTask, limit),

@@ -11,8 +11,8 @@ export type Given = ReadonlyMap<string, Value>;
  * @throws {SyntaxError} in pflag's words.
  */
 export function parseValue(option: Option, text: string, before: Value | undefined): Value {
-  const refuse = (why: string) =>
-    new SyntaxError(`invalid argument ${JSON.stringify(text)} for "${shown(option)}" flag: ${why}`);
+  const refuse = (reason: string) =>
+    new SyntaxError(`invalid argument ${JSON.stringify(text)} for "${shown(option)}" flag: ${reason}`);
   switch (option.kind) {
     case "flag":
       return parseFlag(text, refuse);
@@ -33,7 +33,7 @@ export function parseValue(option: Option, text: string, before: Value | undefin
   }
 }
 
-function parseFlag(text: string, refuse: (why: string) => SyntaxError): boolean {
+function parseFlag(text: string, refuse: (reason: string) => SyntaxError): boolean {
   const value = parseGoBool(text);
   if (value === undefined) throw refuse(notGoBool(text));
   return value;

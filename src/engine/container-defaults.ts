@@ -5,21 +5,24 @@ import { isStockRuntime, runcShim } from "./runtime-spec/settings.ts";
  * The runtime to store for a container: the requested one, otherwise the one that the configuration names. It is
  * undefined if neither names another than runc, because the daemon then chooses at each start.
  */
-export function runtimeOf(asked: string, { runtime }: Pick<ContainerDefaults, "runtime">): Pick<HostSpec, "runtime"> {
-  if (asked !== "") return { runtime: isStockRuntime(asked) ? runcShim : asked };
+export function runtimeOf(
+  requested: string,
+  { runtime }: Pick<ContainerDefaults, "runtime">,
+): Pick<HostSpec, "runtime"> {
+  if (requested !== "") return { runtime: isStockRuntime(requested) ? runcShim : requested };
   return isStockRuntime(runtime) ? {} : { runtime };
 }
 
 /** The log driver and its options. The daemon's options only count for its own driver, except those of the cache. */
 export function logSettingsOf(
-  asked: { readonly driver: string; readonly options: Readonly<Record<string, string>> } | undefined,
+  requested: { readonly driver: string; readonly options: Readonly<Record<string, string>> } | undefined,
   defaults: Pick<ContainerDefaults, "logDriver" | "logOptions">,
 ): Pick<HostSpec, "logDriver" | "logOptions"> {
-  const logDriver = asked?.driver || defaults.logDriver;
+  const logDriver = requested?.driver || defaults.logDriver;
   const isInherited = ([name]: readonly [string, string]) =>
     logDriver === defaults.logDriver || name.startsWith("cache-");
   const inherited = Object.fromEntries(Object.entries(defaults.logOptions).filter(isInherited));
-  return { logDriver, logOptions: { ...inherited, ...asked?.options } };
+  return { logDriver, logOptions: { ...inherited, ...requested?.options } };
 }
 
 /** Adds the daemon's limits for names that have none yet. */

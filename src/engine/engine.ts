@@ -36,7 +36,7 @@ export interface Images {
   /** The ids of the images from which `commit` or the classic builder made this one on this host, at any remove. */
   ancestorsOf(id: string): Promise<readonly string[]>;
   /** Notes that an image was made from another one. Both are given by their ids. Idempotent. */
-  noteParent(id: string, parent: string): Promise<void>;
+  recordParent(id: string, parent: string): Promise<void>;
   pull(
     reference: string,
     options: {

@@ -3,7 +3,6 @@
  * room decides how they run and follows them. `network/` does the networking.
  */
 export {
-  type Advice,
   type BuildCache,
   type BuildClient,
   type BuildContext,
@@ -22,6 +21,7 @@ export {
   type DockerfileLines,
   during,
   internalTask,
+  type LintWarning,
   type NamedContext,
   type OpenContext,
   openBuilds,
@@ -34,13 +34,13 @@ export {
 } from "./builds/mod.ts";
 export { readCdiDevices } from "./cdi/mod.ts";
 export { type DeviceLimit, noLimits, type Resources } from "./cgroups/mod.ts";
+export type * from "./container-api.ts";
 export {
   logSettingsOf,
   runtimeOf,
   withDefaultPrivileges,
   withDefaultUlimits,
 } from "./container-defaults.ts";
-export type * from "./container-doors.ts";
 export {
   type Containerd,
   type ContainerdOptions,
@@ -50,15 +50,15 @@ export {
   startContainerd,
 } from "./containerd/mod.ts";
 export { checkSettings } from "./containers/check-settings.ts";
+export type { ContainersOptions } from "./containers/components.ts";
 export type { HostContainers } from "./containers/host-containers.ts";
 export { findMissingFiles, type MissingFiles } from "./containers/missing-files.ts";
 export { generateName, parseContainerName } from "./containers/names.ts";
 export { openContainers } from "./containers/open.ts";
-export type { ContainersOptions } from "./containers/parts.ts";
 export { WrittenLayers, type WrittenLayersDeps } from "./containers/written-layers.ts";
-export { FullDisk } from "./disk-room.ts";
 export type * from "./engine.ts";
 export { InsideDirectory, openOfProcess, type RunningContainer } from "./files/inside.ts";
+export { FullDisk } from "./free-space.ts";
 export {
   type Health,
   type HealthSpec,
@@ -72,10 +72,10 @@ export {
   createdMs,
   type LinkedImage,
   LinkedImages,
-  noteMovedLinks,
   openImages,
   parseReference as parseImageReference,
   parseRegistryAuth,
+  recordMovedLinks,
 } from "./images/mod.ts";
 export { ensureDataDirectory } from "./lifecycle/data-directory.ts";
 export { lostExit } from "./lifecycle/exit.ts";
@@ -99,5 +99,5 @@ export { parseProfile as parseSeccompProfile } from "./runtime-spec/security.ts"
 export { isShimName, isStockRuntime } from "./runtime-spec/settings.ts";
 export { parseSignal } from "./signals.ts";
 export { isMountedVolume } from "./volumes/driver-options.ts";
-export { checkVolumeName, volumeCodec, volumeRemarks } from "./volumes/model.ts";
+export { checkVolumeName, volumeCodec, volumeWarnings } from "./volumes/model.ts";
 export { type HostVolumes, openVolumes, type VolumesOptions } from "./volumes/open.ts";

@@ -57,8 +57,8 @@ export class InboundConnections {
   }
 
   #largest(): Ended | undefined {
-    let [largest, most]: [Ended | undefined, number] = [undefined, -1];
-    for (const [socket, held = -1] of this.#open) if (held > most) [largest, most] = [socket, held];
+    let [largest, max]: [Ended | undefined, number] = [undefined, -1];
+    for (const [socket, held = -1] of this.#open) if (held > max) [largest, max] = [socket, held];
     return largest;
   }
 

@@ -12,7 +12,7 @@ import {
 } from "./docker-names.ts";
 import { isDockerInstalled } from "./docker-package.ts";
 import { readEnvironment } from "./environment.ts";
-import { hostPaths, type Say } from "./model.ts";
+import { hostPaths, type Print } from "./model.ts";
 import { refuseOtherEngines } from "./other-engines.ts";
 import {
   commandOf,
@@ -42,7 +42,7 @@ const whereLogIs = () => (isService() ? "by 'journalctl -u weftd'" : hostPaths.l
  * Starts weftd in the background and creates the docker context `weft`.
  * @throws `conflict` that names the obstacle.
  */
-export async function hostUp(extraArguments: readonly string[], say: Say, signal: AbortSignal): Promise<void> {
+export async function hostUp(extraArguments: readonly string[], print: Print, signal: AbortSignal): Promise<void> {
   if (isService() && extraArguments.length > 0) {
     throw new EngineError(
       "invalid",
@@ -55,7 +55,7 @@ export async function hostUp(extraArguments: readonly string[], say: Say, signal
     if (isService() && (await needsClaim())) await hostRestart(() => {});
     else if (isService()) await startUnderSystemd();
     await makeContext();
-    say(`weftd is already running: ${hostPaths.socket}`);
+    print(`weftd is already running: ${hostPaths.socket}`);
     return;
   }
   requirePrograms();
@@ -64,9 +64,9 @@ export async function hostUp(extraArguments: readonly string[], say: Say, signal
   if (isService()) await startUnderSystemd();
   else await startHere([launcher, ...ownArguments, ...socketArguments, ...extraArguments]);
   await makeContext();
-  say(`weftd is up. Socket ${hostPaths.socket}, log ${whereLogIs()}`);
-  if (hasDockerNames() || socketArguments.length > 0) say("Use it with:  docker ps");
-  else say("Use it with:  docker --context weft ps    or    docker context use weft");
+  print(`weftd is up. Socket ${hostPaths.socket}, log ${whereLogIs()}`);
+  if (hasDockerNames() || socketArguments.length > 0) print("Use it with:  docker ps");
+  else print("Use it with:  docker --context weft ps    or    docker context use weft");
 }
 
 async function startUnderSystemd(): Promise<void> {
@@ -78,7 +78,7 @@ async function startUnderSystemd(): Promise<void> {
     const help = "see 'systemctl status weftd'; if 'weft take-over --back' was interrupted, run it again";
     throw new EngineError("unavailable", `systemd has not started weftd: ${help}`);
   }
-  linkDataRoot(await askDataRoot());
+  linkDataRoot(await queryDataRoot());
 }
 
 /** The flags that make a weftd without systemd serve Docker's socket too, where nobody else has it. */
@@ -88,7 +88,7 @@ async function dockerSocketArguments(given: readonly string[]): Promise<readonly
 }
 
 /** The data root of the running weftd; undefined if an authorization plugin refuses the request. */
-async function askDataRoot(): Promise<string | undefined> {
+async function queryDataRoot(): Promise<string | undefined> {
   const info = ["docker", "-H", `unix://${hostPaths.socket}`, "info", "--format", "{{.DockerRootDir}}"];
   return (await run(info).catch(() => "")).trim() || undefined;
 }
@@ -114,7 +114,7 @@ async function startHere(command: readonly string[]): Promise<void> {
 }
 
 /** Replaces the running weftd with a new one with the same flags. Containers keep running. */
-export async function hostRestart(say: Say): Promise<void> {
+export async function hostRestart(print: Print): Promise<void> {
   const pid = weftdIn(hostPaths.pidFile);
   if (pid === undefined)
     throw new EngineError("not-found", "cannot restart weftd: it is not running; start it with 'weft up'");
@@ -126,7 +126,7 @@ export async function hostRestart(say: Say): Promise<void> {
     await untilEnded(pid);
     await startHere([launcher, ...command.slice(command.findIndex((word) => isWeftd([word])) + 1)]);
   }
-  say("weftd has restarted; containers kept running");
+  print("weftd has restarted; containers kept running");
 }
 
 /** This signal ends weftd without stopping containers (daemon/main.ts). */
@@ -159,7 +159,7 @@ export interface DownOptions {
 /** Stops weftd, now and for the next boots. */
 export async function hostDown(
   { everything, keepsDependents }: DownOptions,
-  say: Say,
+  print: Print,
   signal: AbortSignal,
 ): Promise<void> {
   const pid = weftdIn(hostPaths.pidFile);
@@ -174,20 +174,20 @@ export async function hostDown(
   }
   if (everything) await tearDown(signal);
   await run(["docker", "context", "rm", "-f", "weft"]).catch(() => "");
-  if (pid === undefined && !everything) say("weftd is not running on this host");
-  else say("weftd has stopped; images, volumes and networks are kept in /var/lib/weft");
+  if (pid === undefined && !everything) print("weftd is not running on this host");
+  else print("weftd has stopped; images, volumes and networks are kept in /var/lib/weft");
 }
 
-export async function hostStatus(say: Say): Promise<"answers" | "silent" | "stopped"> {
+export async function hostStatus(print: Print): Promise<"answers" | "silent" | "stopped"> {
   const pid = weftdIn(hostPaths.pidFile);
   if (pid === undefined) {
     // The socket is not tried, because it may be systemd's, and a connection would start weftd.
-    say("weftd is not running on this host; start it with 'weft up'");
+    print("weftd is not running on this host; start it with 'weft up'");
     return "stopped";
   }
   const isUp = await isAnswering(hostPaths.socket);
   const does = isUp ? "answers" : "does not answer";
-  say(`weftd runs as process ${pid}, ${does} on ${hostPaths.socket}, log ${whereLogIs()}`);
+  print(`weftd runs as process ${pid}, ${does} on ${hostPaths.socket}, log ${whereLogIs()}`);
   return isUp ? "answers" : "silent";
 }
 

@@ -7,7 +7,8 @@ export { dockerRoot, releaseDockerNames, takeOverDropIn, unlinkDataRoot } from "
 export { disablePurgeScript, isDockerInstalled, purgeScript, restorePurgeScript } from "./docker-package.ts";
 export { parseEnvironment, readEnvironment, type Variables, writeEnvironment } from "./environment.ts";
 export { isPresent, linkTarget } from "./files.ts";
-export { hostPaths, type Say } from "./model.ts";
+export { findLeftovers, forgetContainers, killLeftovers } from "./leftovers.ts";
+export { hostPaths, type Print } from "./model.ts";
 export { unmountBelow } from "./mounts.ts";
 export {
   allProcesses,
@@ -21,7 +22,6 @@ export {
   stopProcess,
   waitUntilReady,
 } from "./process.ts";
-export { findRemains, forgetContainers, killRemains } from "./remains.ts";
 export {
   blockStart,
   hasSystemd,

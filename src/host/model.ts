@@ -1,5 +1,5 @@
 /** Prints a line that tells the user what is being done. */
-export type Say = (line: string) => void;
+export type Print = (line: string) => void;
 
 /** The paths of this host's weftd. They are not Docker's, so both can be installed. */
 export const hostPaths = {

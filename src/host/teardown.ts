@@ -2,14 +2,14 @@ import { globSync } from "node:fs";
 import { cgroupParentOf, removeUnusedCgroups } from "../base/cgroup.ts";
 import { silentLog } from "../base/log.ts";
 import { openKernel } from "../kernel/mod.ts";
+import { forgetContainers, killLeftovers } from "./leftovers.ts";
 import { hostPaths } from "./model.ts";
 import { unmountBelow } from "./mounts.ts";
 import { run } from "./process.ts";
-import { forgetContainers, killRemains } from "./remains.ts";
 
 /** Removes the processes, mounts, links and rules that this host's weftd has left. It must have stopped. Idempotent. */
 export async function tearDown(signal: AbortSignal): Promise<void> {
-  await killRemains(hostPaths);
+  await killLeftovers(hostPaths);
   forgetContainers(hostPaths);
   await unmountBelow(hostPaths.execRoot);
   // This is for volumes that are mounted. The data root itself may be a mounted disk, which stays.

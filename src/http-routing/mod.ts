@@ -5,7 +5,7 @@
  */
 export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/settings.ts";
 export { KnownCertificates } from "./known-certificates.ts";
-export { drainLabel, drainMsOf } from "./labels/own.ts";
+export { drainLabel, drainMsOf } from "./labels/weft.ts";
 export type { RoutedService } from "./model.ts";
 export {
   type AuthorityChoice,

@@ -7,11 +7,11 @@ const read = (json: unknown) => decodeService(Buffer.from(JSON.stringify(json)))
 
 test("managers and nodes of different releases understand each other", () => {
   // The first line is from release 0.1.0 (b2e9cb2), the second one from the day after. Both must stay readable.
-  const told = [
+  const reported = [
     '{"id":"s1","name":"web","createdMs":1797888000000,"entries":[{"hosts":["a.example","*.b.example"],"path":"/app","network":"n1","port":80,"options":{"stripsPath":true,"sticky":{"kind":"header","name":"x-user"},"protocol":"h2c","outage":{"failures":3,"withinMs":10000}},"certificate":"c1-k1"}],"redirects":[{"host":"www.a.example","path":"/","to":"https://a.example","status":301}],"cluster":"inner","isTraefik":true,"drainMs":30000}',
     '{"id":"s2","name":"db","createdMs":0,"entries":[{"hosts":["*"],"path":"/","isPartial":true,"network":"n1","port":5432,"options":{"hidesHost":true,"hasNoTls":true,"passesTls":true,"isByVirtualIp":true,"sticky":{"kind":"address"}},"needsTls":true}]}',
   ];
-  for (const text of told)
+  for (const text of reported)
     assert.deepEqual(JSON.parse(textOf(encodeService(decodeService(Buffer.from(text))))), JSON.parse(text));
 });
 

@@ -132,7 +132,8 @@ function settingsIn({ spec }: Pick<Task, "spec">): ProxySettings | undefined {
   const { value: container } = spec.runtime;
   const text = container.labels[proxyLabel];
   const settings = text === undefined ? undefined : parseSettings(text);
-  return settings !== undefined && equals(ContainerSpecSchema, whatRuns(container), whatRuns(proxyContainer(settings)))
+  return settings !== undefined &&
+    equals(ContainerSpecSchema, runningSpec(container), runningSpec(proxyContainer(settings)))
     ? settings
     : undefined;
 }
@@ -141,7 +142,7 @@ function settingsIn({ spec }: Pick<Task, "spec">): ProxySettings | undefined {
  * The container without the settings that `docker service update` may change for a proxy. Mounts are put in one order,
  * because the docker CLI sorts them.
  */
-function whatRuns(container: ContainerSpec): ContainerSpec {
+function runningSpec(container: ContainerSpec): ContainerSpec {
   const { pullOptions: _auth, stopGracePeriod: _grace, dnsConfig: _dns, ...rest } = container;
   const mounts = rest.mounts.toSorted((one, other) => (one.target < other.target ? -1 : 1));
   // Old clients drop some times of health checks.

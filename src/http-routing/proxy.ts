@@ -4,7 +4,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import {
   type ContainerList,
-  type ContainerMoves,
+  type ContainerNetworking,
   InsideDirectory,
   openOfProcess,
   type RunningContainer,
@@ -15,7 +15,7 @@ import type { ReceivedRoutes } from "./received-routes.ts";
 import { RunningProxy } from "./running-proxy.ts";
 
 export interface HttpProxyOptions {
-  readonly containers: ContainerList & ContainerMoves;
+  readonly containers: ContainerList & ContainerNetworking;
   readonly networks: Pick<NodeNetworks, "follow">;
   readonly routes: ReceivedRoutes;
   readonly clock: Clock;

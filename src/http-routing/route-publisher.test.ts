@@ -21,8 +21,8 @@ function setUp() {
   const touched: Touched[] = [];
   const { task: spec } = proxyService({ ...defaultSettings, readsTraefik: true });
   const proxies = spec === undefined ? [] : [create(TaskSchema, { id: "p", spec })];
-  const told = new RoutePublisher();
-  const tell = () => told.changes(swarm, proxies, touched.splice(0)).map(shown);
+  const reported = new RoutePublisher();
+  const report = () => reported.changes(swarm, proxies, touched.splice(0)).map(shown);
   const setSecret = (id: string, secret: Secret | undefined) => {
     if (secret === undefined) secrets.delete(id);
     else secrets.set(id, secret);
@@ -50,7 +50,7 @@ function setUp() {
     const task = { runtime, networks: [{ target: "net" }] };
     setService(id, create(ServiceSchema, { id, spec: { annotations: { labels: all }, task } }));
   };
-  return { tell, putSecret, putService, setSecret, setService };
+  return { report, putSecret, putService, setSecret, setService };
 }
 
 function shown({ kind, id, data }: RouteChange): string {
@@ -59,31 +59,31 @@ function shown({ kind, id, data }: RouteChange): string {
 }
 
 test("a certificate is told while somebody wants it, and a service again when its secrets change", () => {
-  const { tell, putSecret, putService, setSecret } = setUp();
-  assert.deepEqual(tell(), []);
+  const { report, putSecret, putService, setSecret } = setUp();
+  assert.deepEqual(report(), []);
   putSecret("open", "open", { "weft.http.cert": "" });
   putSecret("cert", "a.crt");
-  assert.deepEqual(tell(), ["+certificate open open"]);
+  assert.deepEqual(report(), ["+certificate open open"]);
   putService("s", { hosts: "a.example", port: "80", ssl_cert: "a.crt", ssl_key: "a.key" });
-  assert.deepEqual(tell(), [], "there is no such key yet");
+  assert.deepEqual(report(), [], "there is no such key yet");
   putSecret("key", "a.key");
-  assert.deepEqual(tell(), ["+certificate cert-key a.crt a.key", "+service s"]);
+  assert.deepEqual(report(), ["+certificate cert-key a.crt a.key", "+service s"]);
   putService("s", { hosts: "a.example", port: "80", ssl_cert: "open" });
-  assert.deepEqual(tell(), ["-certificate cert-key", "+service s"]);
+  assert.deepEqual(report(), ["-certificate cert-key", "+service s"]);
   setSecret("open", undefined);
-  assert.deepEqual(tell(), ["-certificate open", "-service s"]);
+  assert.deepEqual(report(), ["-certificate open", "-service s"]);
 });
 
 test("a service that only leads elsewhere is told too", () => {
-  const { tell, putService } = setUp();
-  tell();
+  const { report, putService } = setUp();
+  report();
   putService("s", { "com.docker.ucp.mesh.http": "external_route=http://a.example,redirect=http://b.example" });
-  assert.deepEqual(tell(), ["+service s"]);
+  assert.deepEqual(report(), ["+service s"]);
 });
 
 test("a service is told again when another one changes what both name", () => {
-  const { tell, putService, setService } = setUp();
-  tell();
+  const { report, putService, setService } = setUp();
+  report();
   const router = "traefik.http.routers.web";
   const port = "traefik.http.services.shop.loadbalancer.server.port";
   const middleware = "traefik.http.middlewares.to-https.redirectscheme.scheme";
@@ -92,18 +92,18 @@ test("a service is told again when another one changes what both name", () => {
     [`${router}.middlewares`]: "to-https",
     [port]: "80",
   });
-  assert.deepEqual(tell(), []);
+  assert.deepEqual(report(), []);
   putService("proxy", { [middleware]: "https" });
-  assert.deepEqual(tell(), ["+service web"]);
+  assert.deepEqual(report(), ["+service web"]);
   putService("other", {
     "traefik.http.routers.other.rule": "Host(`b.example`)",
     [port.replace("shop", "b")]: "80",
   });
-  assert.deepEqual(tell(), ["+service other"]);
+  assert.deepEqual(report(), ["+service other"]);
   putService("caller", { [`${router}2.rule`]: "Host(`c.example`)", [`${router}2.service`]: "shop" });
-  assert.deepEqual(tell(), ["+service web"]);
+  assert.deepEqual(report(), ["+service web"]);
   setService("caller", undefined);
-  assert.deepEqual(tell(), ["+service web"]);
+  assert.deepEqual(report(), ["+service web"]);
   setService("proxy", undefined);
-  assert.deepEqual(tell(), ["-service web"]);
+  assert.deepEqual(report(), ["-service web"]);
 });

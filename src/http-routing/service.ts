@@ -5,11 +5,11 @@ import { PortConfig_Protocol } from "../wire/gen/swarm_types_pb.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import { hasDockerLb, namesCertificate, readDockerLb } from "./labels/docker-lb.ts";
 import { hasHrm, readHrm } from "./labels/hrm.ts";
-import { readDrainMs, readOwn } from "./labels/own.ts";
 import type { ServiceFacts } from "./labels/target.ts";
 import { hasTraefik, readTraefik } from "./labels/traefik.ts";
 import { type SharedNames, traefikLabels, traefikLinks } from "./labels/traefik-names.ts";
 import { parseCluster } from "./labels/values.ts";
+import { readDrainMs, readWeftLabels } from "./labels/weft.ts";
 import type { Entry, EntryOptions, LabelProblem, Reading, RoutedService } from "./model.ts";
 import { certificateLabel } from "./node-messages.ts";
 
@@ -99,12 +99,12 @@ function readLabels(
   const problems = readings.flatMap((reading) => reading.faults);
   const requested = readings.flatMap((reading) => reading.entries);
   try {
-    const own = readOwn(labels);
+    const own = readWeftLabels(labels);
     const drainMs = readDrainMs(labels);
     const cluster = parseCluster(clusterLabel, labels[clusterLabel] ?? "");
     const { hasNoTls } = own;
-    const asking = readings.flatMap((reading) => reading.redirects ?? []);
-    const redirects = hasNoTls === true ? asking.map((one) => ({ ...one, hasNoTls })) : asking;
+    const requesting = readings.flatMap((reading) => reading.redirects ?? []);
+    const redirects = hasNoTls === true ? requesting.map((one) => ({ ...one, hasNoTls })) : requesting;
     const checked = requested.map((entry) => checkedEntry({ ...entry, options: { ...entry.options, ...own } }));
     problems.push(...checked.flatMap(({ fault: problem }) => problem ?? []));
     return {

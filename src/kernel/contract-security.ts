@@ -190,13 +190,13 @@ export function securityContract(name: string, open: () => Promise<SecuritySubje
       assert.ok(foreign.kind === "xfrm-state");
       subject.putForeignState(ns, foreign.state);
       await kernel.reconcile("u", [state(), state({ spi: 0x1002 }, 6)], signal);
-      const told = kernel.securityAssociations(ns, own.reqid).map(({ addedAt: _, ...rest }) => rest);
+      const reported = kernel.securityAssociations(ns, own.reqid).map(({ addedAt: _, ...rest }) => rest);
       const nothing = { bytes: 0n, packets: 0n, usedAt: undefined, replayed: 0, unauthentic: 0, outsideWindow: 0 };
       const wanted = ([4, 6] as const).map((family) => {
         const [source, destination] = ends[family];
         return { source, destination, spi: family === 4 ? 0x1001 : 0x1002, ...nothing };
       });
-      assert.deepEqual(new Set(told), new Set(wanted));
+      assert.deepEqual(new Set(reported), new Set(wanted));
     });
   });
 }

@@ -14,7 +14,7 @@ import {
   type StepOf,
   withoutGroups,
 } from "./ops.ts";
-import { ensuresSomething, linkOfSysctl, mustBeMadeAnew } from "./plan.ts";
+import { ensuresSomething, linkOfSysctl, mustBeRecreated } from "./plan.ts";
 
 /** Applies steps to the world in memory, and refuses what the kernel refuses. */
 export function fakeAppliers(world: FakeWorld): Appliers {
@@ -182,7 +182,7 @@ function ensureLink(world: FakeWorld, { ns, link }: LinkObject, doing: Doing): A
   if (found === undefined) removeConflicts(world, ns, link, doing);
   const { name } = link;
   const mtuBytes = link.mtuBytes ?? found?.mtuBytes ?? 1500;
-  const mac = ("mac" in link ? link.mac : undefined) ?? found?.mac ?? madeUpMac(`${nsKey(ns)} ${name}`);
+  const mac = ("mac" in link ? link.mac : undefined) ?? found?.mac ?? generatedMac(`${nsKey(ns)} ${name}`);
   const other = link.type === "veth" ? { ns: link.peer.ns, name: link.peer.name } : undefined;
   world.putLink(ns, { link, name, mtuBytes, mac, master, up: true, unit: doing.unit, other });
   if (link.type === "veth") {
@@ -201,7 +201,7 @@ function adoptable(world: FakeWorld, object: LinkObject, { step }: Doing): FakeL
     const detail = `link "${found.name}" exists in ${describeNetns(ns)} and was not made by us`;
     throw new KernelError(step, errno.EEXIST, detail);
   }
-  if (!mustBeMadeAnew({ ...object, link: found.link }, object)) return found;
+  if (!mustBeRecreated({ ...object, link: found.link }, object)) return found;
   world.removeLink(ns, found.name);
   return undefined;
 }
@@ -224,7 +224,7 @@ function removeConflicts(world: FakeWorld, ns: Netns, link: Link, { step }: Doin
 }
 
 /** Makes up a hardware address that depends on the name. Like the kernel's random ones, it is locally administered. */
-function madeUpMac(seed: string): MacAddress {
+function generatedMac(seed: string): MacAddress {
   let hash = 0;
   for (const char of seed) hash = (Math.imul(hash, 31) + char.charCodeAt(0)) >>> 0;
   const pairs = hash.toString(16).padStart(8, "0").match(/../g) ?? [];

@@ -160,10 +160,10 @@ export class FakeWorld {
       link,
       isConnected: true,
     }));
-    const asked = [...routes.values()]
+    const requested = [...routes.values()]
       .filter(({ table }) => (table ?? 254) === 254)
       .map(({ destination, gateway, link }) => ({ destination, gateway, link, isConnected: false }));
-    return [...connected, ...asked];
+    return [...connected, ...requested];
   }
 
   canReach(ns: Netns, gateway: Cidr["address"]): boolean {

@@ -5,6 +5,7 @@ import type { Log } from "../base/log.ts";
 import { type Meter, noMeter } from "../base/meter.ts";
 import { kernelAppliers } from "./apply.ts";
 import { type ConntrackMatch, flushConnections } from "./conntrack/flush.ts";
+import { isFeatureDisabled } from "./disabled-features.ts";
 import { openSelfHealing, type SelfHealingReconciler } from "./drift/open.ts";
 import { LowDescriptors } from "./ffi/descriptors.ts";
 import { inNamespace, ownNamespaceFd } from "./ffi/namespace.ts";
@@ -35,7 +36,6 @@ import { findSecurityProblem } from "./security/probe.ts";
 import { openIfAble, sweepSecurity } from "./security/sweep.ts";
 import { openBoundSocket, openUnboundSocket, type SocketRequest } from "./sockets.ts";
 import { sweep, sweepPeers } from "./sweep.ts";
-import { isWithout } from "./without.ts";
 
 /** The most TCP sockets to read. Even so many take some milliseconds. */
 const maxConnections = 5000;
@@ -130,7 +130,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
   }
 
   tableError({ family, name, body }: NftTable): string | undefined {
-    if (family === "bridge" && isWithout("nft-bridge")) return "WEFT_WITHOUT";
+    if (family === "bridge" && isFeatureDisabled("nft-bridge")) return "WEFT_WITHOUT";
     // Under its own name it would be merged with a table that is already there.
     return this.#checkNft("host", `table ${family} ${name}-trial {\n${body}\n}`);
   }

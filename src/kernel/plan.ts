@@ -36,7 +36,7 @@ export function plan(
   const changes = new Changes();
   for (const [key, { object }] of held) {
     const next = wanted.get(key);
-    if (next === undefined ? !isClaimed(key) : mustBeMadeAnew(object, next)) changes.remove(object);
+    if (next === undefined ? !isClaimed(key) : mustBeRecreated(object, next)) changes.remove(object);
   }
   for (const [key, object] of wanted) {
     const has = held.get(key);
@@ -273,7 +273,7 @@ function changeOf(
 }
 
 /** Whether the object must be created again because it cannot be changed in place. */
-export function mustBeMadeAnew(object: KernelObject, next: KernelObject): boolean {
+export function mustBeRecreated(object: KernelObject, next: KernelObject): boolean {
   if (object.kind === "nft-element" && next.kind === "nft-element") return object.element.value !== next.element.value;
   // The reqid tells who owns a state. States with another reqid are not touched.
   if (object.kind === "xfrm-state" && next.kind === "xfrm-state") return object.state.reqid !== next.state.reqid;

@@ -5,7 +5,7 @@ import { programPath } from "../base/installation.ts";
 import { startDetached } from "../host/mod.ts";
 import { type Lab, labHost } from "./model.ts";
 
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 /**
  * Starts `weft dashboard` for the first host of the lab, and returns its link. It runs until the lab is taken down, which
@@ -20,7 +20,7 @@ export async function openDashboard(lab: Lab): Promise<string> {
     log,
     { DOCKER_HOST: `unix://${labHost(lab, 1).socket}` },
   );
-  for (const end = Date.now() + patienceMs; Date.now() < end && !ended.aborted; await sleep(100)) {
+  for (const end = Date.now() + timeoutMs; Date.now() < end && !ended.aborted; await sleep(100)) {
     const link = /^\s*(http:\S+#key=\S+)$/m.exec(await readFile(log, "utf8"))?.[1];
     if (link !== undefined) return link;
   }

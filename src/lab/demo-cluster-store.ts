@@ -1,10 +1,10 @@
 import { mkdir } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EngineError } from "../base/errors.ts";
-import { run, type Say, startDetached } from "../host/mod.ts";
-import { freshSwitch, sayHowToGoOn, threeHosts } from "./demo-frame.ts";
+import { type Print, run, startDetached } from "../host/mod.ts";
+import { freshSwitch, printNextSteps, threeHosts } from "./demo-frame.ts";
+import { type Step, show } from "./demo-step.ts";
 import { type Lab, type LabHost, namespacePath } from "./model.ts";
-import { type Step, show } from "./shown.ts";
 import { gatewayOf } from "./subnets.ts";
 
 const startMs = 30_000;
@@ -13,20 +13,20 @@ const startMs = 30_000;
  * Shows three hosts that share their networks through etcd, without a swarm or a manager. Each command is printed with
  * its output.
  */
-export async function demoClusterStore(wanted: Lab, say: Say, signal: AbortSignal): Promise<void> {
-  say("Weft demo: three hosts without a swarm share networks through etcd");
-  const lab = await freshSwitch(wanted, say, signal);
+export async function demoClusterStore(wanted: Lab, print: Print, signal: AbortSignal): Promise<void> {
+  print("Weft demo: three hosts without a swarm share networks through etcd");
+  const lab = await freshSwitch(wanted, print, signal);
   // All hosts reach their gateway.
   const store = `${gatewayOf(lab.subnet)}:2379`;
   const flags = [`--cluster-store=etcd://${store}`, "--cluster-advertise=eth0:2376"];
-  const hosts = await threeHosts({ ...lab, flags }, say, signal);
-  say(`etcd: starting at ${store}; each weftd has the flags ${flags.join(" ")}`);
+  const hosts = await threeHosts({ ...lab, flags }, print, signal);
+  print(`etcd: starting at ${store}; each weftd has the flags ${flags.join(" ")}`);
   await startEtcd(lab, `http://${store}`);
-  for (const step of stepsOn(hosts)) await show(step, say);
-  await sayHowToGoOn(
+  for (const step of stepsOn(hosts)) await show(step, print);
+  await printNextSteps(
     lab,
     { pages: [{ url: `http://${hosts[0].address}:8080`, what: "the web server on host1" }] },
-    say,
+    print,
   );
 }
 

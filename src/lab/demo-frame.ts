@@ -2,7 +2,7 @@
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../base/errors.ts";
-import { run, type Say } from "../host/mod.ts";
+import { type Print, run } from "../host/mod.ts";
 import { openDashboard } from "./dashboard.ts";
 import { labDown, labEnv, labHosts, labUp } from "./lab.ts";
 import type { Lab, LabHost } from "./model.ts";
@@ -10,17 +10,17 @@ import { startNameServer } from "./name-server.ts";
 import { openSwitch } from "./switch.ts";
 
 /** Takes down the lab that is up, and makes the switch of a new one, which this machine can reach. */
-export async function freshSwitch(lab: Lab, say: Say, signal: AbortSignal): Promise<Lab> {
+export async function freshSwitch(lab: Lab, print: Print, signal: AbortSignal): Promise<Lab> {
   if ((await labHosts(lab)).length > 0) {
-    say("removing the old lab first");
+    print("removing the old lab first");
     await labDown(lab, () => {});
   }
-  return openSwitch({ ...lab, isReachable: true }, say, signal);
+  return openSwitch({ ...lab, isReachable: true }, print, signal);
 }
 
-export async function threeHosts(lab: Lab, say: Say, signal: AbortSignal): Promise<[LabHost, LabHost, LabHost]> {
+export async function threeHosts(lab: Lab, print: Print, signal: AbortSignal): Promise<[LabHost, LabHost, LabHost]> {
   const flags = [startNameServer(lab), ...(lab.flags ?? [])];
-  return [...(await labUp({ ...lab, flags }, 3, say, signal))] as [LabHost, LabHost, LabHost];
+  return [...(await labUp({ ...lab, flags }, 3, print, signal))] as [LabHost, LabHost, LabHost];
 }
 
 /** Something to open in a browser. */
@@ -32,46 +32,46 @@ export interface DemoPage {
 /**
  * Starts the dashboard, and prints how to go on in a shell and in a browser. Each address is tried before it is printed.
  */
-export async function sayHowToGoOn(
+export async function printNextSteps(
   lab: Lab,
   { ideas, pages }: { readonly ideas?: string; readonly pages: readonly DemoPage[] },
-  say: Say,
+  print: Print,
 ): Promise<void> {
-  say("");
-  say("Everything is still running. To continue, paste these lines into a shell:");
-  say("");
-  for (const line of await labEnv(lab, 1)) say(`  ${line}`);
-  say("");
-  if (ideas !== undefined) say(`then, for example:  ${ideas}`);
-  say(`and at the end:     ${lab.name === "weft" ? "" : `WEFT_LAB=${lab.name} `}./weft lab down`);
-  say("");
+  print("");
+  print("Everything is still running. To continue, paste these lines into a shell:");
+  print("");
+  for (const line of await labEnv(lab, 1)) print(`  ${line}`);
+  print("");
+  if (ideas !== undefined) print(`then, for example:  ${ideas}`);
+  print(`and at the end:     ${lab.name === "weft" ? "" : `WEFT_LAB=${lab.name} `}./weft lab down`);
+  print("");
   const opened: DemoPage[] = [];
   for (const page of [...pages, { url: await openDashboard(lab), what: "the dashboard" }]) {
-    const fault = await faultOf(page.url);
-    if (fault === undefined) opened.push(page);
-    else say(`This machine cannot open ${page.url}, ${page.what}: ${fault}`);
+    const problem = await problemOf(page.url);
+    if (problem === undefined) opened.push(page);
+    else print(`This machine cannot open ${page.url}, ${page.what}: ${problem}`);
   }
-  sayPages(opened, say);
+  printPages(opened, print);
 }
 
-function sayPages(pages: readonly DemoPage[], say: Say): void {
+function printPages(pages: readonly DemoPage[], print: Print): void {
   if (pages.length === 0) return;
   const widest = Math.max(...pages.map(({ url }) => url.length));
-  say("In a browser on this machine:");
-  say("");
-  for (const { url, what } of pages) say(`  ${url.padEnd(widest)}  ${what}`);
+  print("In a browser on this machine:");
+  print("");
+  for (const { url, what } of pages) print(`  ${url.padEnd(widest)}  ${what}`);
   const tunnels = pages.map(({ url }) => {
     const { hostname: address, port } = new URL(url);
     return `-L ${port}:${address}:${port}`;
   });
-  say("");
-  say("With a browser on another machine, run this there, and open the same pages at localhost:");
-  say("");
-  say(`  ssh ${tunnels.join(" ")} ${hostname()}`);
+  print("");
+  print("With a browser on another machine, run this there, and open the same pages at localhost:");
+  print("");
+  print(`  ssh ${tunnels.join(" ")} ${hostname()}`);
 }
 
 /** Tries a page for some seconds, because a service may only just have started. Undefined if it can be opened. */
-export async function faultOf(url: string, ...options: readonly string[]): Promise<string | undefined> {
+export async function problemOf(url: string, ...options: readonly string[]): Promise<string | undefined> {
   for (let tries = 10; ; tries--) {
     try {
       await run(["curl", "--silent", "--show-error", "--fail", "--max-time", "5", ...options, url]);

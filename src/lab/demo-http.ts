@@ -1,24 +1,24 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { EngineError } from "../base/errors.ts";
-import { run, type Say } from "../host/mod.ts";
-import { faultOf, freshSwitch, sayHowToGoOn, threeHosts } from "./demo-frame.ts";
+import { type Print, run } from "../host/mod.ts";
+import { freshSwitch, printNextSteps, problemOf, threeHosts } from "./demo-frame.ts";
+import { type Step, show } from "./demo-step.ts";
 import type { Lab, LabHost } from "./model.ts";
-import { type Step, show } from "./shown.ts";
 
 const page = (text: string) => `echo '${text}' > /tmp/index.html; exec httpd -f -p 80 -h /tmp`;
 
 /** Shows services behind port 80 of three hosts, by host name and path. Each command is printed with its output. */
-export async function demoHttp(wanted: Lab, say: Say, signal: AbortSignal): Promise<void> {
-  say("Weft demo: many services on port 80, chosen by host name and path");
-  const lab = await freshSwitch(wanted, say, signal);
-  const [one, two, three] = await threeHosts(lab, say, signal);
+export async function demoHttp(wanted: Lab, print: Print, signal: AbortSignal): Promise<void> {
+  print("Weft demo: many services on port 80, chosen by host name and path");
+  const lab = await freshSwitch(wanted, print, signal);
+  const [one, two, three] = await threeHosts(lab, print, signal);
   const docker = (...args: readonly string[]) => run(["docker", "-H", `unix://${one.socket}`, ...args]);
   await docker("swarm", "init", "--advertise-addr", one.address);
   const token = (await docker("swarm", "join-token", "-q", "worker")).trim();
   for (const { socket } of [two, three]) {
     await run(["docker", "-H", `unix://${socket}`, "swarm", "join", "--token", token, `${one.address}:2377`]);
   }
-  say("the hosts form a swarm");
+  print("the hosts form a swarm");
 
   await show(
     {
@@ -27,9 +27,9 @@ export async function demoHttp(wanted: Lab, say: Say, signal: AbortSignal): Prom
       program: "weft",
       args: ["http", "enable"],
     },
-    say,
+    print,
   );
-  await show({ host: one, why: "a network", args: ["network", "create", "-d", "overlay", "front"] }, say);
+  await show({ host: one, why: "a network", args: ["network", "create", "-d", "overlay", "front"] }, print);
   await show(
     service(
       one,
@@ -40,7 +40,7 @@ export async function demoHttp(wanted: Lab, say: Say, signal: AbortSignal): Prom
       "--label",
       host("shop.example.com"),
     ),
-    say,
+    print,
   );
   await show(
     service(
@@ -50,41 +50,41 @@ export async function demoHttp(wanted: Lab, say: Say, signal: AbortSignal): Prom
       ...["--label", host("shop.example.com"), "--label", "com.docker.lb.context_root=/api"],
       ...["--label", "com.docker.lb.context_root_rewrite=true"],
     ),
-    say,
+    print,
   );
   await untilServed(one, signal);
-  await show({ host: one, why: "the routes", program: "weft", args: ["http", "status"] }, say);
-  await show(fetch(one, two, "/", "every node answers"), say);
-  await show(fetch(two, three, "/api", "requests with that path go to the other service"), say);
+  await show({ host: one, why: "the routes", program: "weft", args: ["http", "status"] }, print);
+  await show(fetch(one, two, "/", "every node answers"), print);
+  await show(fetch(two, three, "/api", "requests with that path go to the other service"), print);
   await show(
     {
       host: one,
       why: "change labels at any time; no task is replaced",
       args: ["service", "update", "--quiet", "--label-add", host("shop.example.com,new.example.com"), "shop"],
     },
-    say,
+    print,
   );
-  await show({ host: one, why: "the proxies are a service too", args: ["service", "ps", "weft-http"] }, say);
+  await show({ host: one, why: "the proxies are a service too", args: ["service", "ps", "weft-http"] }, print);
 
   const url = `http://${one.address}`;
-  const isReached = (await faultOf(url, "--header", "Host: shop.example.com")) === undefined;
+  const isReached = (await problemOf(url, "--header", "Host: shop.example.com")) === undefined;
   const ideas = isReached ? { ideas: `curl -H 'Host: shop.example.com' ${url}` } : {};
-  await sayHowToGoOn(lab, { ...ideas, pages: [] }, say);
+  await printNextSteps(lab, { ...ideas, pages: [] }, print);
 }
 
 function host(names: string): string {
   return `com.docker.lb.hosts=${names}`;
 }
 
-function service(on: LabHost, name: string, why: string, ...options: readonly string[]): Step {
+function service(on: LabHost, name: string, reason: string, ...options: readonly string[]): Step {
   const fixed = ["--quiet", "--name", name, "--network", "front", "--label", "com.docker.lb.port=80"];
   const image = ["--no-resolve-image", "toolbox", "sh", "-c", page(`this is ${name}`)];
-  return { host: on, why, args: ["service", "create", ...fixed, ...options, ...image] };
+  return { host: on, why: reason, args: ["service", "create", ...fixed, ...options, ...image] };
 }
 
-function fetch(from: LabHost, at: LabHost, path: string, why: string): Step {
+function fetch(from: LabHost, at: LabHost, path: string, reason: string): Step {
   const curl = ["curl", "-s", "-H", "Host: shop.example.com", `http://${at.address}${path}`];
-  return { host: from, why, args: ["run", "--rm", "--network", "host", "toolbox", ...curl] };
+  return { host: from, why: reason, args: ["run", "--rm", "--network", "host", "toolbox", ...curl] };
 }
 
 /** Waits until the services can be reached, because the proxies are only just starting. */

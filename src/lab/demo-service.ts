@@ -1,7 +1,7 @@
-import type { Say } from "../host/mod.ts";
+import type { Print } from "../host/mod.ts";
 import type { DemoPage } from "./demo-frame.ts";
+import { type Step, show } from "./demo-step.ts";
 import type { LabHost } from "./model.ts";
-import { type Step, show } from "./shown.ts";
 
 const port = 8080;
 
@@ -17,7 +17,7 @@ const page = [
  * Shows a service on three hosts: its page from every node, the names of its tasks, and a rolling update. It uses the
  * network `cloth`.
  */
-export async function demoService(hosts: readonly [LabHost, LabHost, LabHost], say: Say): Promise<void> {
+export async function demoService(hosts: readonly [LabHost, LabHost, LabHost], print: Print): Promise<void> {
   const [one, two, three] = hosts;
   const steps: readonly Step[] = [
     {
@@ -57,7 +57,7 @@ export async function demoService(hosts: readonly [LabHost, LabHost, LabHost], s
     { host: one, why: "old tasks and new ones", args: ["service", "ps", "page"] },
     ...fetches([[one, three]], "the new version"),
   ];
-  for (const step of steps) await show(step, say);
+  for (const step of steps) await show(step, print);
 }
 
 /** The service's page at one of the hosts. */
@@ -65,10 +65,10 @@ export function pageOf({ address }: LabHost): DemoPage {
   return { url: `http://${address}:${port}`, what: "the service page; each reload may come from another task" };
 }
 
-function fetches(pairs: readonly (readonly [LabHost, LabHost])[], why: string): readonly Step[] {
+function fetches(pairs: readonly (readonly [LabHost, LabHost])[], reason: string): readonly Step[] {
   return pairs.map(([from, at], index) => ({
     host: from,
-    why: index === 0 ? why : `from ${from.hostname}, whose address is ${from.address}`,
+    why: index === 0 ? reason : `from ${from.hostname}, whose address is ${from.address}`,
     args: [...["run", "--rm", "--network", "host", "toolbox"], ...["curl", "-s", pageOf(at).url]],
   }));
 }

@@ -1,17 +1,17 @@
-import { run, type Say } from "../host/mod.ts";
-import { freshSwitch, sayHowToGoOn, threeHosts } from "./demo-frame.ts";
+import { type Print, run } from "../host/mod.ts";
+import { freshSwitch, printNextSteps, threeHosts } from "./demo-frame.ts";
 import { demoService, pageOf } from "./demo-service.ts";
+import { show } from "./demo-step.ts";
 import type { Lab } from "./model.ts";
-import { show } from "./shown.ts";
 
 /**
  * Shows three hosts, a swarm, an overlay, containers that find each other across hosts, and a service. Each command is
  * printed with its output.
  */
-export async function demo(wanted: Lab, say: Say, signal: AbortSignal): Promise<void> {
-  say("Weft demo: three hosts in network namespaces, an overlay network and a service");
-  const lab = await freshSwitch(wanted, say, signal);
-  const [one, two, three] = await threeHosts(lab, say, signal);
+export async function demo(wanted: Lab, print: Print, signal: AbortSignal): Promise<void> {
+  print("Weft demo: three hosts in network namespaces, an overlay network and a service");
+  const lab = await freshSwitch(wanted, print, signal);
+  const [one, two, three] = await threeHosts(lab, print, signal);
 
   await show(
     {
@@ -19,7 +19,7 @@ export async function demo(wanted: Lab, say: Say, signal: AbortSignal): Promise<
       why: "create a swarm; this host becomes its manager",
       args: ["swarm", "init", "--advertise-addr", one.address],
     },
-    say,
+    print,
   );
   const token = await run(["docker", "-H", `unix://${one.socket}`, "swarm", "join-token", "-q", "worker"]);
   for (const host of [two, three]) {
@@ -29,17 +29,17 @@ export async function demo(wanted: Lab, say: Say, signal: AbortSignal): Promise<
         why: "join the swarm",
         args: ["swarm", "join", "--token", token.trim(), `${one.address}:2377`],
       },
-      say,
+      print,
     );
   }
-  await show({ host: one, why: "who is there", args: ["node", "ls"] }, say);
+  await show({ host: one, why: "who is there", args: ["node", "ls"] }, print);
   await show(
     {
       host: one,
       why: "one network for all hosts",
       args: ["network", "create", "-d", "overlay", "--attachable", "cloth"],
     },
-    say,
+    print,
   );
   const serve = "hostname > /tmp/index.html; exec httpd -f -p 80 -h /tmp";
   await show(
@@ -48,7 +48,7 @@ export async function demo(wanted: Lab, say: Say, signal: AbortSignal): Promise<
       why: "a web server on host1",
       args: ["run", "-d", "--name", "web", "--hostname", "web", "--network", "cloth", "toolbox", "sh", "-c", serve],
     },
-    say,
+    print,
   );
   await show(
     {
@@ -56,7 +56,7 @@ export async function demo(wanted: Lab, say: Say, signal: AbortSignal): Promise<
       why: "ping it by name from host2",
       args: ["run", "--rm", "--network", "cloth", "toolbox", "ping", "-c", "3", "web"],
     },
-    say,
+    print,
   );
   await show(
     {
@@ -64,7 +64,7 @@ export async function demo(wanted: Lab, say: Say, signal: AbortSignal): Promise<
       why: "fetch a page from it on host3",
       args: ["run", "--rm", "--network", "cloth", "toolbox", "curl", "-s", "http://web/"],
     },
-    say,
+    print,
   );
   await show(
     {
@@ -72,9 +72,12 @@ export async function demo(wanted: Lab, say: Say, signal: AbortSignal): Promise<
       why: "a container to try things in on host2",
       args: ["run", "-dit", "--name", "shell", "--network", "cloth", "toolbox", "sh"],
     },
-    say,
+    print,
   );
-  await show({ host: one, why: "ping in the other direction", args: ["exec", "web", "ping", "-c", "2", "shell"] }, say);
+  await show(
+    { host: one, why: "ping in the other direction", args: ["exec", "web", "ping", "-c", "2", "shell"] },
+    print,
+  );
   await show(
     {
       host: one,
@@ -87,10 +90,10 @@ export async function demo(wanted: Lab, say: Say, signal: AbortSignal): Promise<
         "cloth",
       ],
     },
-    say,
+    print,
   );
-  await demoService([one, two, three], say);
+  await demoService([one, two, three], print);
 
   const ideas = "docker ps;  docker exec -it web sh;  docker -H $H2 attach shell;  docker service scale page=6";
-  await sayHowToGoOn(lab, { ideas, pages: [pageOf(one)] }, say);
+  await printNextSteps(lab, { ideas, pages: [pageOf(one)] }, print);
 }

@@ -8,8 +8,8 @@ import {
   forgetContainers,
   isAnswering,
   killWhile,
+  type Print,
   processesInNamespace,
-  type Say,
   signalQuietly,
   startDetached,
   stopProcess,
@@ -17,18 +17,23 @@ import {
   waitUntilReady,
 } from "../host/mod.ts";
 import { openKernel } from "../kernel/mod.ts";
-import { removeLeg } from "./leg.ts";
+import { killAllOf, removeNamespace } from "./leftovers.ts";
 import { environmentLines, hostState, type Lab, type LabHost, labHost, maxHosts, namespacePath } from "./model.ts";
-import { killAllOf, removeNamespace } from "./remains.ts";
 import { openSwitch } from "./switch.ts";
 import { loadToolbox } from "./toolbox.ts";
+import { removeUplink } from "./uplink.ts";
 
 /** Starts a lab with at least `count` hosts. Hosts that are already running are left as they are. */
-export async function labUp(wanted: Lab, count: number, say: Say, signal: AbortSignal): Promise<readonly LabHost[]> {
+export async function labUp(
+  wanted: Lab,
+  count: number,
+  print: Print,
+  signal: AbortSignal,
+): Promise<readonly LabHost[]> {
   if (!Number.isInteger(count) || count < 1 || count > maxHosts) {
     throw new EngineError("invalid", `cannot bring up ${count} hosts: expected a whole number from 1 to ${maxHosts}`);
   }
-  const lab = await openSwitch(wanted, say, signal);
+  const lab = await openSwitch(wanted, print, signal);
   const hosts = Array.from({ length: count }, (_, i) => labHost(lab, i + 1));
   await using kernel = await openKernel({ log: silentLog }, signal);
   for (const host of hosts) await kernel.reconcile(`lab/${host.number}`, hostState(lab, host), signal);
@@ -36,15 +41,15 @@ export async function labUp(wanted: Lab, count: number, say: Say, signal: AbortS
     await mkdir(lab.dataDirectory, { recursive: true });
     for (const host of hosts) await writeFile(host.flagsFile, JSON.stringify(lab.flags));
   }
-  await Promise.all(hosts.map((host) => startHost(host, say)));
-  await loadToolbox(hosts, say);
+  await Promise.all(hosts.map((host) => startHost(host, print)));
+  await loadToolbox(hosts, print);
   return hosts;
 }
 
 /** Starts a host's weftd unless it answers already. */
 export async function startHost(
   host: LabHost,
-  say: Say,
+  print: Print,
   extra: {
     readonly arguments?: readonly string[];
     readonly environment?: Readonly<Record<string, string>>;
@@ -53,7 +58,7 @@ export async function startHost(
   } = {},
 ): Promise<void> {
   if (await isAnswering(host.socket)) return;
-  say(`${host.hostname}: starting weftd at ${host.address}, socket ${host.socket}`);
+  print(`${host.hostname}: starting weftd at ${host.address}, socket ${host.socket}`);
   await mkdir(host.dataRoot, { recursive: true });
   const flags = await readFile(host.flagsFile, "utf8").catch(() => "[]");
   const daemon = [
@@ -71,11 +76,11 @@ export async function startHost(
     host.logFile,
     { WEFT_CGROUP_DRIVER: "cgroupfs", ...extra.environment },
   );
-  await waitUntilReady({ ...host, timeoutMs: patienceMs(), process: daemonProcess });
+  await waitUntilReady({ ...host, timeoutMs: timeoutMs(), process: daemonProcess });
 }
 
 /** The time that a daemon may take to start. An emulated machine needs more than the default. */
-function patienceMs(): number {
+function timeoutMs(): number {
   return Number(process.env["WEFT_LAB_PATIENCE_S"] ?? 60) * 1000;
 }
 
@@ -93,9 +98,9 @@ export async function labHosts(lab: Lab): Promise<readonly LabHost[]> {
 }
 
 /** Removes every process, mount, namespace and file of the lab, including leftovers of a killed weftd. Idempotent. */
-export async function labDown(lab: Lab, say: Say): Promise<void> {
+export async function labDown(lab: Lab, print: Print): Promise<void> {
   const hosts = await labHosts(lab);
-  for (const host of hosts) say(`${host.hostname}: stopping`);
+  for (const host of hosts) print(`${host.hostname}: stopping`);
   await runAll("cannot take the lab down", [
     () => Promise.all(hosts.map((host) => stopHost(host))).then(() => {}),
     async () => {
@@ -107,7 +112,7 @@ export async function labDown(lab: Lab, say: Say): Promise<void> {
     },
     () => unmountBelow(lab.runDirectory),
     () => unmountBelow(lab.dataDirectory),
-    () => removeLeg(lab),
+    () => removeUplink(lab),
     async () => {
       for (const name of [...hosts.map((host) => host.namespace), lab.switchNamespace]) await removeNamespace(name);
     },

@@ -4,8 +4,8 @@ import { silentLog } from "../base/log.ts";
 import { forgetContainers, unmountBelow } from "../host/mod.ts";
 import { openKernel } from "../kernel/mod.ts";
 import { startHost } from "./lab.ts";
+import { killAllOf, removeLink, removeNamespace } from "./leftovers.ts";
 import { hostState, type Lab, type LabHost } from "./model.ts";
-import { killAllOf, removeLink, removeNamespace } from "./remains.ts";
 
 /**
  * Does what a power cut does to a host. All its processes and those of its containers are gone at the same moment, and

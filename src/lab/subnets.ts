@@ -22,8 +22,8 @@ const labSubnets = ranges.flatMap((range) =>
  * @param used the destinations of the machine's routes, and addresses that it talks to
  */
 export function freeSubnets(used: readonly Cidr[], among: readonly Cidr[] = labSubnets): readonly Cidr[] {
-  const inTheWay = used.filter(({ prefix }) => prefix > widest).map(networkOf);
-  return among.filter((subnet) => !inTheWay.some((other) => overlaps(subnet, other)));
+  const conflicting = used.filter(({ prefix }) => prefix > widest).map(networkOf);
+  return among.filter((subnet) => !conflicting.some((other) => overlaps(subnet, other)));
 }
 
 /** The switch's address, which is the hosts' default gateway. */

@@ -3,11 +3,11 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { messageOf } from "../base/errors.ts";
 import { type Cidr, formatCidr } from "../base/ip.ts";
 import { silentLog } from "../base/log.ts";
-import { run, type Say } from "../host/mod.ts";
+import { type Print, run } from "../host/mod.ts";
 import { type Kernel, openKernel } from "../kernel/mod.ts";
-import { addLeg, hasLeg, removeLeg, usedByMachine } from "./leg.ts";
 import { type Lab, subnetFile, switchState } from "./model.ts";
 import { freeSubnets } from "./subnets.ts";
+import { addUplink, hasUplink, removeUplink, usedByMachine } from "./uplink.ts";
 
 /**
  * Makes the lab's switch if it is not there yet, and connects this machine to it if the lab wants that. A new lab gets a
@@ -15,7 +15,7 @@ import { freeSubnets } from "./subnets.ts";
  *
  * @returns the lab with its subnet
  */
-export async function openSwitch(lab: Lab, say: Say, signal: AbortSignal): Promise<Lab> {
+export async function openSwitch(lab: Lab, print: Print, signal: AbortSignal): Promise<Lab> {
   await using kernel = await openKernel({ log: silentLog }, signal);
   await mkdir("/run/netns", { recursive: true });
   await makeNamespaceMount();
@@ -24,23 +24,23 @@ export async function openSwitch(lab: Lab, say: Say, signal: AbortSignal): Promi
     await kernel.reconcile("lab/switch", switchState(placed), signal);
     return placed;
   };
-  if (lab.isReachable !== true || (await hasLeg(lab))) return place(lab.subnet);
+  if (lab.isReachable !== true || (await hasUplink(lab))) return place(lab.subnet);
   // These links are there if the lab's namespaces were removed by somebody else.
-  await removeLeg(lab);
+  await removeUplink(lab);
   for (const subnet of await choicesFor(lab, kernel)) {
     const placed = await place(subnet);
     await mkdir(lab.dataDirectory, { recursive: true });
     await writeFile(subnetFile(lab), `${formatCidr(subnet)}\n`);
     try {
-      if (await addLeg(placed)) return placed;
+      if (await addUplink(placed)) return placed;
     } catch (error) {
-      say(
+      print(
         `this machine has no interface in the lab's network, so only 'ip netns exec' reaches the lab: ${messageOf(error)}`,
       );
       return placed;
     }
   }
-  say(`this machine uses ${formatCidr(lab.subnet)} itself, so only 'ip netns exec' reaches the lab's hosts`);
+  print(`this machine uses ${formatCidr(lab.subnet)} itself, so only 'ip netns exec' reaches the lab's hosts`);
   return place(lab.subnet);
 }
 

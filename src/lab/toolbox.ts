@@ -11,9 +11,9 @@ const archive = `${cacheDirectory}/toolbox.tar`;
  * Makes the root file system of the image `toolbox` if it does not exist yet, for `docker import`.
  * @returns the archive's path
  */
-export async function toolboxArchive(say: (line: string) => void = () => {}): Promise<string> {
+export async function toolboxArchive(print: (line: string) => void = () => {}): Promise<string> {
   if (!existsSync(archive)) {
-    say("building the image toolbox (busybox, curl, iperf3)");
+    print("building the image toolbox (busybox, curl, iperf3)");
     await mkdir(cacheDirectory, { recursive: true });
     // The name is unique, because two processes may create the archive at the same time.
     const unfinished = `${archive}.${process.pid}`;
@@ -23,14 +23,14 @@ export async function toolboxArchive(say: (line: string) => void = () => {}): Pr
   return archive;
 }
 
-export async function loadToolbox(hosts: readonly LabHost[], say: (line: string) => void): Promise<void> {
-  const path = await toolboxArchive(say);
+export async function loadToolbox(hosts: readonly LabHost[], print: (line: string) => void): Promise<void> {
+  const path = await toolboxArchive(print);
   await Promise.all(
     hosts.map(async (host) => {
       const docker = ["docker", "-H", `unix://${host.socket}`];
       const found = await run([...docker, "images", "-q", "toolbox:latest"]);
       if (found.trim() !== "") return;
-      say(`${host.hostname}: loading toolbox:latest`);
+      print(`${host.hostname}: loading toolbox:latest`);
       await run([...docker, "import", "--change", 'CMD ["sh"]', path, "toolbox:latest"]);
     }),
   );

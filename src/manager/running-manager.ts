@@ -101,10 +101,10 @@ export async function openRunningManager(
         },
         checkNewManager: (etcd) => quorum.checkNewManager(etcd, ended.signal),
         routes: (router, lead) => {
-          const tellEpoch = (question: EpochQuestion, context: HandlerContext) => {
+          const reportEpoch = (question: EpochQuestion, context: HandlerContext) => {
             return epochs.respond({ ...question, nodeId: context.values.get(callerKey).identity?.nodeId ?? "" });
           };
-          router.service(Managers, { ...lead.serving(Managers, () => managers), tellEpoch });
+          router.service(Managers, { ...lead.serving(Managers, () => managers), tellEpoch: reportEpoch });
         },
       },
       signal,

@@ -23,7 +23,7 @@ export function usedRatio({ pools }: Pick<Network, "pools">, taken: ReadonlySet<
  * The addresses that a manager has given away on each network: to tasks, to virtual IPs, and to nodes for their own
  * use. Pure.
  */
-export function givenAddresses({
+export function allocatedAddresses({
   nodes,
   services,
   tasks,

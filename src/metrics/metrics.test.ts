@@ -7,11 +7,11 @@ import { silentLog } from "../base/log.ts";
 import { sendEndless } from "../base/testing-endless.ts";
 import { NodeSchema, ServiceSchema, TaskSchema } from "../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../wire/gen/swarm_types_pb.ts";
-import { givenAddresses, usedRatio } from "./addresses.ts";
+import { allocatedAddresses, usedRatio } from "./addresses.ts";
 import { openMetrics } from "./open.ts";
 import { serveText } from "./server.ts";
 import type { MetricSources } from "./sources.ts";
-import { parseLinkCounts, TrafficLooks } from "./traffic.ts";
+import { parseLinkCounts, TrafficSampler } from "./traffic.ts";
 
 const worker: MetricSources = {
   host: {
@@ -125,7 +125,7 @@ describe("a network's addresses", () => {
     const tasks = [TaskState.RUNNING, TaskState.PENDING, TaskState.FAILED].map((state, at) =>
       create(TaskSchema, { status: { state }, networks: attached(4 + at) }),
     );
-    const given = givenAddresses({ nodes, services, tasks }).get("net") ?? new Set();
+    const given = allocatedAddresses({ nodes, services, tasks }).get("net") ?? new Set();
     assert.deepEqual(given, new Set(["10.0.1.2", "10.0.1.3", "10.0.1.4", "10.0.1.5"]));
     assert.equal(usedRatio({ pools: [pool] }, given), 5 / 14);
   });
@@ -143,9 +143,9 @@ describe("a network's traffic", () => {
   });
 
   it("grows by what is new, whoever comes and goes", () => {
-    const looks = new TrafficLooks();
+    const sampler = new TrafficSampler();
     const bytes = (...now: readonly (readonly [string, ReturnType<typeof counts>])[]) =>
-      looks.take(new Map(now)).get("web")?.receivedBytes;
+      sampler.take(new Map(now)).get("web")?.receivedBytes;
     assert.equal(bytes(["a", counts("web", 100)], ["b", counts("web", 10)], ["c", counts("db", 1)]), 110);
     assert.equal(bytes(["a", counts("web", 150)], ["d", counts("web", 7)]), 57);
     assert.equal(bytes(["a", counts("web", 150)]), 0);

@@ -3,11 +3,11 @@ import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { Meter } from "../base/meter.ts";
 import { DockerMetrics } from "./docker.ts";
-import { OwnMetrics } from "./own.ts";
 import { type MetricsAddress, serveText } from "./server.ts";
 import type { MetricSources } from "./sources.ts";
-import { SwarmLooks } from "./swarm-view.ts";
-import { readTraffic, TrafficLooks } from "./traffic.ts";
+import { SwarmSampler } from "./swarm-view.ts";
+import { readTraffic, TrafficSampler } from "./traffic.ts";
+import { WeftMetrics } from "./weft.ts";
 
 export interface Metrics {
   readonly meter: Meter;
@@ -28,20 +28,20 @@ const unwanted = [
   ...["nodejs_active_requests_total", "nodejs_active_resources", "nodejs_active_resources_total"],
 ];
 /** How often Node measures the delay of its event loop. */
-const loopLookMs = 100;
+const loopSampleMs = 100;
 
 export function openMetrics({ log }: { readonly log: Log }): Metrics {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: loopLookMs });
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: loopSampleMs });
   for (const name of unwanted) registry.removeSingleMetric(name);
   const docker = new DockerMetrics(registry);
-  const own = new OwnMetrics(registry);
-  const looks = new SwarmLooks(Date.now());
-  const traffic = new TrafficLooks();
+  const own = new WeftMetrics(registry);
+  const sampler = new SwarmSampler(Date.now());
+  const traffic = new TrafficSampler();
   let running: Promise<string> | undefined;
-  const look = async (sources: MetricSources) => {
+  const check = async (sources: MetricSources) => {
     const [swarm, counts, glance] = await Promise.all([
-      looks.look(sources.swarm),
+      sampler.sample(sources.swarm),
       readTraffic(sources),
       sources.doctor.glance(new AbortController().signal),
     ]);
@@ -50,7 +50,7 @@ export function openMetrics({ log }: { readonly log: Log }): Metrics {
     return await registry.metrics();
   };
   const text: Metrics["text"] = (sources) => {
-    running ??= look(sources).finally(() => {
+    running ??= check(sources).finally(() => {
       running = undefined;
     });
     return running;

@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import { discardBody } from "../base/discard.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { formatHostPort } from "../base/ip.ts";
-import { Newcomers } from "../base/newcomers.ts";
+import { PendingConnections } from "../base/pending-connections.ts";
 
 export interface MetricsAddress {
   /** Empty: all addresses. */
@@ -11,7 +11,7 @@ export interface MetricsAddress {
 }
 
 /** No request that is answered has a body. */
-const mostBodyBytes = 1024 * 1024;
+const maxBodyBytes = 1024 * 1024;
 
 /** Answers `GET /metrics` with `text()`, and 500 with its error. */
 export async function serveText(
@@ -20,7 +20,7 @@ export async function serveText(
   text: () => Promise<string>,
 ): Promise<AsyncDisposable> {
   const server = createServer({ headersTimeout: 10_000, requestTimeout: 10_000 }, (request, response) => {
-    discardBody(request, mostBodyBytes);
+    discardBody(request, maxBodyBytes);
     const answer = (status: number, type: string, body: string) =>
       response.writeHead(status, { "Content-Type": type }).end(request.method === "HEAD" ? undefined : body);
     const path = request.url?.split("?")[0];
@@ -33,8 +33,8 @@ export async function serveText(
       (error: unknown) => answer(500, "text/plain; charset=utf-8", `${messageOf(error)}\n`),
     );
   });
-  const newcomers = new Newcomers();
-  server.on("connection", (socket) => newcomers.add(socket));
+  const pendingConnections = new PendingConnections();
+  server.on("connection", (socket) => pendingConnections.add(socket));
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause) => {
       const where = formatHostPort(host, port);

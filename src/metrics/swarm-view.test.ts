@@ -8,7 +8,7 @@ import { create } from "@bufbuild/protobuf";
 import { Secret } from "../base/secret.ts";
 import { SecretSchema, ServiceSchema } from "../wire/gen/swarm_objects_pb.ts";
 import type { MetricSources } from "./sources.ts";
-import { SwarmLooks } from "./swarm-view.ts";
+import { SwarmSampler } from "./swarm-view.ts";
 
 const dayMs = 86_400_000;
 
@@ -56,9 +56,9 @@ test("the end of a host's certificate is that of the one that is served, also if
     ...{ info: () => ({ nodeId: "", controlAvailable: true }), nodes: () => list(), control: () => control },
     networks: { list: () => [{ id: "net", spec: { name: "front", driver: "overlay" } }], predefined: () => [] },
   };
-  const looks = new SwarmLooks(0);
+  const sampler = new SwarmSampler(0);
   for (const _ of ["first", "again"]) {
-    const { hostCertificates } = await looks.look(swarm as unknown as MetricSources["swarm"]);
+    const { hostCertificates } = await sampler.sample(swarm as unknown as MetricSources["swarm"]);
     const days = hostCertificates.map(({ host, endsMs }) => [host, Math.round((endsMs - Date.now()) / dayMs)]);
     assert.deepEqual(Object.fromEntries(days), { "own.example": 10, "shop.example": 10, "other.example": 90 });
   }

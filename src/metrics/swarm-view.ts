@@ -4,7 +4,7 @@ import type { IpAddress } from "../base/ip.ts";
 import { KnownCertificates, readService, swarmFacts } from "../http-routing/mod.ts";
 import type { Secret, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../wire/gen/swarm_types_pb.ts";
-import { givenAddresses } from "./addresses.ts";
+import { allocatedAddresses } from "./addresses.ts";
 import type { MetricSources } from "./sources.ts";
 
 /** The end of the certificate for an HTTPS host. */
@@ -59,7 +59,7 @@ const nodeStateNames = namesOf(NodeStatus_State);
 const taskStateNames = namesOf(TaskState);
 
 /** Reads the swarm's state, and remembers which tasks were already running. */
-export class SwarmLooks {
+export class SwarmSampler {
   readonly #sinceMs: number;
   readonly #certificates = new KnownCertificates();
   #running: ReadonlySet<string> = new Set();
@@ -69,7 +69,7 @@ export class SwarmLooks {
     this.#sinceMs = sinceMs;
   }
 
-  async look(swarm: MetricSources["swarm"]): Promise<SwarmView> {
+  async sample(swarm: MetricSources["swarm"]): Promise<SwarmView> {
     const { nodeId, cluster, controlAvailable } = swarm.info();
     if (!controlAvailable) return { ...nothing, nodeId };
     try {
@@ -94,7 +94,7 @@ export class SwarmLooks {
         nodeStates: tally(nodes.map(({ status }) => nodeStateNames.get(status?.state ?? 0) ?? "unknown")),
         taskStates: tally(tasks.map((task) => taskStateNames.get(stateOf(task)) ?? "new")),
         serviceTasks: serviceTasks(services, tasks),
-        addresses: givenAddresses({ nodes, services, tasks }),
+        addresses: allocatedAddresses({ nodes, services, tasks }),
         hostCertificates: await this.#hostCertificates(swarm, { services, secrets }),
         startDelaysS: this.#startDelays(tasks),
       };

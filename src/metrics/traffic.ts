@@ -19,7 +19,7 @@ export type EndpointCounts = ReadonlyMap<string, LinkCounts & { readonly network
  * containers disappear with their counters. So each look adds what is new since the last one. The traffic of a
  * container between the last look and its end is missing.
  */
-export class TrafficLooks {
+export class TrafficSampler {
   #last: EndpointCounts = new Map();
 
   /** The traffic of networks since the last look, by name. */

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { Hub, KeyedMutex } from "../base/async.ts";
 import { EngineError } from "../base/errors.ts";
 import type { Cidr, IpAddress, MacAddress } from "../base/ip.ts";
@@ -138,7 +139,6 @@ export class HostNetworks implements Networks {
     const { config, events, local, mutex, swarm } = this.#deps;
     const driver = spec.driver === "" || spec.driver === "default" ? "bridge" : spec.driver;
     if (!spec.enableIpv4 && swarm().role === "manager" && isMadeBySwarm({ ...spec, driver }, swarm())) {
-      // compat:
       throw new EngineError("invalid", "IPv4 cannot be disabled in a Swarm scoped network");
     }
     checkSpec(spec);
@@ -253,7 +253,7 @@ export class HostNetworks implements Networks {
   async #remove(network: Network, signal: AbortSignal): Promise<void> {
     const { events, local, swarm } = this.#deps;
     if (isPredefined(network)) {
-      throw new EngineError("forbidden", `${network.spec.name} is a pre-defined network and cannot be removed`); // compat:
+      throw new EngineError("forbidden", `${network.spec.name} is a pre-defined network and cannot be removed`);
     }
     if (isOfSwarm(network)) {
       if (swarm().role !== "manager") throw notManager();

@@ -165,8 +165,8 @@ test("after a start others hear that a draining task gets nothing new once no ta
     owner: undefined,
   };
   const synced = new Set<() => void>();
-  const heard: (readonly string[])[] = [];
-  const said = Promise.withResolvers<void>();
+  const received: (readonly string[])[] = [];
+  const output = Promise.withResolvers<void>();
   const peers: PeerTable = {
     ...fake.peers,
     watchNames(_, listener) {
@@ -178,8 +178,8 @@ test("after a start others hear that a draining task gets nothing new once no ta
       return { [Symbol.dispose]: () => void synced.delete(listener) };
     },
     publishDrainAcks(_, endpoints) {
-      heard.push(endpoints);
-      said.resolve();
+      received.push(endpoints);
+      output.resolve();
     },
     watchDrainAcks: () => ({ [Symbol.dispose]: () => {} }),
   };
@@ -190,24 +190,24 @@ test("after a start others hear that a draining task gets nothing new once no ta
     for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
   };
   await turns();
-  assert.deepEqual(heard, [], "containers are still being taken over");
+  assert.deepEqual(received, [], "containers are still being taken over");
   await second.containers.recovered(new Set([id]), signal);
   await turns();
-  assert.deepEqual(heard, [], "the container's table is that of before");
+  assert.deepEqual(received, [], "the container's table is that of before");
   for (const listener of [...synced]) listener();
-  await said.promise;
-  assert.deepEqual(heard, [[record.endpointId.slice(0, 16)]]);
+  await output.promise;
+  assert.deepEqual(received, [[record.endpointId.slice(0, 16)]]);
   await second[Symbol.asyncDispose]();
   await rm(directory, { recursive: true });
 });
 
 test("a service's task: addresses as given, on ingress as well, told of when it serves and when it drains", async (t) => {
   const fake = fakeSwarm(() => assert.fail("nobody attaches"));
-  const told = new Map<string, RemoteName>();
+  const reported = new Map<string, RemoteName>();
   const peers: PeerTable = {
     ...fake.peers,
-    publishName: (networkId, name) => void told.set(networkId, name),
-    withdrawName: (networkId) => void told.delete(networkId),
+    publishName: (networkId, name) => void reported.set(networkId, name),
+    withdrawName: (networkId) => void reported.delete(networkId),
   };
   const store = new MemoryStore();
   const options = { store, swarm: () => fake.swarm, peerTable: peers };
@@ -242,24 +242,24 @@ test("a service's task: addresses as given, on ingress as well, told of when it 
       "ingress 10.0.2.7",
       "ov 10.0.1.9",
     ]);
-    assert.equal(told.size, 0);
+    assert.equal(reported.size, 0);
     await module.node.introduce(sandbox.id);
-    assert.deepEqual([told.get(fake.overlay.id)?.isStarting, told.has(ingress.id)], [true, false]);
+    assert.deepEqual([reported.get(fake.overlay.id)?.isStarting, reported.has(ingress.id)], [true, false]);
     await module.node.drain(sandbox.id, 60_000, signal);
-    assert.equal(told.size, 0, "it never served: nobody has to hear that it goes");
+    assert.equal(reported.size, 0, "it never served: nobody has to hear that it goes");
     await module.node.activate(sandbox.id);
     await module.node.activate(sandbox.id);
-    const onOverlay = told.get(fake.overlay.id);
+    const onOverlay = reported.get(fake.overlay.id);
     assert.deepEqual([onOverlay?.name, onOverlay?.virtualIp, onOverlay?.disabled], ["shop.1.abc", "10.0.1.2", false]);
-    assert.deepEqual([onOverlay?.serviceAliases, told.get(ingress.id)?.address], [["www"], "10.0.2.7"]);
+    assert.deepEqual([onOverlay?.serviceAliases, reported.get(ingress.id)?.address], [["www"], "10.0.2.7"]);
     await module.containers.openSandbox(requested, signal);
-    assert.equal(told.get(ingress.id)?.disabled, false, "taken over, it still serves");
+    assert.equal(reported.get(ingress.id)?.disabled, false, "taken over, it still serves");
     // A task also drains and stops while the disk is full.
     t.mock.method(store, "commit", () => Promise.reject(new EngineError("exhausted", "no space left on device")));
     await module.node.drain(sandbox.id, 60_000, signal);
-    assert.deepEqual([told.get(ingress.id)?.disabled, told.get(fake.overlay.id)?.disabled], [true, true]);
+    assert.deepEqual([reported.get(ingress.id)?.disabled, reported.get(fake.overlay.id)?.disabled], [true, true]);
     await module.containers.closeSandbox(sandbox.id, signal);
-    assert.equal(told.size, 0);
+    assert.equal(reported.size, 0);
     await module.node.drain(sandbox.id, 60_000, signal);
     await module.node.activate(sandbox.id);
     assert.deepEqual(fake.detached, []);

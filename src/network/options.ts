@@ -3,7 +3,7 @@ import type { IpFamily } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Meter } from "../base/meter.ts";
 import type { Random } from "../base/random.ts";
-import type { HostKernel, Kernel, SocketKeeper } from "../kernel/mod.ts";
+import type { HostKernel, Kernel, SocketStore } from "../kernel/mod.ts";
 import type { Seal, Store } from "../store/mod.ts";
 import type { NetworksConfig } from "./config.ts";
 import type { DnsServer, DnsServerOptions } from "./dns/dns.ts";
@@ -38,7 +38,7 @@ export interface NetworksOptions {
   /** Where network and IPAM plugins are looked for; undefined for Docker's directories. */
   readonly pluginDirectories?: PluginDirectories;
   /** Keeps the sockets of containers' name servers while no weftd runs. */
-  readonly socketKeeper?: SocketKeeper | undefined;
+  readonly socketKeeper?: SocketStore | undefined;
   /** Watches the host's resolv.conf. Tests may give their own. */
   readonly watchResolvConf?: (options: FileWatchOptions) => Disposable;
   /** Opens a name server. Tests may give their own; the real one is in `dns/`. */

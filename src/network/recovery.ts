@@ -2,7 +2,7 @@ import { join } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import type { Log } from "../base/log.ts";
-import type { Kernel, SocketKeeper } from "../kernel/mod.ts";
+import type { Kernel, SocketStore } from "../kernel/mod.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import type { NameTable } from "./dns/mod.ts";
 import type { OverlayDriver } from "./drivers/overlay/mod.ts";
@@ -29,7 +29,7 @@ interface NetworkRecoveryDeps {
   readonly predefined: PredefinedNetworks;
   readonly remote: RemoteNetworks;
   readonly overlay: OverlayDriver;
-  readonly socketKeeper: SocketKeeper | undefined;
+  readonly socketKeeper: SocketStore | undefined;
   readonly swarm: () => SwarmNetworks;
   readonly execRoot: string;
   readonly clock: Clock;

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../base/errors.ts";
 import type { Network, NetworkSpec } from "./model.ts";
 import type { SwarmNetworks } from "./swarm.ts";
@@ -64,7 +65,7 @@ export function refuseOutsideManager(spec: NetworkSpec, { role, scope }: Pick<Sw
 
 /** Refuses drivers that a swarm's network cannot have. Pure. @throws {EngineError} */
 export function refuseDriverInSwarm(spec: NetworkSpec): void {
-  if (spec.ingress) throw new EngineError("forbidden", "Ingress network can only be global scope network"); // compat:
+  if (spec.ingress) throw new EngineError("forbidden", "Ingress network can only be global scope network");
   if (driversOfNodes.has(spec.driver)) return;
   const text = `cannot create a swarm's network with driver ${JSON.stringify(spec.driver)}: expected overlay, bridge, macvlan or ipvlan`;
   throw new EngineError("unsupported", text);
@@ -72,5 +73,5 @@ export function refuseDriverInSwarm(spec: NetworkSpec): void {
 
 export function notManager(): EngineError {
   const text = `This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect this node to swarm and try again.`;
-  return new EngineError("forbidden", text); // compat:
+  return new EngineError("forbidden", text);
 }

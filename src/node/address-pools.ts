@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../base/errors.ts";
 import { familyOf, formatCidr, networkOf, tryParseCidr } from "../base/ip.ts";
 
@@ -20,7 +21,7 @@ export interface AddressPools {
  */
 export function parseAddressPools(texts: readonly string[], subnetSize: number): AddressPools {
   if (subnetSize > largestSubnetMask || subnetSize < 0) {
-    throw new EngineError("internal", `subnet size is out of range: ${subnetSize}`); // compat:
+    throw new EngineError("internal", `subnet size is out of range: ${subnetSize}`);
   }
   const size = subnetSize || defaultSubnetSize;
   const isDefault = texts.length === 0 && size === defaultSubnetSize;
@@ -31,11 +32,11 @@ export function parseAddressPools(texts: readonly string[], subnetSize: number):
 function parsePool(text: string, size: number): string {
   const pool = text.includes("/") ? tryParseCidr(text) : undefined;
   if (pool === undefined) {
-    throw new EngineError("invalid", `invalid base pool ${text}: invalid CIDR address: ${text}`); // compat:
+    throw new EngineError("invalid", `invalid base pool ${text}: invalid CIDR address: ${text}`);
   }
   if (pool.prefix > size) {
     const reason = `Subnet size is too small for pool: ${size}`;
-    throw new EngineError("invalid", `invalid CIDR: ${JSON.stringify(text)}. ${reason}`); // compat:
+    throw new EngineError("invalid", `invalid CIDR: ${JSON.stringify(text)}. ${reason}`);
   }
   if (familyOf(pool.address) !== 4)
     throw new EngineError("invalid", `default address pool ${text} is not an IPv4 subnet`);

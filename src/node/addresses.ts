@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../base/errors.ts";
 import {
   familyOf,
@@ -142,16 +143,16 @@ export function resolveJoinAddresses(wanted: Wanted, links: readonly LinkInfo[])
  */
 export function parseRemoteAddress(text: string): string {
   const bare = text.trim().replace(/^tcp:\/\//, "");
-  if (bare === "" || bare.includes("/")) throw new EngineError("invalid", `Invalid bind address format: ${text}`); // compat:
+  if (bare === "" || bare.includes("/")) throw new EngineError("invalid", `Invalid bind address format: ${text}`);
   const { host, port } = splitHostPort(bare) ?? { host: bare.replace(/^\[|\]$/g, ""), port: defaultPort };
-  if (host === "" || !isPort(port)) throw new EngineError("invalid", `Invalid bind address format: ${text}`); // compat:
+  if (host === "" || !isPort(port)) throw new EngineError("invalid", `Invalid bind address format: ${text}`);
   return formatHostPort(host, Number(port));
 }
 
 function resolveListen(text: string, links: readonly LinkInfo[]) {
   const wanted = text === "" ? defaultListenAddress : text;
   const { host, port } = splitHostPort(wanted) ?? { host: wanted, port: defaultPort };
-  if (!isPort(port)) throw new EngineError("invalid", `could not parse listen address ${text}`); // compat:
+  if (!isPort(port)) throw new EngineError("invalid", `could not parse listen address ${text}`);
   const address = resolveHost(host, links);
   if (address === undefined) throw new EngineError("invalid", texts.listen);
   return { address, portHostOrder: Number(port) };
@@ -192,11 +193,11 @@ function addressOf(link: LinkInfo): IpAddress {
       throw new EngineError(
         "invalid",
         `interface ${link.name} has more than one IPv${family} address (${first} and ${second})`,
-      ); // compat:
+      );
     }
   }
   const ip = usable.find((one) => familyOf(one) === 4) ?? usable[0];
-  if (ip === undefined) throw new EngineError("invalid", `interface ${link.name} has no usable IPv4 or IPv6 address`); // compat:
+  if (ip === undefined) throw new EngineError("invalid", `interface ${link.name} has no usable IPv4 or IPv6 address`);
   return ip;
 }
 

@@ -81,8 +81,8 @@ describe("a swarm with nodes that cannot encrypt", () => {
     worker.encryptionProblem = "unloaded";
     const again = { target: "sealed", addresses: [], containerId: "c3" };
     await assert.rejects(worker.swarm.networks.attach(again, signal), /: unloaded; load/);
-    const told = async () => (await labelsOf(`host-${workerIp}`))["weft.encryption.fault"] === "unloaded";
-    await eventually("the label is back", told);
+    const reported = async () => (await labelsOf(`host-${workerIp}`))["weft.encryption.fault"] === "unloaded";
+    await eventually("the label is back", reported);
   });
 
   it("a Windows node gets no task of an encrypted network and no attachment to it, and is told why", async () => {

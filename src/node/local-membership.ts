@@ -64,14 +64,14 @@ export class LocalMembership {
     const owner = { member: () => this.joined, node: () => this.runtime.node, onHidden };
     const underlay = new NodeUnderlay(options, owner, closed);
     this.underlay = underlay;
-    const heard: NodeRuntimeListener = {
+    const received: NodeRuntimeListener = {
       ...listener,
       underlay,
       onTunnel: (nodeId, socket) => underlay.accept(nodeId, socket),
       onManagers: (managers) => this.#remember({ managers }),
       onDataPathPort: (dataPathPort) => this.#remember({ dataPathPort }),
     };
-    this.runtime = new NodeRuntime(options, this.own, heard, closed);
+    this.runtime = new NodeRuntime(options, this.own, received, closed);
   }
 
   get record(): Membership | undefined {

@@ -10,8 +10,8 @@ it("says what to do when managers refuse this node or are strangers to it, and n
     /\(Permission denied: node x was removed from swarm\).*docker swarm leave --force/,
   );
   const tls = Object.assign(new Error("self-signed certificate"), { code: "SELF_SIGNED_CERT_IN_CHAIN" });
-  const stranger = new ConnectError("unavailable", Code.Unavailable, undefined, undefined, tls);
-  assert.match(rejectionReason(stranger), /root CA was replaced while it was away.*join it again/);
+  const unknownClient = new ConnectError("unavailable", Code.Unavailable, undefined, undefined, tls);
+  assert.match(rejectionReason(unknownClient), /root CA was replaced while it was away.*join it again/);
   assert.equal(rejectionReason(new ConnectError("ECONNREFUSED", Code.Unavailable)), "");
   assert.equal(rejectionReason(undefined), "");
 });

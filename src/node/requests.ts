@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../base/errors.ts";
 import { checkFirstClusterSpec, type createSwarm } from "../manager/mod.ts";
 import { defaultDataPathPort } from "../swarm/defaults.ts";
@@ -75,7 +76,7 @@ export function parseNewAddresses(
 export function parseJoin(request: JoinRequest, { kernel }: Pick<SwarmOptions, "kernel">): Joiner {
   rootDigestOf(request.token);
   if (request.remoteAddresses.length === 0) {
-    throw new EngineError("invalid", "at least 1 RemoteAddr is required to join"); // compat:
+    throw new EngineError("invalid", "at least 1 RemoteAddr is required to join");
   }
   return {
     kind: "joining",
@@ -90,7 +91,7 @@ function checkInit(request: InitRequest): void {
   if (request.spec !== undefined) checkFirstClusterSpec(request.spec);
   const { dataPathPort } = request;
   if (dataPathPort !== 0 && (dataPathPort < 1024 || dataPathPort > 49151)) {
-    const text = `Datapath port number is not in valid range (1024-49151) : ${dataPathPort}`; // compat:
+    const text = `Datapath port number is not in valid range (1024-49151) : ${dataPathPort}`;
     throw new EngineError("internal", text);
   }
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { Code, ConnectError } from "@connectrpc/connect";
 import { anySignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
@@ -110,7 +111,7 @@ export class ClusterNetworks implements SwarmNetworks {
       }
       if (signal.aborted) throw signal.reason;
       const reason = error instanceof ConnectError ? rpcText(error) : messageOf(error);
-      throw new EngineError("internal", `Could not attach to network ${target}: ${reason}`, { cause: error }); // compat:
+      throw new EngineError("internal", `Could not attach to network ${target}: ${reason}`, { cause: error });
     }
   }
 
@@ -175,7 +176,7 @@ export class ClusterNetworks implements SwarmNetworks {
     if (this.#options.locked?.() !== undefined) throw refusal("locked");
     if (act === "remove") throw refusal("notManager");
     const text =
-      "Cannot create a multi-host network from a worker node. Please create the network from a manager node."; // compat:
+      "Cannot create a multi-host network from a worker node. Please create the network from a manager node.";
     throw new EngineError("forbidden", text);
   }
 }

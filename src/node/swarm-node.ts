@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { withSignal } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError } from "../base/errors.ts";
@@ -227,14 +228,14 @@ export class SwarmNode implements Swarm {
       if (membership === undefined) throw refusal("noSwarm");
       if (this.#role() === "worker") throw refusal("notManager");
       if (!this.#own.isLocked || membership.kind !== "member") {
-        throw new EngineError("conflict", "swarm is not locked"); // compat:
+        throw new EngineError("conflict", "swarm is not locked");
       }
       await this.#own.unlock(key);
       await this.#member.takeUp(membership, signal);
       await this.networks.unlocked();
     });
     if (this.#member.error !== "") {
-      throw new EngineError("internal", `swarm component could not be started: ${this.#member.error}`); // compat:
+      throw new EngineError("internal", `swarm component could not be started: ${this.#member.error}`);
     }
     await this.#member.registered(signal);
   }

@@ -74,13 +74,13 @@ async function refusal(shown: Shown, trust: Trust): Promise<ConnectError | undef
 }
 
 describe("a manager that is dialled", () => {
-  let [older, newer, stranger] = [] as unknown as [Authority, Authority, Authority];
+  let [older, newer, unknownClient] = [] as unknown as [Authority, Authority, Authority];
   const trusting = ({ certificatePem: rootPem }: Authority, own?: Shown): Trust => {
     return { kind: "root", rootPem, serverName: managerServerName, ...(own === undefined ? {} : { own }) };
   };
 
   before(async () => {
-    [older, newer, stranger] = (await Promise.all([1, 2, 3].map(() => createAuthority(sources)))) as [
+    [older, newer, unknownClient] = (await Promise.all([1, 2, 3].map(() => createAuthority(sources)))) as [
       Authority,
       Authority,
       Authority,
@@ -103,7 +103,7 @@ describe("a manager that is dialled", () => {
       const manager = await issue({ ...newer, intermediatesPem }, "manager");
       assert.equal(await refusal(manager, trusting(older)), undefined);
       assert.equal(await refusal(manager, trusting(newer)), undefined);
-      assert.ok(await refusal(manager, trusting(stranger)));
+      assert.ok(await refusal(manager, trusting(unknownClient)));
       // This manager renewed its certificate after the rotation had ended. The node was asleep in between, and already
       // has a certificate of the new root.
       const later = await issue(newer, "manager");
@@ -116,7 +116,7 @@ describe("a manager that is dialled", () => {
   });
 
   it("is refused when it is of another root, before it is told anything", async () => {
-    const error = await refusal(await issue(stranger, "manager"), trusting(older));
+    const error = await refusal(await issue(unknownClient, "manager"), trusting(older));
     assert.match(error?.message ?? "", /is not signed by its issuer/);
     assert.ok(isForeignCertificate(error));
   });

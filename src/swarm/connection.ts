@@ -5,7 +5,7 @@ import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import type { Interceptor, Transport } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
 import { EngineError } from "../base/errors.ts";
-import { connectWithSmallSegments, endWhenSilent } from "../kernel/mod.ts";
+import { connectWithSmallSegments, setUserTimeout } from "../kernel/mod.ts";
 import { identityOf, intermediatesOf, verifyChain } from "./ca/chain.ts";
 import type { Identity, NodeCredentials } from "./ca/model.ts";
 import { agentHeader } from "./headers.ts";
@@ -81,7 +81,7 @@ export function connectToManager(target: Destination, trust: Extract<Trust, { ki
   const { own, serverName } = trust;
   const credentials = own === undefined ? {} : { key: own.keyPem.reveal(), cert: Buffer.from(own.chainPem) };
   const socket = connectTls(target, { servername: serverName, ...credentials });
-  endWhenSilent(socket, silenceLimits);
+  setUserTimeout(socket, silenceLimits);
   onlyWhenVerified(socket, () => verifyManager(socket, trust));
   return socket;
 }

@@ -27,6 +27,6 @@ test("agents and managers of earlier releases send and take routes as configs an
     ],
   };
   assert.deepEqual(toJson(AssignmentsMessageSchema, withFormerRoutes(message)), former);
-  const heard = withoutFormerRoutes(fromJson(AssignmentsMessageSchema, former));
-  assert.deepEqual(toJson(AssignmentsMessageSchema, heard), toJson(AssignmentsMessageSchema, message));
+  const received = withoutFormerRoutes(fromJson(AssignmentsMessageSchema, former));
+  assert.deepEqual(toJson(AssignmentsMessageSchema, received), toJson(AssignmentsMessageSchema, message));
 });

@@ -8,8 +8,8 @@ import {
   isDockerInstalled,
   isService,
   listDependents,
+  type Print,
   restorePurgeScript,
-  type Say,
   serviceUnit,
   startUnits,
   writeEnvironment,
@@ -17,10 +17,10 @@ import {
 import { integer, text, textMap, texts } from "../wire/json/go-fields.ts";
 import { parts } from "./all-parts.ts";
 import { movedRoot, returnRoot } from "./docker-root.ts";
-import { askDockerd, findDockerd } from "./dockerd.ts";
+import { callDockerd, findDockerd } from "./dockerd.ts";
 import { readContainers, readImages, readNetworks, readVolumes } from "./formats/docker-files.ts";
-import { toldUnlockKey } from "./host.ts";
-import { type Note, readNote, writeNote } from "./note.ts";
+import { fetchUnlockKey } from "./host.ts";
+import { type Journal, readJournal, writeJournal } from "./journal.ts";
 import { dockerService, stopWeftd } from "./service.ts";
 
 const { dataRoot, socket } = hostPaths;
@@ -31,12 +31,12 @@ const dockerTimeoutMs = 120_000;
  * after an interruption.
  * @throws {EngineError} before anything has changed if Docker does not know something and `leave` is false.
  */
-export async function goBack({ leave }: { readonly leave: boolean }, say: Say, signal: AbortSignal): Promise<void> {
-  const note = readNote(dataRoot);
-  if (note === undefined || note.phase === "back") {
+export async function goBack({ leave }: { readonly leave: boolean }, print: Print, signal: AbortSignal): Promise<void> {
+  const journal = readJournal(dataRoot);
+  if (journal === undefined || journal.phase === "back") {
     throw new EngineError("conflict", "cannot go back to Docker: 'weft take-over' has not taken over this host");
   }
-  if (note.phase === "finishing" || note.phase === "finished") {
+  if (journal.phase === "finishing" || journal.phase === "finished") {
     const text = "cannot go back to Docker: after 'weft take-over --finish' its files are Weft's";
     throw new EngineError("conflict", text);
   }
@@ -45,7 +45,7 @@ export async function goBack({ leave }: { readonly leave: boolean }, say: Say, s
   }
   // Without a running weftd the socket is not tried: it may be systemd's, and a connection would start weftd.
   const isUp = weftdIn(hostPaths.pidFile) !== undefined && (await isAnswering(socket));
-  const made = isUp && !leave ? await madeSince(note, signal) : [];
+  const made = isUp && !leave ? await madeSince(journal, signal) : [];
   if (made.length > 0) {
     const what = `Docker does not know ${made.join(", ")}, made since the take-over`;
     const help = "with --leave it goes back without them; their files stay in /var/lib/weft until the next take-over";
@@ -53,35 +53,35 @@ export async function goBack({ leave }: { readonly leave: boolean }, say: Say, s
   }
   const ran = isUp
     ? (await listContainers(signal)).filter(({ State }) => State === "running").map(({ Id }) => Id)
-    : note.ran;
-  const units = isUp && isService() ? await listDependents([serviceUnit]) : note.units;
+    : journal.ran;
+  const units = isUp && isService() ? await listDependents([serviceUnit]) : journal.units;
   // If this is interrupted, the next attempt knows what ran.
-  const returning: Note = { ...note, phase: "returning", ran, units: [...units] };
-  await writeNote(dataRoot, returning);
+  const returning: Journal = { ...journal, phase: "returning", ran, units: [...units] };
+  await writeJournal(dataRoot, returning);
   signal.throwIfAborted();
-  say("Stopping Weft and its containers");
+  print("Stopping Weft and its containers");
   await stopWeftd(async () => {
-    if (note.dockerRoot === movedRoot) await returnRoot();
+    if (journal.dockerRoot === movedRoot) await returnRoot();
   });
   await restorePurgeScript();
-  say("Starting Docker");
-  await startDocker(note, ran, say);
+  print("Starting Docker");
+  await startDocker(journal, ran, print);
   await startUnits(units);
   writeEnvironment({});
-  await writeNote(dataRoot, { ...returning, phase: "back" });
-  say("Docker runs again. Weft's own data stays in /var/lib/weft until the next take-over.");
+  await writeJournal(dataRoot, { ...returning, phase: "back" });
+  print("Docker runs again. Weft's own data stays in /var/lib/weft until the next take-over.");
 }
 
 /** Whether this host runs on Docker's files, and Docker is still there to use them again. */
 export function canGoBack(): boolean {
-  const note = readNote(dataRoot);
-  return note !== undefined && !["back", "finishing", "finished"].includes(note.phase) && isDockerInstalled();
+  const journal = readJournal(dataRoot);
+  return journal !== undefined && !["back", "finishing", "finished"].includes(journal.phase) && isDockerInstalled();
 }
 
 /** Starts dockerd, and those containers that ran but have no restart policy. */
-async function startDocker(note: Note, ran: readonly string[], say: Say): Promise<void> {
+async function startDocker(journal: Journal, ran: readonly string[], print: Print): Promise<void> {
   const signal = new AbortController().signal;
-  const dockerd = findDockerd(note.dockerd);
+  const dockerd = findDockerd(journal.dockerd);
   const service = dockerService(dockerd);
   await service.atBoot(true);
   if (dockerd.pid === undefined) await service.start();
@@ -89,16 +89,16 @@ async function startDocker(note: Note, ran: readonly string[], say: Say): Promis
     if (Date.now() > end)
       throw new EngineError("unavailable", `dockerd does not answer on ${dockerd.socket}: see its log`);
   }
-  const known = new Set((await readContainers(note.dockerRoot)).containers.map(({ file }) => file.ID));
+  const known = new Set((await readContainers(journal.dockerRoot)).containers.map(({ file }) => file.ID));
   // Docker says nothing if the container runs already.
-  const start = (id: string) => askDockerd(dockerd.socket, "POST", `/containers/${id}/start`, signal);
+  const start = (id: string) => callDockerd(dockerd.socket, "POST", `/containers/${id}/start`, signal);
   for (let waiting = ran.filter((id) => known.has(id)); waiting.length > 0; ) {
     const results = await Promise.allSettled(waiting.map(start));
     const failed = waiting.filter((_, at) => results[at]?.status === "rejected");
     // A container with a link to another one, or with its network, can only start after it.
     if (failed.length === waiting.length) {
       for (const one of results)
-        if (one.status === "rejected") say(`A container did not start: ${messageOf(one.reason)}`);
+        if (one.status === "rejected") print(`A container did not start: ${messageOf(one.reason)}`);
       return;
     }
     waiting = failed;
@@ -118,12 +118,12 @@ const volumeList = z.object({
 const networkList = z.array(z.object({ Id: text, Name: text, Scope: text }));
 
 async function listContainers(signal: AbortSignal): Promise<z.output<typeof containerList>> {
-  return containerList.parse(await askDockerd(socket, "GET", "/containers/json?all=1", signal));
+  return containerList.parse(await callDockerd(socket, "GET", "/containers/json?all=1", signal));
 }
 
 /** The things that Weft has and Docker does not, in words. */
-async function madeSince({ dockerRoot: root }: Note, signal: AbortSignal): Promise<readonly string[]> {
-  const ask = (path: string) => askDockerd(socket, "GET", path, signal);
+async function madeSince({ dockerRoot: root }: Journal, signal: AbortSignal): Promise<readonly string[]> {
+  const request = (path: string) => callDockerd(socket, "GET", path, signal);
   const [{ containers }, volumes, networks] = await Promise.all([
     readContainers(root),
     readVolumes(root),
@@ -136,20 +136,22 @@ async function madeSince({ dockerRoot: root }: Note, signal: AbortSignal): Promi
     ...networks.map(({ id }) => id),
   ]);
   const isNew = (id: string) => !known.has(id);
-  const docker = { root, get: undefined, unlockKey: await toldUnlockKey(ask) };
-  const ofParts = await Promise.all(parts.map((part) => part.madeSince(docker, ask, signal)));
+  const docker = { root, get: undefined, unlockKey: await fetchUnlockKey(request) };
+  const ofParts = await Promise.all(parts.map((part) => part.madeSince(docker, request, signal)));
   const predefined = ["bridge", "host", "none", "docker_gwbridge"];
   return [
     ...(await listContainers(signal))
       .filter(({ Id, Labels }) => isNew(Id) && Labels[taskLabel] === undefined)
       .map(({ Id, Names }) => `container ${(Names[0] ?? Id).replace(/^\//, "")}`),
     ...imageList
-      .parse(await ask("/images/json"))
+      .parse(await request("/images/json"))
       .filter(({ Id }) => isNew(Id))
       .map(({ Id, RepoTags }) => `image ${RepoTags[0] ?? Id.slice(7, 19)}`),
-    ...volumeList.parse(await ask("/volumes")).Volumes.flatMap(({ Name }) => (isNew(Name) ? [`volume ${Name}`] : [])),
+    ...volumeList
+      .parse(await request("/volumes"))
+      .Volumes.flatMap(({ Name }) => (isNew(Name) ? [`volume ${Name}`] : [])),
     ...networkList
-      .parse(await ask("/networks"))
+      .parse(await request("/networks"))
       .filter(({ Id, Name, Scope }) => isNew(Id) && Scope === "local" && !predefined.includes(Name))
       .map(({ Name }) => `network ${Name}`),
     ...ofParts.flat(),

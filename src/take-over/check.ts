@@ -28,12 +28,12 @@ const info = z.object({
 /** Says what will come, what will not and why. Changes nothing. */
 export async function checkHost(facts: Facts, signal: AbortSignal): Promise<readonly Finding[]> {
   const { docker } = facts;
-  const told = docker.get === undefined ? undefined : info.parse(await docker.get("/info"));
+  const reported = docker.get === undefined ? undefined : info.parse(await docker.get("/info"));
   const own = [
     ...(await programs(facts)),
     ...(facts.note === undefined && (await hasOwnState(signal)) ? [occupied] : []),
     ...(facts.note?.phase === "back" ? volumesOfWeft() : []),
-    ...(told === undefined ? [] : settings(told)),
+    ...(reported === undefined ? [] : settings(reported)),
     ...readManagedPlugins(docker.root).map(managedPlugin),
     ...things(facts),
     ...(await checkInstallation(facts)),
@@ -81,9 +81,9 @@ async function programs({ dockerd }: Facts): Promise<readonly Finding[]> {
     if (config !== undefined) writeFileSync(path, JSON.stringify(config), { mode: 0o600 });
     await promisify(execFile)(launcher, ["--validate", "--data-root", hostPaths.dataRoot, ...flags]);
   } catch (error) {
-    const said = (error as { readonly stderr?: string }).stderr ?? messageOf(error);
+    const output = (error as { readonly stderr?: string }).stderr ?? messageOf(error);
     found.push(
-      stops("settings", `weftd does not take Docker's settings: ${said.replace(/^weftd: /, "").split("\n")[0]}`),
+      stops("settings", `weftd does not take Docker's settings: ${output.replace(/^weftd: /, "").split("\n")[0]}`),
     );
   }
   return found;
@@ -94,23 +94,23 @@ function temporaryDirectory(): Disposable & { readonly path: string } {
   return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }
 
-function settings(told: z.output<typeof info>): readonly Finding[] {
-  const option = (name: string) => told.SecurityOptions.some((one) => one.startsWith(`name=${name}`));
+function settings(reported: z.output<typeof info>): readonly Finding[] {
+  const option = (name: string) => reported.SecurityOptions.some((one) => one.startsWith(`name=${name}`));
   const found: Finding[] = [];
-  if (told.Driver !== "overlay2") {
+  if (reported.Driver !== "overlay2") {
     const help = "only overlay2 can be taken over; bring images with 'docker save' and volumes with a copy";
-    found.push(stops("storage", `Docker keeps images with the driver ${told.Driver}: ${help}`));
+    found.push(stops("storage", `Docker keeps images with the driver ${reported.Driver}: ${help}`));
   }
   if (option("userns")) found.push(stops("security", remappedUsers));
   for (const name of ["rootless", "selinux"]) {
     if (option(name)) found.push(stops("security", `Docker runs with ${name}, which weftd does not support`));
   }
-  for (const plugin of told.Plugins?.Authorization ?? []) {
+  for (const plugin of reported.Plugins?.Authorization ?? []) {
     if (findPlugin(plugin, pluginDirectories) !== undefined) {
       found.push({ kind: "comes", about: "security", text: `the authorization plugin ${plugin} is asked as before` });
     } else {
-      const why = `has no socket in ${pluginDirectories.sockets} and no file, so weftd would refuse every request`;
-      found.push(stops("security", `the authorization plugin ${plugin} ${why}: run it as a service of the host`));
+      const reason = `has no socket in ${pluginDirectories.sockets} and no file, so weftd would refuse every request`;
+      found.push(stops("security", `the authorization plugin ${plugin} ${reason}: run it as a service of the host`));
     }
   }
   return found;
@@ -125,8 +125,8 @@ function managedPlugin({ name, isEnabled }: ReturnType<typeof readManagedPlugins
 const defaultStopSeconds = 10;
 
 function downtime(running: readonly ContainerRecord[]): Finding {
-  const longest = Math.max(...running.map(({ spec }) => spec.stopTimeoutSeconds ?? defaultStopSeconds));
-  const text = `containers are down while Docker stops (up to ${longest} s, if one does not heed its stop signal) and Weft starts (some seconds)`;
+  const max = Math.max(...running.map(({ spec }) => spec.stopTimeoutSeconds ?? defaultStopSeconds));
+  const text = `containers are down while Docker stops (up to ${max} s, if one does not heed its stop signal) and Weft starts (some seconds)`;
   return { kind: "differs", about: "downtime", text };
 }
 
@@ -148,7 +148,9 @@ function things({ converted, ran }: Facts): readonly Finding[] {
     comes("volumes", `${volumes.length}`),
     comes("networks", `${networks.filter(({ name }) => !predefinedNames.has(name)).length}, with their subnets`),
     ...(running.length === 0 ? [] : [downtime(running.map(({ record }) => record))]),
-    ...left.map(({ what, why }): Finding => ({ kind: "stays", about: "left", text: `${what} cannot come: ${why}` })),
+    ...left.map(
+      ({ what, why: reason }): Finding => ({ kind: "stays", about: "left", text: `${what} cannot come: ${reason}` }),
+    ),
     ...(brief.length === 0 ? [] : [differs("--rm", `${named(brief)} will end with Docker, and are then removed`)]),
     ...(paused.length === 0 ? [] : [differs("paused", `${named(paused)} will run again, and not be paused`)]),
     ...(local.length === 0

@@ -42,10 +42,10 @@ export function convertContainer(
   context: ContainerContext,
 ): ContainerRecord {
   const { file } = container;
-  const { spec: asked } = parseContainer(requestOf(container), currentVersion, { ...context, ...context.defaults });
+  const { spec: requested } = parseContainer(requestOf(container), currentVersion, { ...context, ...context.defaults });
   const { ExposedPorts } = file.Config;
-  const linked = withLinkNames(asked, (term) => linkedName(term, all));
-  const spec = { ...linked, rawConfig: { ...asked.rawConfig, ExposedPorts } };
+  const linked = withLinkNames(requested, (term) => linkedName(term, all));
+  const spec = { ...linked, rawConfig: { ...requested.rawConfig, ExposedPorts } };
   const hostname = file.Config.Hostname || shortId(file.ID);
   const image = { ...bareImage, exposedPorts: textSet.parse(ExposedPorts) };
   const record: ContainerRecord = {
@@ -120,11 +120,11 @@ function mountOf(
   { host }: ContainerSpec,
   { volumes, dataRoot }: ContainerContext,
 ): MountPoint {
-  const asked = host.mounts.find(({ target }) => target === mount.Destination);
+  const requested = host.mounts.find(({ target }) => target === mount.Destination);
   const type = ["bind", "volume", "tmpfs", "image"].find((known) => known === mount.Type) as MountSpec["type"];
   const spec: MountSpec = {
     ...{ createSource: true, noCopy: false },
-    ...asked,
+    ...requested,
     ...{ type, source: mount.Source, target: mount.Destination, readonly: !mount.RW },
     ...{ propagation: mount.Propagation, mode: mount.Relabel },
   };

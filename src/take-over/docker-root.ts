@@ -15,7 +15,7 @@ import { dirname, join } from "node:path";
 import { crashPoint } from "../base/crash-point.ts";
 import { dockerRoot, hostPaths, isPresent, isService, linkTarget, unlinkDataRoot } from "../host/mod.ts";
 import { exchangePaths, syncFileSystem } from "../kernel/files/mod.ts";
-import type { Move } from "./note.ts";
+import type { Move } from "./journal.ts";
 
 const { dataRoot } = hostPaths;
 
@@ -58,7 +58,7 @@ export function isRootMoved(): boolean {
  */
 export async function moveVolumes(): Promise<void> {
   if (!isRootMoved()) return;
-  for (const move of volumeMoves()) bringHome(move);
+  for (const move of volumeMoves()) moveIntoDataRoot(move);
   await syncFileSystem(dataRoot);
 }
 
@@ -143,7 +143,7 @@ export function findLinks(root: string): readonly Move[] {
  * Exchanges a link with what it leads to. The old place becomes a link to the new one, for programs that use the old
  * path. Idempotent.
  */
-export function bringHome({ from, to }: Move): void {
+export function moveIntoDataRoot({ from, to }: Move): void {
   const [there, here] = [from, to].map((path) => lstatSync(path, { throwIfNoEntry: false }));
   // It was removed meanwhile.
   if (there === undefined || here === undefined) return;

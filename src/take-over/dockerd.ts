@@ -49,7 +49,7 @@ const defaultConfigPath = "/etc/docker/daemon.json";
 export function findDockerd(command: readonly string[] = []): Dockerd {
   const pid = dockerdIn(pidFile);
   const words = pid === undefined ? command : commandOf(pid);
-  const flags = placesIn(words);
+  const flags = pathsIn(words);
   const configPath = flags.get("config-file")?.[0] ?? defaultConfigPath;
   const config = readConfig(configPath);
   const read = settings.parse(config);
@@ -77,7 +77,7 @@ function readConfig(path: string): ConfigFile {
 }
 
 /** The flags for places, which weftd has of its own. All take a value. */
-const placeFlags: Readonly<Record<string, string>> = {
+const pathFlags: Readonly<Record<string, string>> = {
   "-H": "host",
   "--host": "host",
   "-g": "data-root",
@@ -90,21 +90,21 @@ const placeFlags: Readonly<Record<string, string>> = {
   "--containerd": "containerd",
 };
 /** The same in `daemon.json`. */
-const placeKeys: ReadonlySet<string> = new Set(["hosts", "data-root", "graph", "exec-root", "pidfile", "containerd"]);
+const pathKeys: ReadonlySet<string> = new Set(["hosts", "data-root", "graph", "exec-root", "pidfile", "containerd"]);
 
 /** Splits a command line into the flags for places and all other words. */
 function* wordsOf(command: readonly string[]): Generator<{ readonly place?: string; readonly value: string }> {
   const rest = command.slice(1);
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     const [name = "", ...inline] = word.split("=");
-    const place = placeFlags[name];
+    const place = pathFlags[name];
     if (place === undefined) yield { value: word };
     else yield { place, value: inline.length > 0 ? inline.join("=") : (rest.shift() ?? "") };
   }
 }
 
 /** The values of the flags for places, by their long name. */
-function placesIn(command: readonly string[]): ReadonlyMap<string, readonly string[]> {
+function pathsIn(command: readonly string[]): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
   for (const { place, value } of wordsOf(command)) {
     if (place !== undefined) found.set(place, [...(found.get(place) ?? []), value]);
@@ -113,7 +113,7 @@ function placesIn(command: readonly string[]): ReadonlyMap<string, readonly stri
 }
 
 function hostsOf(command: readonly string[], inFile: readonly string[]): readonly string[] {
-  return [...(placesIn(command).get("host") ?? []), ...inFile];
+  return [...(pathsIn(command).get("host") ?? []), ...inFile];
 }
 
 /** How weftd is started to serve Docker's clients. */
@@ -127,7 +127,7 @@ export interface Inherited {
 /** Pure. `ownConfigPath` is where weftd's own `daemon.json` will be, if it needs one. */
 export function inherit(dockerd: Pick<Dockerd, "command" | "config" | "configPath">, ownConfigPath: string): Inherited {
   const { command, config, configPath } = dockerd;
-  const others = Object.entries(config).filter(([key]) => !placeKeys.has(key));
+  const others = Object.entries(config).filter(([key]) => !pathKeys.has(key));
   const needsOwn = others.length < Object.keys(config).length;
   const path = needsOwn ? ownConfigPath : configPath;
   const addresses = hostsOf(command, settings.parse(config).hosts).filter((host) => host.startsWith("tcp:"));
@@ -141,13 +141,13 @@ export function inherit(dockerd: Pick<Dockerd, "command" | "config" | "configPat
   };
 }
 
-const answerTimeoutMs = 30_000;
+const responseTimeoutMs = 30_000;
 
 /**
  * Sends a request to dockerd. A POST may take as long as it needs, because containers decide how long they take to stop.
  * @throws {EngineError} with its message if it refuses.
  */
-export function askDockerd(
+export function callDockerd(
   socketPath: string,
   method: "GET" | "POST",
   path: string,
@@ -156,24 +156,24 @@ export function askDockerd(
   return new Promise((resolve, reject) => {
     const fail = (cause: unknown) =>
       reject(new EngineError("unavailable", `cannot ask dockerd on ${socketPath}: ${messageOf(cause)}`, { cause }));
-    const timeout = method === "GET" ? answerTimeoutMs : 0;
-    const asked = request({ socketPath, method, path, signal, timeout }, (answer) => {
+    const timeout = method === "GET" ? responseTimeoutMs : 0;
+    const requested = request({ socketPath, method, path, signal, timeout }, (response) => {
       const chunks: Buffer[] = [];
-      answer.on("data", (chunk: Buffer) => chunks.push(chunk));
-      answer.on("error", fail);
-      answer.on("end", () => {
+      response.on("data", (chunk: Buffer) => chunks.push(chunk));
+      response.on("error", fail);
+      response.on("end", () => {
         try {
           const body = Buffer.concat(chunks).toString("utf8");
           const json = body === "" ? undefined : parseForeignJson(body);
-          if ((answer.statusCode ?? 0) < 400) resolve(json);
-          else fail((json as { readonly message?: string } | undefined)?.message ?? `status ${answer.statusCode}`);
+          if ((response.statusCode ?? 0) < 400) resolve(json);
+          else fail((json as { readonly message?: string } | undefined)?.message ?? `status ${response.statusCode}`);
         } catch (error) {
           fail(error);
         }
       });
     });
-    asked.on("error", fail);
-    asked.on("timeout", () => asked.destroy(new Error("it does not answer")));
-    asked.end();
+    requested.on("error", fail);
+    requested.on("timeout", () => requested.destroy(new Error("it does not answer")));
+    requested.end();
   });
 }

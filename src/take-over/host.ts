@@ -11,9 +11,9 @@ import { openSqliteStore } from "../store/mod.ts";
 import { text } from "../wire/json/go-fields.ts";
 import type { ContainerContext } from "./containers.ts";
 import { isRootMoved, movedRoot } from "./docker-root.ts";
-import { askDockerd, type Dockerd, findDockerd } from "./dockerd.ts";
+import { callDockerd, type Dockerd, findDockerd } from "./dockerd.ts";
 import { readContainers } from "./formats/docker-files.ts";
-import { isInterrupted, type Note, readNote } from "./note.ts";
+import { isInterrupted, type Journal, readJournal } from "./journal.ts";
 import type { DockerHost } from "./parts.ts";
 import { type Converted, convertAll } from "./state.ts";
 
@@ -21,7 +21,7 @@ import { type Converted, convertAll } from "./state.ts";
 export interface Facts {
   readonly dockerd: Dockerd;
   readonly docker: DockerHost;
-  readonly note: Note | undefined;
+  readonly note: Journal | undefined;
   /** See `listRunning`. */
   readonly ran: readonly string[];
   readonly converted: Converted;
@@ -34,9 +34,9 @@ export const remappedUsers =
 
 /** `unlockKey` opens a locked swarm if dockerd does not run. A running one tells it. */
 export async function gatherFacts(unlockKey: Secret<string> | undefined, signal: AbortSignal): Promise<Facts> {
-  const note = readNote(dataRoot);
-  refuseRepeat(note);
-  const dockerd = findDockerd(note?.dockerd);
+  const journal = readJournal(dataRoot);
+  refuseRepeat(journal);
+  const dockerd = findDockerd(journal?.dockerd);
   if (!existsSync(join(dockerd.dataRoot, "containers"))) {
     // With userns-remap everything is in a directory that is named after the ids of the containers' root.
     if (existsSync(dockerd.dataRoot) && readdirSync(dockerd.dataRoot).some((name) => /^\d+\.\d+$/.test(name))) {
@@ -48,43 +48,43 @@ export async function gatherFacts(unlockKey: Secret<string> | undefined, signal:
       `there is no Docker to take over: ${dockerd.dataRoot} has no containers; ${help}`,
     );
   }
-  const get = (path: string) => askDockerd(dockerd.socket, "GET", path, signal);
+  const get = (path: string) => callDockerd(dockerd.socket, "GET", path, signal);
   const docker: DockerHost = {
     root: dockerd.dataRoot,
     get: dockerd.pid === undefined ? undefined : get,
-    unlockKey: unlockKey ?? (dockerd.pid === undefined ? undefined : await toldUnlockKey(get)),
+    unlockKey: unlockKey ?? (dockerd.pid === undefined ? undefined : await fetchUnlockKey(get)),
   };
   const converted = await convertAll(docker.root, contextOf(dockerd, new Set()));
-  return { dockerd, docker, note, ran: await listRunning(docker.root, note), converted };
+  return { dockerd, docker, note: journal, ran: await listRunning(docker.root, journal), converted };
 }
 
 /** Refuses to read Docker's files while Weft has them. */
-function refuseRepeat(note: Note | undefined): void {
+function refuseRepeat(journal: Journal | undefined): void {
   const refuse = (text: string) => new EngineError("conflict", text);
-  if (note?.phase === "returning")
+  if (journal?.phase === "returning")
     throw refuse("the way back to Docker was interrupted: run 'weft take-over --back' again");
-  if (note !== undefined && ["done", "finishing", "finished"].includes(note.phase)) {
+  if (journal !== undefined && ["done", "finishing", "finished"].includes(journal.phase)) {
     throw refuse("this host is taken over already: start weftd with 'weft up'");
   }
   if (!isRootMoved()) return;
-  if (note?.phase === "switched")
+  if (journal?.phase === "switched")
     throw refuse("a take-over was interrupted: stop dockerd if it runs, and run 'weft take-over' again");
   throw refuse(`cannot take over this host: ${movedRoot} has the data of an earlier take-over; move it away first`);
 }
 
 /** The containers that run now, and those that ran before an earlier attempt was interrupted. */
-export async function listRunning(root: string, note: Note | undefined): Promise<readonly string[]> {
+export async function listRunning(root: string, journal: Journal | undefined): Promise<readonly string[]> {
   const { containers } = await readContainers(root);
   const running = containers.filter(({ file }) => file.State.Running && !file.Managed).map(({ file }) => file.ID);
-  return [...new Set([...running, ...(isInterrupted(note) ? note.ran : [])])];
+  return [...new Set([...running, ...(isInterrupted(journal) ? journal.ran : [])])];
 }
 
-const unlockKeyAnswer = z.object({ UnlockKey: text });
+const unlockKeyResponse = z.object({ UnlockKey: text });
 
 /** The key of a locked swarm. Only managers know it. */
-export async function toldUnlockKey(get: (path: string) => Promise<unknown>): Promise<Secret<string> | undefined> {
-  const answer = unlockKeyAnswer.safeParse(await get("/swarm/unlockkey").catch(() => undefined));
-  const key = answer.data?.UnlockKey ?? "";
+export async function fetchUnlockKey(get: (path: string) => Promise<unknown>): Promise<Secret<string> | undefined> {
+  const response = unlockKeyResponse.safeParse(await get("/swarm/unlockkey").catch(() => undefined));
+  const key = response.data?.UnlockKey ?? "";
   return key === "" ? undefined : new Secret(key);
 }
 

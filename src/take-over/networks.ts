@@ -20,7 +20,7 @@ export function convertNetwork(network: DockerNetwork): Network {
     ipam: {
       driver: network.ipamType || "default",
       options: network.ipamOptions,
-      pools: pools.filter(({ asked }) => asked.PreferredPool !== "").map(askedPool),
+      pools: pools.filter(({ asked: requested }) => requested.PreferredPool !== "").map(requestedPool),
     },
     enableIpv4: network.enableIPv4,
     enableIpv6: network.enableIPv6,
@@ -35,21 +35,21 @@ export function convertNetwork(network: DockerNetwork): Network {
   return { id: network.id, createdAt: network.created, spec, scope: "local", pools: pools.map(poolOf), vnis: [] };
 }
 
-function askedPool({ asked }: DockerPool): IpamPoolSpec {
+function requestedPool({ asked: requested }: DockerPool): IpamPoolSpec {
   return {
-    subnet: parseCidr(asked.PreferredPool),
-    ...(asked.SubPool === "" ? {} : { ipRange: parseCidr(asked.SubPool) }),
-    ...(asked.Gateway === "" ? {} : { gateway: parseIp(asked.Gateway) }),
-    auxiliary: auxiliaryOf(asked),
+    subnet: parseCidr(requested.PreferredPool),
+    ...(requested.SubPool === "" ? {} : { ipRange: parseCidr(requested.SubPool) }),
+    ...(requested.Gateway === "" ? {} : { gateway: parseIp(requested.Gateway) }),
+    auxiliary: auxiliaryOf(requested),
   };
 }
 
-function poolOf({ asked, assigned }: DockerPool): Network["pools"][number] {
+function poolOf({ asked: requested, assigned }: DockerPool): Network["pools"][number] {
   return {
     subnet: parseCidr(assigned.Pool),
-    ...(asked.SubPool === "" ? {} : { ipRange: parseCidr(asked.SubPool) }),
+    ...(requested.SubPool === "" ? {} : { ipRange: parseCidr(requested.SubPool) }),
     ...(assigned.Gateway === "" ? {} : { gateway: parseCidr(assigned.Gateway).address }),
-    auxiliary: auxiliaryOf(asked),
+    auxiliary: auxiliaryOf(requested),
   };
 }
 

@@ -8,9 +8,9 @@ import {
   hostUp,
   isService,
   listDependents,
+  type Print,
   readEnvironment,
   releaseDockerNames,
-  type Say,
   setDropIns,
   startDetached,
   stopAlone,
@@ -103,7 +103,7 @@ function quoted(word: string): string {
 const ownConfigPath = "/etc/weft/daemon.json";
 
 /** Starts weftd for the clients of a dockerd that has stopped, now and at each boot. */
-export async function startWeftd(dockerd: Dockerd, say: Say): Promise<void> {
+export async function startWeftd(dockerd: Dockerd, print: Print): Promise<void> {
   const signal = new AbortController().signal;
   const { flags, config } = inherit(dockerd, ownConfigPath);
   if (config !== undefined) {
@@ -113,7 +113,7 @@ export async function startWeftd(dockerd: Dockerd, say: Say): Promise<void> {
   if (!isService()) {
     const all = ["-H", "unix:///var/run/docker.sock", ...flags];
     await hostUp(all, () => {}, signal);
-    say(`No service manager starts Weft here. After each boot, run: weft up ${all.join(" ")}`);
+    print(`No service manager starts Weft here. After each boot, run: weft up ${all.join(" ")}`);
     return;
   }
   const variable = quoted(`WEFTD_TAKEN_OVER=${flags.map(quoted).join(" ")}`).replaceAll("%", "%%");

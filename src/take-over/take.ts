@@ -6,18 +6,18 @@ import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { type Log, openLog } from "../base/log.ts";
 import type { Secret } from "../base/secret.ts";
-import { disablePurgeScript, hostPaths, purgeScript, type Say, startUnits, writeEnvironment } from "../host/mod.ts";
+import { disablePurgeScript, hostPaths, type Print, purgeScript, startUnits, writeEnvironment } from "../host/mod.ts";
 import { engineId, sealKey } from "../store/mod.ts";
 import { flag } from "../wire/json/go-fields.ts";
 import { checkHost } from "./check.ts";
 import { movedRoot, moveRoot, moveVolumes, stablePathOf } from "./docker-root.ts";
-import { askDockerd, findDockerd } from "./dockerd.ts";
+import { callDockerd, findDockerd } from "./dockerd.ts";
 import { inheritedEnvironment } from "./environment.ts";
 import { readNetworks, writtenLayerOf } from "./formats/docker-files.ts";
 import { contextOf, type Facts, gatherFacts, listRunning } from "./host.ts";
+import { isInterrupted, type Journal, readJournal, writeJournal } from "./journal.ts";
 import { endLeftovers, removeLeftovers, removeNamespaces } from "./leftovers.ts";
 import { Links } from "./links.ts";
-import { isInterrupted, type Note, readNote, writeNote } from "./note.ts";
 import { dockerService, startWeftd } from "./service.ts";
 import { type Converted, convertAll, markContainer, writeState } from "./state.ts";
 
@@ -35,13 +35,17 @@ export interface TakeOverOptions {
  * can be started again, at any point.
  * @throws {EngineError} before anything has changed if something cannot come and `leave` is false.
  */
-export async function takeOver({ leave, unlockKey }: TakeOverOptions, say: Say, signal: AbortSignal): Promise<void> {
+export async function takeOver(
+  { leave, unlockKey }: TakeOverOptions,
+  print: Print,
+  signal: AbortSignal,
+): Promise<void> {
   const log = openLog(() => "warn", "text");
-  const earlier = readNote(dataRoot);
+  const earlier = readJournal(dataRoot);
   // If dockerd runs again, the state that was prepared is out of date.
   if (earlier?.phase === "switched" && findDockerd(earlier.dockerd).pid === undefined) {
-    await explained(() => startWeft(earlier, say));
-    say("Weft answers, and starts what ran");
+    await explained(() => startWeft(earlier, print));
+    print("Weft answers, and starts what ran");
     return;
   }
   const facts = await gatherFacts(unlockKey, signal);
@@ -59,11 +63,11 @@ export async function takeOver({ leave, unlockKey }: TakeOverOptions, say: Say, 
   await using links = await Links.open({ root, engineId: identity.engineId, log }, signal);
   await links.bring(converted, signal);
   const brought = `images: ${converted.images.length}, containers: ${converted.containers.length}`;
-  say(`Prepared in ${since(began)}, while Docker runs (${brought})`);
+  print(`Prepared in ${since(began)}, while Docker runs (${brought})`);
 
   // Preparing may have taken a while.
   const ran = await listRunning(root, facts.note);
-  const note: Note = {
+  const journal: Journal = {
     phase: "begun",
     ran: [...ran],
     dockerd: [...dockerd.command],
@@ -72,24 +76,24 @@ export async function takeOver({ leave, unlockKey }: TakeOverOptions, say: Say, 
     moves: [],
   };
   if (dockerd.pid !== undefined) writeEnvironment(await inheritedEnvironment(dockerd.pid));
-  await writeNote(dataRoot, note);
+  await writeJournal(dataRoot, journal);
   crashPoint("take-over.begun");
   signal.throwIfAborted();
   const stopping = performance.now();
   await explained(async () => {
-    say("Stopping Docker and its containers");
+    print("Stopping Docker and its containers");
     await endContainers(facts, ran);
     await service.stop();
-    say(`Docker has stopped after ${since(stopping)}; starting Weft`);
+    print(`Docker has stopped after ${since(stopping)}; starting Weft`);
     crashPoint("take-over.stopped");
     await bringRest({ ...facts, ran }, { root, sealKey: identity.sealKey, links, log });
     await links[Symbol.asyncDispose]();
     await service.atBoot(false);
-    await writeNote(dataRoot, { ...note, phase: "switched" });
+    await writeJournal(dataRoot, { ...journal, phase: "switched" });
     crashPoint("take-over.switched");
-    await startWeft(note, say);
+    await startWeft(journal, print);
   });
-  say(
+  print(
     `Weft answers ${since(stopping)} after Docker was asked to stop, and starts what ran (containers: ${ran.length})`,
   );
 }
@@ -105,16 +109,16 @@ async function explained(steps: () => Promise<void>): Promise<void> {
 }
 
 /** The steps after Docker is disabled. Each is idempotent. */
-async function startWeft(note: Note, say: Say): Promise<void> {
-  const isMoving = note.dockerRoot === movedRoot;
+async function startWeft(journal: Journal, print: Print): Promise<void> {
+  const isMoving = journal.dockerRoot === movedRoot;
   if (existsSync(purgeScript)) await disablePurgeScript();
   if (isMoving) await moveRoot();
   crashPoint("take-over.root-moved");
-  await startWeftd(findDockerd(note.dockerd), say);
+  await startWeftd(findDockerd(journal.dockerd), print);
   crashPoint("take-over.started");
   if (isMoving) await moveVolumes();
-  await startUnits(note.units);
-  await writeNote(dataRoot, { ...note, phase: "done" });
+  await startUnits(journal.units);
+  await writeJournal(dataRoot, { ...journal, phase: "done" });
 }
 
 const restoring = z.object({ LiveRestoreEnabled: flag });
@@ -123,7 +127,7 @@ const restoring = z.object({ LiveRestoreEnabled: flag });
 async function endContainers({ dockerd, docker }: Facts, ran: readonly string[]): Promise<void> {
   if (docker.get === undefined || !restoring.parse(await docker.get("/info")).LiveRestoreEnabled) return;
   const never = new AbortController().signal;
-  await Promise.allSettled(ran.map((id) => askDockerd(dockerd.socket, "POST", `/containers/${id}/stop`, never)));
+  await Promise.allSettled(ran.map((id) => callDockerd(dockerd.socket, "POST", `/containers/${id}/stop`, never)));
 }
 
 function since(start: number): string {
@@ -131,12 +135,12 @@ function since(start: number): string {
 }
 
 /** Makes Weft's data root with Docker's id, and removes what an earlier attempt has put in place. */
-async function prepareDataRoot({ dockerd, note }: Facts): Promise<{
+async function prepareDataRoot({ dockerd, note: journal }: Facts): Promise<{
   readonly sealKey: Uint8Array;
   readonly engineId: string;
 }> {
   const own = join(dataRoot, "weft");
-  if (note !== undefined) {
+  if (journal !== undefined) {
     const left = ["containers", "volumes", "weft/weft.db", "weft/weft.db-wal", "weft/weft.db-shm"];
     for (const name of left) await rm(join(dataRoot, name), { recursive: true, force: true });
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { FakeDaemon, taskOf } from "./fake.ts";
 import { follow } from "./follow.ts";
 import type { Message } from "./model.ts";
-import { emptyWorld, heard } from "./page/world.ts";
+import { applyMessage, emptyState } from "./page/state.ts";
 
 /** A page without a screen: it collects the messages, and can wait until they satisfy a test. */
 function openPage(daemon: FakeDaemon) {
@@ -21,7 +21,7 @@ function openPage(daemon: FakeDaemon) {
   );
   return {
     messages,
-    world: () => messages.reduce(heard, emptyWorld),
+    world: () => messages.reduce(applyMessage, emptyState),
     async until(test: () => boolean): Promise<void> {
       while (!test()) await woken.promise;
     },
@@ -44,8 +44,11 @@ test("a page gets every list, then only what changed", async () => {
   daemon.event("task", "t3", "create");
   await page.until(() => page.world().tasks.has("t3") && !page.world().tasks.has("t1"));
   assert.equal(page.world().tasks.get("t3")?.state, "starting");
-  const asked = daemon.asked.slice(before).map(decodeURIComponent);
-  assert.ok(asked.length <= 2 && asked.every((path) => /^\/tasks\?.*"id":\["t[13]"/.test(path)), asked.join());
+  const requested = daemon.asked.slice(before).map(decodeURIComponent);
+  assert.ok(
+    requested.length <= 2 && requested.every((path) => /^\/tasks\?.*"id":\["t[13]"/.test(path)),
+    requested.join(),
+  );
 });
 
 test("a daemon that was away is asked for everything again", async () => {

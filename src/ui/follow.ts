@@ -28,7 +28,7 @@ export interface Daemon {
 }
 
 /** Changes that arrive within this time are asked for together. */
-const betweenLooksMs = 100;
+const pollIntervalMs = 100;
 /** How often dockerd's tasks are read, because it has no events for them. */
 const dockerTasksMs = 2000;
 /** How often the host is read, because there is no event for joining or leaving a swarm. */
@@ -84,14 +84,14 @@ const silentActions = /^(exec_|top|attach|detach|resize|archive-path|extract-to-
  * Tells a page the current state, and then each change, until the signal aborts. If the daemon goes away, this
  * continues when it is back.
  */
-export async function follow(daemon: Daemon, tell: (message: Message) => void, signal: AbortSignal): Promise<void> {
+export async function follow(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const stop = new AbortController();
     try {
-      await followOnce(daemon, tell, anySignal(signal, stop.signal));
+      await followOnce(daemon, report, anySignal(signal, stop.signal));
     } catch (error) {
       if (signal.aborted) return;
-      tell({ kind: "lost", why: whyLost(error) });
+      report({ kind: "lost", why: disconnectReason(error) });
     } finally {
       stop.abort(new Error("it begins anew"));
     }
@@ -102,53 +102,53 @@ export async function follow(daemon: Daemon, tell: (message: Message) => void, s
 const ended = "The daemon closed the connection. It may be restarting.";
 
 /** Says for people why the daemon is silent. If a connection breaks off, Node only says "aborted". */
-function whyLost(error: unknown): string {
+function disconnectReason(error: unknown): string {
   if ((error as NodeJS.ErrnoException).code === "ECONNRESET") return ended;
   return messageOf(error).replace(/\.?$/, ".");
 }
 
-async function followOnce(daemon: Daemon, tell: (message: Message) => void, signal: AbortSignal): Promise<void> {
-  const host = await askHost(daemon, signal);
-  tell({ kind: "host", host });
-  const looks = new Looks(daemon, host, tell, signal);
+async function followOnce(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
+  const host = await fetchHost(daemon, signal);
+  report({ kind: "host", host });
+  const looks = new Poller(daemon, host, report, signal);
   // The events are requested first, so that objects that change while the lists are read are read again.
   const filters = encodeURIComponent(JSON.stringify({ type: Object.keys(eventTypes) }));
   const events = await daemon.lines(`/events?filters=${filters}`, signal);
   const read = async () => {
     await Promise.all(kinds.map((kind) => looks.all(kind)));
-    tell({ kind: "ready" });
+    report({ kind: "ready" });
     await looks.run();
   };
   // None of these returns. The first one that fails ends the others through the signal.
   await Promise.all([
     heed(events, looks),
     read(),
-    watchHost(daemon, host, tell, signal),
-    ...(host.engine === "weft" ? [tellTraffic(daemon, tell, signal), tellReports(daemon, tell, signal)] : []),
+    watchHost(daemon, host, report, signal),
+    ...(host.engine === "weft" ? [sendTraffic(daemon, report, signal), sendReports(daemon, report, signal)] : []),
     ...(needsPolls(host) ? [pollTasks(looks, signal)] : []),
   ]);
 }
 
-async function askHost(daemon: Daemon, signal: AbortSignal): Promise<HostView> {
+async function fetchHost(daemon: Daemon, signal: AbortSignal): Promise<HostView> {
   const [info, version] = await Promise.all([daemon.get("/info", signal), daemon.get("/version", signal)]);
   return hostView(info as DockerInfo, version as DockerVersion);
 }
 
 /** @throws when the host has joined or left a swarm, so that everything is read again. */
-async function watchHost(daemon: Daemon, first: HostView, tell: (message: Message) => void, signal: AbortSignal) {
+async function watchHost(daemon: Daemon, first: HostView, report: (message: Message) => void, signal: AbortSignal) {
   for (;;) {
     await sleep(hostMs, undefined, { signal });
-    const host = await askHost(daemon, signal);
+    const host = await fetchHost(daemon, signal);
     if (host.isManager !== first.isManager || host.nodeId !== first.nodeId)
       throw new Error("This host has joined or left a swarm");
-    tell({ kind: "host", host });
+    report({ kind: "host", host });
   }
 }
 
-async function tellTraffic(daemon: Daemon, tell: (message: Message) => void, signal: AbortSignal): Promise<void> {
+async function sendTraffic(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
   try {
     for await (const line of await daemon.lines("/weft/traffic", signal)) {
-      tell({ kind: "traffic", traffic: line as NodeTraffic });
+      report({ kind: "traffic", traffic: line as NodeTraffic });
     }
   } catch (error) {
     // An older weftd does not have this. The page works without it.
@@ -157,28 +157,28 @@ async function tellTraffic(daemon: Daemon, tell: (message: Message) => void, sig
 }
 
 /** Sends the doctor's findings, and the state of the tunnels. */
-async function tellReports(daemon: Daemon, tell: (message: Message) => void, signal: AbortSignal): Promise<void> {
-  const onDoctor = ({ findings }: DoctorReport) => tell({ kind: "findings", findings });
-  const onTunnels = ({ nodes }: UnderlayStatus) => tell({ kind: "tunnels", nodes });
+async function sendReports(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
+  const onDoctor = ({ findings }: DoctorReport) => report({ kind: "findings", findings });
+  const onTunnels = ({ nodes }: UnderlayStatus) => report({ kind: "tunnels", nodes });
   await Promise.all([
-    askAgain(daemon, { path: "/weft/doctor", everyMs: doctorMs, onAnswer: onDoctor }, signal),
-    askAgain(daemon, { path: "/weft/underlay", everyMs: tunnelsMs, onAnswer: onTunnels }, signal),
+    refetch(daemon, { path: "/weft/doctor", everyMs: doctorMs, onResponse: onDoctor }, signal),
+    refetch(daemon, { path: "/weft/underlay", everyMs: tunnelsMs, onResponse: onTunnels }, signal),
   ]);
 }
 
 /** Asks again and again for something whose changes cause no events. */
-async function askAgain<T>(
+async function refetch<T>(
   daemon: Daemon,
   {
     path,
     everyMs,
-    onAnswer,
-  }: { readonly path: string; readonly everyMs: number; readonly onAnswer: (answer: T) => void },
+    onResponse,
+  }: { readonly path: string; readonly everyMs: number; readonly onResponse: (answer: T) => void },
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
     try {
-      onAnswer((await daemon.get(path, signal)) as T);
+      onResponse((await daemon.get(path, signal)) as T);
     } catch (error) {
       // An older weftd does not have it. After other failures the page continues with what it has.
       if (signal.aborted || hasCode(error, "unsupported")) return;
@@ -191,7 +191,7 @@ function needsPolls({ engine, isManager }: HostView): boolean {
   return engine === "docker" && isManager;
 }
 
-async function pollTasks(looks: Looks, signal: AbortSignal): Promise<void> {
+async function pollTasks(looks: Poller, signal: AbortSignal): Promise<void> {
   for (;;) {
     await sleep(dockerTasksMs, undefined, { signal });
     looks.again("tasks", undefined);
@@ -204,7 +204,7 @@ interface DockerEvent {
   readonly Actor?: { readonly ID?: string; readonly Attributes?: Readonly<Record<string, string>> };
 }
 
-async function heed(events: AsyncIterable<unknown>, looks: Looks): Promise<never> {
+async function heed(events: AsyncIterable<unknown>, looks: Poller): Promise<never> {
   for await (const event of events) {
     const { Type = "", Action = "", Actor = {} } = event as DockerEvent;
     const kind = eventTypes[Type];
@@ -217,19 +217,19 @@ async function heed(events: AsyncIterable<unknown>, looks: Looks): Promise<never
 }
 
 /** Reads the objects that have changed. An event only says which ones to read. */
-class Looks {
+class Poller {
   readonly #daemon: Daemon;
   readonly #host: HostView;
-  readonly #tell: (message: Message) => void;
+  readonly #report: (message: Message) => void;
   readonly #signal: AbortSignal;
   /** The ids to read for each kind; undefined: all. */
   #wanted = new Map<Kind, Set<string> | undefined>();
   #woken = Promise.withResolvers<void>();
 
-  constructor(daemon: Daemon, host: HostView, tell: (message: Message) => void, signal: AbortSignal) {
+  constructor(daemon: Daemon, host: HostView, report: (message: Message) => void, signal: AbortSignal) {
     this.#daemon = daemon;
     this.#host = host;
-    this.#tell = tell;
+    this.#report = report;
     this.#signal = signal;
     signal.addEventListener("abort", () => this.#woken.resolve(), { once: true });
   }
@@ -251,21 +251,21 @@ class Looks {
       await Promise.all(
         [...wanted].map(([kind, ids]) => (ids === undefined ? this.all(kind) : this.#some(kind, [...ids]))),
       );
-      await sleep(betweenLooksMs, undefined, { signal: this.#signal });
+      await sleep(pollIntervalMs, undefined, { signal: this.#signal });
     }
   }
 
   async all(kind: Kind): Promise<void> {
-    const items = await this.#ask(kind, {});
-    this.#tell({ kind: "all", of: kind, items } as Message);
+    const items = await this.#request(kind, {});
+    this.#report({ kind: "all", of: kind, items } as Message);
   }
 
   async #some(kind: Kind, ids: readonly string[]): Promise<void> {
-    const items = await this.#ask(kind, { id: ids });
-    this.#tell({ kind: "some", of: kind, ids, items } as Message);
+    const items = await this.#request(kind, { id: ids });
+    this.#report({ kind: "some", of: kind, ids, items } as Message);
   }
 
-  async #ask(kind: Kind, more: Readonly<Record<string, readonly string[]>>): Promise<readonly Lists[Kind][]> {
+  async #request(kind: Kind, more: Readonly<Record<string, readonly string[]>>): Promise<readonly Lists[Kind][]> {
     const { path, filters, isOfManager, view } = sources[kind];
     if (isOfManager && !this.#host.isManager) return [];
     const all = { ...filters, ...more };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { request } from "node:http";
 import { test } from "node:test";
-import { withCrowd } from "../base/testing-crowd.ts";
+import { withHeldConnections } from "../base/testing-connections.ts";
 import { sendEndless } from "../base/testing-endless.ts";
 import { FakeDaemon } from "./fake.ts";
 import { readPage } from "./page-files.ts";
@@ -51,8 +51,8 @@ test("it only reads, and has nothing but its page and the stream", async () => {
   }
   for (const path of ["/info", "/tasks", "/swarm/unlockkey", "/../package.json", "/page", "//live", "/%2e%2e/x"]) {
     const status = await new Promise((resolve, reject) => {
-      const asking = request(origin, { path, headers }, (reply) => resolve(reply.resume().statusCode));
-      asking.on("error", reject).end();
+      const requesting = request(origin, { path, headers }, (reply) => resolve(reply.resume().statusCode));
+      requesting.on("error", reject).end();
     });
     assert.equal(status, 404, path);
   }
@@ -92,7 +92,7 @@ test("ten thousand connections without the key: a page that has it stays live, a
   const headers = { authorization: `Bearer ${key}` };
   const page = await fetch(`${origin}/live`, { headers });
   const reader = page.body?.getReader();
-  const { held } = await withCrowd(dashboard.port, "GET / HTTP/1.1\r\n", async () => {
+  const { held } = await withHeldConnections(dashboard.port, "GET / HTTP/1.1\r\n", async () => {
     assert.equal((await fetch(origin, { headers: { connection: "close" } })).status, 200);
   });
   assert.ok(held <= 512, `${held} connections are held`);

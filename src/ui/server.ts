@@ -9,7 +9,7 @@ import { createServer as createTls } from "node:https";
 import type { AddressInfo } from "node:net";
 import { discardBody } from "../base/discard.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
-import { Newcomers } from "../base/newcomers.ts";
+import { PendingConnections } from "../base/pending-connections.ts";
 import { type Daemon, follow } from "./follow.ts";
 import type { Message } from "./model.ts";
 import type { PageFile } from "./page-files.ts";
@@ -36,7 +36,7 @@ export interface Dashboard extends AsyncDisposable {
 const maximumPages = 32;
 const quietMs = 10_000;
 /** The limit for a request's body. No request that is answered has one. */
-const mostBodyBytes = 1024 * 1024;
+const maxBodyBytes = 1024 * 1024;
 /** If more than this waits for a page that does not read, its connection is ended. The page then starts again. */
 const maximumWaitingBytes = 16 * 1024 * 1024;
 
@@ -62,10 +62,10 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
   const key = randomBytes(24).toString("base64url");
   const stop = new AbortController();
   let pages = 0;
-  const newcomers = new Newcomers();
+  const pendingConnections = new PendingConnections();
 
   const answer = (request: IncomingMessage, response: ServerResponse) => {
-    discardBody(request, mostBodyBytes);
+    discardBody(request, maxBodyBytes);
     for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
     if (request.method !== "GET" && request.method !== "HEAD") {
       refuse(response, 405, "the dashboard is read-only");
@@ -79,7 +79,7 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
     else if (pages >= maximumPages) refuse(response, 503, `${maximumPages} pages are open: close one`);
     else {
       pages += 1;
-      newcomers.admit(request.socket);
+      pendingConnections.admit(request.socket);
       // `live` handles every error.
       void live(daemon, response, stop.signal).finally(() => {
         pages -= 1;
@@ -88,7 +88,7 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
   };
   const server =
     tls === undefined ? createPlain(answer) : createTls({ ...tls, minVersion: "TLSv1.2" }, answer as RequestListener);
-  server.on("connection", (socket) => newcomers.add(socket));
+  server.on("connection", (socket) => pendingConnections.add(socket));
   const port = await listen(server, options);
   const shown = host.includes(":") ? `[${host}]` : host;
   return {
@@ -164,15 +164,15 @@ async function live(daemon: Daemon, response: ServerResponse, stop: AbortSignal)
   response.once("close", end);
   response.once("error", end);
   response.writeHead(200, { "Content-Type": "application/x-ndjson", "Cache-Control": "no-store" });
-  const tell = (message: Message) => {
+  const report = (message: Message) => {
     if (response.writableLength > maximumWaitingBytes) response.destroy();
     else response.write(`${JSON.stringify(message)}\n`);
   };
-  const quiet = setInterval(() => tell({ kind: "quiet" }), quietMs);
+  const quiet = setInterval(() => report({ kind: "quiet" }), quietMs);
   try {
-    await follow(daemon, tell, AbortSignal.any([gone.signal, stop]));
+    await follow(daemon, report, AbortSignal.any([gone.signal, stop]));
   } catch (error) {
-    tell({ kind: "lost", why: messageOf(error) });
+    report({ kind: "lost", why: messageOf(error) });
   } finally {
     clearInterval(quiet);
     response.end();

@@ -54,7 +54,7 @@ export function describeFault({ fault, host, atMs, forMs }: Planned): string {
 }
 
 /** Lets all planned faults happen. Settles when the last one has ended. */
-export async function letHappen(lab: TestLab, planned: readonly Planned[]): Promise<void> {
+export async function injectFaults(lab: TestLab, planned: readonly Planned[]): Promise<void> {
   const turns = new Map<string, Promise<void>>();
   const start = performance.now();
   const run = async ({ fault, host, atMs, forMs, seed }: Planned, before: Promise<void> | undefined) => {

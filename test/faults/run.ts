@@ -7,20 +7,20 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../src/base/random.ts";
-import { askDocker } from "../support/ask-docker.ts";
+import { callDocker } from "../support/call-docker.ts";
 import "../support/etcd.ts";
 import { eventually, type TestLab, withLab } from "../support/lab.ts";
 import { votersOf } from "../support/managers.ts";
 import { watchReplacements } from "../support/replacements.ts";
-import { complaintsOf } from "./complaints.ts";
 import { makeDisks } from "./disk-faults.ts";
 import { promisedMs } from "./fault.ts";
-import { examine } from "./found.ts";
 import { Ledger } from "./ledger.ts";
+import { warningsOf } from "./log-warnings.ts";
 import { LongFlows } from "./long-flows.ts";
 import { growthOf, type Usage, usageOf } from "./memory.ts";
-import { describeFault, letHappen, planFaults, planOverload } from "./plan.ts";
-import { openSites, siteNames, visitSites } from "./visitors.ts";
+import { describeFault, injectFaults, planFaults, planOverload } from "./plan.ts";
+import { findViolations } from "./violations.ts";
+import { openSites, requestSites, siteNames } from "./visitors.ts";
 import { removeAll, work } from "./work.ts";
 
 const number = { type: "string" } as const;
@@ -60,11 +60,11 @@ async function makeSwarm(lab: TestLab): Promise<void> {
 async function recover(lab: TestLab): Promise<{ broken: readonly string[]; tookMs: number }> {
   const start = performance.now();
   // Records that a full disk has kept are deleted with the next change.
-  await Promise.all(lab.hosts.map((host) => askDocker(host, "POST", "/networks/create", { Name: "next" })));
-  await Promise.all(lab.hosts.map((host) => askDocker(host, "DELETE", "/networks/next")));
+  await Promise.all(lab.hosts.map((host) => callDocker(host, "POST", "/networks/create", { Name: "next" })));
+  await Promise.all(lab.hosts.map((host) => callDocker(host, "DELETE", "/networks/next")));
   for (let before: readonly string[] = []; ; await sleep(500)) {
     const tookMs = performance.now() - start;
-    const { broken, found } = await examine(lab, ledger);
+    const { broken, found } = await findViolations(lab, ledger);
     if (broken.length > 0 && tookMs < patienceMs) {
       before = broken;
       continue;
@@ -88,8 +88,8 @@ async function round(lab: TestLab, flows: LongFlows, seed: number): Promise<read
   const unansweredBefore = ledger.unanswered;
   const working = work({ ledger, random, managers: lab.hosts.slice(0, managers) }, lab.hosts, faultsOver.signal);
   const replacing = flows.replaceTask();
-  const visiting = visitSites(lab, roundOver.signal);
-  const { broken, tookMs } = await (isSoak ? sleep(calmRoundMs) : letHappen(lab, planned))
+  const visiting = requestSites(lab, roundOver.signal);
+  const { broken, tookMs } = await (isSoak ? sleep(calmRoundMs) : injectFaults(lab, planned))
     .finally(() => faultsOver.abort())
     .then(() => Promise.all([working, replacing]))
     .then(() => recover(lab))
@@ -139,7 +139,7 @@ async function play(lab: TestLab): Promise<void> {
   );
   await removeAll(ledger, lab.hosts, lab.host(1));
   tell("everything can be removed", (await recover(lab)).broken);
-  if (isSoak) tell("weftd has logged no warning, error or repair", lab.hosts.flatMap(complaintsOf));
+  if (isSoak) tell("weftd has logged no warning, error or repair", lab.hosts.flatMap(warningsOf));
 }
 
 const options = `--seed ${firstSeed} --minutes ${minutes} --hosts ${hosts} --managers ${managers}`;

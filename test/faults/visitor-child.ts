@@ -3,7 +3,7 @@
 // A URL's user name is sent as the host's name.
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { addressesOf } from "../support/asking.ts";
+import { addressesOf } from "../support/dns-client.ts";
 
 const [mode, ...targets] = process.argv.slice(2);
 const isLasting = mode === "always";

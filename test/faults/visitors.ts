@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { askDocker } from "../support/ask-docker.ts";
+import { callDocker } from "../support/call-docker.ts";
 import { labels, weft } from "../support/http-routing.ts";
 import { command, type TestLab } from "../support/lab.ts";
 
@@ -18,7 +18,7 @@ export const visitor = "visitor";
 /** The overlay network of the sites. */
 export const street = "street";
 
-export interface Visits {
+export interface ClientResults {
   answered: number;
   failed: number;
   readonly wrong: string[];
@@ -43,7 +43,7 @@ export async function openSites(lab: TestLab): Promise<void> {
 /** The questions of one host's visitors: the namespace they are in, and each URL with its answer. */
 async function trips(lab: TestLab, host: number): Promise<readonly (readonly string[])[]> {
   const { namespace, address } = lab.host(host);
-  const { body } = await askDocker(lab.host(host), "GET", `/containers/${visitor}${host}/json`);
+  const { body } = await callDocker(lab.host(host), "GET", `/containers/${visitor}${host}/json`);
   const pid = (body as { readonly State?: { readonly Pid: number } } | undefined)?.State?.Pid ?? 0;
   const names = Object.keys(sites).map((site) => `http://${site}/=${site}`);
   const ports = Object.entries(sites).map(([site, port]) => `http://${address}:${port}/=${site}`);
@@ -52,8 +52,8 @@ async function trips(lab: TestLab, host: number): Promise<readonly (readonly str
 }
 
 /** Asks both sites from everywhere until `signal` aborts. A visitor whose host loses its power comes back later. */
-export async function visitSites(lab: TestLab, signal: AbortSignal): Promise<Visits> {
-  const visits: Visits = { answered: 0, failed: 0, wrong: [] };
+export async function requestSites(lab: TestLab, signal: AbortSignal): Promise<ClientResults> {
+  const visits: ClientResults = { answered: 0, failed: 0, wrong: [] };
   const note = (line: string) => {
     if (line === "answered") visits.answered += 1;
     else if (line.startsWith("failed")) visits.failed += 1;

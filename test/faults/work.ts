@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Random } from "../../src/base/random.ts";
 import type { LabHost } from "../../src/lab/mod.ts";
-import { type Answer, askDocker } from "../support/ask-docker.ts";
+import { callDocker, type Response } from "../support/call-docker.ts";
 import { pick } from "./fault.ts";
 import { gone, type Ledger } from "./ledger.ts";
 import { street } from "./visitors.ts";
@@ -29,7 +29,7 @@ const nameOf = (thing: string) => thing.slice(thing.indexOf("/") + 1);
 async function container({ ledger, random, host }: Client, thing: string, state: string): Promise<void> {
   const path = `/containers/${nameOf(thing)}`;
   const ask = async (wanted: string, method: string, rest: string, body?: object) =>
-    ledger.note(thing, wanted, await askDocker(host, method, rest, body));
+    ledger.note(thing, wanted, await callDocker(host, method, rest, body));
   if (state === gone) {
     const settings = {
       ...{ RestartPolicy: { Name: "unless-stopped" }, NetworkMode: pick(["bridge", street], random) },
@@ -45,7 +45,7 @@ async function container({ ledger, random, host }: Client, thing: string, state:
     return ask("created", "POST", `/containers/create?name=${nameOf(thing)}`, body);
   }
   if (random.below(4) === 0) {
-    const answer = await askDocker(host, "DELETE", `${path}?force=1`);
+    const answer = await callDocker(host, "DELETE", `${path}?force=1`);
     // A container is stopped before it is removed.
     return ledger.note(thing, gone, answer, "exited");
   }
@@ -58,8 +58,8 @@ const makeOrRemove =
   async ({ ledger, host }, thing, state) => {
     const name = nameOf(thing);
     const answer = await (state === gone
-      ? askDocker(host, "POST", create, bodyOf(name))
-      : askDocker(host, "DELETE", `/${kind}/${name}`));
+      ? callDocker(host, "POST", create, bodyOf(name))
+      : callDocker(host, "DELETE", `/${kind}/${name}`));
     ledger.note(thing, state === gone ? "there" : gone, answer);
   };
 
@@ -71,7 +71,7 @@ interface Found {
 
 async function service({ ledger, random, host }: Client, thing: string, state: string): Promise<void> {
   const name = nameOf(thing);
-  const note = (wanted: string, answer: Answer) => ledger.note(thing, wanted, answer);
+  const note = (wanted: string, answer: Response) => ledger.note(thing, wanted, answer);
   const replicas = random.below(4);
   const wanted = `${replicas} replicas`;
   const mode = { Mode: { Replicated: { Replicas: replicas } } };
@@ -81,16 +81,16 @@ async function service({ ledger, random, host }: Client, thing: string, state: s
       Networks: [{ Target: street }],
     };
     const spec = { Name: name, TaskTemplate: task, EndpointSpec: { Ports: [{ TargetPort: 80 }] }, ...mode };
-    return note(wanted, await askDocker(host, "POST", "/services/create", spec));
+    return note(wanted, await callDocker(host, "POST", "/services/create", spec));
   }
-  if (random.below(4) === 0) return note(gone, await askDocker(host, "DELETE", `/services/${name}`));
-  const { status, body } = await askDocker(host, "GET", `/services/${name}`);
+  if (random.below(4) === 0) return note(gone, await callDocker(host, "DELETE", `/services/${name}`));
+  const { status, body } = await callDocker(host, "GET", `/services/${name}`);
   if (status !== 200) return;
   const { ID, Version, Spec } = body as Found;
   // Every second change replaces the tasks too.
   const TaskTemplate = { ...Spec.TaskTemplate, ForceUpdate: random.below(2) };
   const changed = { ...Spec, ...mode, TaskTemplate };
-  note(wanted, await askDocker(host, "POST", `/services/${ID}/update?version=${Version.Index}`, changed));
+  note(wanted, await callDocker(host, "POST", `/services/${ID}/update?version=${Version.Index}`, changed));
 }
 
 const data = Buffer.from("shaken, not stirred").toString("base64");
@@ -134,6 +134,6 @@ export async function removeAll(ledger: Ledger, hosts: readonly LabHost[], manag
   for (const thing of ledger.things("")) {
     const [kind] = thing.split("/");
     const host = hosts.find(({ hostname }) => thing.includes(`-${hostname}-`)) ?? manager;
-    ledger.note(thing, gone, await askDocker(host, "DELETE", `/${kind}s/${nameOf(thing)}?force=1`));
+    ledger.note(thing, gone, await callDocker(host, "DELETE", `/${kind}s/${nameOf(thing)}?force=1`));
   }
 }

@@ -1,9 +1,9 @@
 // Helpers for tests in the virtual machine: the lab of the integration tests, adapted to the machine's slowness.
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { command, eventually, patience } from "../support/lab.ts";
+import { command, eventually, scaledTimeout } from "../support/lab.ts";
 
-export { command, eventually, isEmulated, patience, type Result, type TestLab, withLab } from "../support/lab.ts";
+export { command, eventually, isEmulated, type Result, scaledTimeout, type TestLab, withLab } from "../support/lab.ts";
 
 /**
  * Installs the compiler of AppArmor profiles, which the set-up has unpacked. The machine's files may be changed,
@@ -35,7 +35,7 @@ export async function joinSwarm(worker: Docker, manager: Docker, address: string
   await worker("swarm", "join", "--token", token, `${address}:2377`).catch((error: Error) => {
     if (!error.message.includes("Timeout was reached before node joined")) throw error;
   });
-  await eventually("the node is in the swarm", patience(20_000), async () => {
+  await eventually("the node is in the swarm", scaledTimeout(20_000), async () => {
     return (await worker("info", "-f", "{{.Swarm.LocalNodeState}}")) === "active";
   });
 }

@@ -56,15 +56,15 @@ export async function serveDocker(socketPath: string, world: DockerWorld): Promi
     }
     if (url.pathname === "/weft/traffic") {
       response.writeHead(200, { "Content-Type": "application/json" }).flushHeaders();
-      const tell = () =>
+      const report = () =>
         response.write(
           world
             .traffic()
             .map((line) => `${JSON.stringify(line)}\n`)
             .join(""),
         );
-      tell();
-      const timer = setInterval(tell, 2000);
+      report();
+      const timer = setInterval(report, 2000);
       response.once("close", () => clearInterval(timer));
       return;
     }
@@ -340,7 +340,7 @@ export function shop(): DockerWorld {
 }
 
 /** The same shop with a service that fails and a node that is lost. */
-export function troubledShop(): DockerWorld {
+export function failingShop(): DockerWorld {
   const world = shop();
   const failing = world.tasks.filter(({ ServiceID }) => ServiceID === world.services[7]?.ID);
   for (const task of failing) {

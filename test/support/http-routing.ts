@@ -1,7 +1,7 @@
 // Helpers for HTTP routing in a lab: its commands, and clients outside the hosts.
 import assert from "node:assert/strict";
 import { home } from "../../src/base/installation.ts";
-import { command, eventually, patience, type TestLab } from "./lab.ts";
+import { command, eventually, scaledTimeout, type TestLab } from "./lab.ts";
 
 /**
  * A page that says which service answers, and which client it sees. `held` is answered when the file `/tmp/go` exists.
@@ -36,14 +36,19 @@ export function labels(...texts: readonly string[]): readonly string[] {
 }
 
 /** The answer and its status, as a client outside gets them. */
-export async function askFrom(lab: TestLab, url: string, host: string, ...more: readonly string[]): Promise<string> {
+export async function requestFrom(
+  lab: TestLab,
+  url: string,
+  host: string,
+  ...more: readonly string[]
+): Promise<string> {
   const curl = ["curl", "-s", "-m", "60", "-w", " %{http_code}", "-H", `Host: ${host}`, ...more, url];
   const outside = `--net=/run/netns/${lab.lab.switchNamespace}`;
   return (await command(["nsenter", outside, ...curl])).stdout.replace(/\s+/g, " ").trim();
 }
 
 export async function untilProxiesRun(lab: TestLab, at = 1): Promise<void> {
-  await eventually("a proxy runs on every node", patience(120_000), async () => {
+  await eventually("a proxy runs on every node", scaledTimeout(120_000), async () => {
     return !/no proxy runs/.test(await weft(lab, at, "http", "status"));
   });
 }

@@ -25,7 +25,7 @@ export const isEmulated = process.env["FULL_KERNEL"] !== undefined;
  * A time-out for this machine: `ms` is what a plain machine needs. Processes start 15 to 50 times slower under
  * emulation.
  */
-export function patience(ms: number): number {
+export function scaledTimeout(ms: number): number {
   return isEmulated ? ms * 15 : ms;
 }
 

@@ -56,7 +56,7 @@ async function killQemu(pid: number): Promise<void> {
   }
 }
 
-export interface ObedientMachine extends Machine {
+export interface ControlledMachine extends Machine {
   /** Runs shell scripts in the machine, one at a time. */
   readonly run: (script: string) => Promise<Result>;
 }
@@ -71,7 +71,7 @@ for ((n = 1; ; n++)); do
 done`;
 
 /** Boots a machine that runs commands from files in `directory`, which it shares. */
-export function bootObedientMachine(options: readonly string[], directory: string): ObedientMachine {
+export function bootControlledMachine(options: readonly string[], directory: string): ControlledMachine {
   const orders = mkdtempSync(join(directory, "orders-"));
   const machine = bootMachine([...options, "-o", directory], ["bash", "-c", obey, "bash", orders]);
   let isEnded = false;

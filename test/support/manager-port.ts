@@ -124,7 +124,7 @@ export async function dial(
   return session;
 }
 
-export interface Answer {
+export interface Response {
   /** gRPC's code, or 0 for a stream that sent its first message; undefined if neither came in time. */
   readonly code: number | undefined;
   readonly message: string;
@@ -139,7 +139,7 @@ export function call(
     readonly headers?: Readonly<Record<string, string>>;
     readonly waitMs?: number;
   } = {},
-): Promise<Answer> {
+): Promise<Response> {
   return new Promise((resolve) => {
     const stream = session.request({
       ":method": "POST",

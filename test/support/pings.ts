@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { eventually, patience } from "./lab.ts";
+import { eventually, scaledTimeout } from "./lab.ts";
 
 export interface PingOptions {
   readonly everyS?: number;
@@ -50,7 +50,7 @@ export class Pings implements AsyncDisposable {
   }
 
   /** Waits until some more requests are answered. */
-  async goesOn(timeoutMs = patience(10_000)): Promise<void> {
+  async goesOn(timeoutMs = scaledTimeout(10_000)): Promise<void> {
     const before = this.answered;
     await eventually(`${this.#to} answers pings`, timeoutMs, async () => this.answered >= before + 5);
   }

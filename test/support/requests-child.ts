@@ -3,7 +3,7 @@
 // input ends, then prints a summary on its last line.
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { addressesOf } from "./asking.ts";
+import { addressesOf } from "./dns-client.ts";
 
 const [concurrency = "8", ...urls] = process.argv.slice(2);
 const timeoutMs = 20_000;

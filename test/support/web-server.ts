@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 
-export interface WebAnswer {
+export interface WebResponse {
   readonly status?: number;
   readonly type?: string;
   readonly body: string;
@@ -48,7 +48,7 @@ const program = `
  */
 export async function openWebServer(
   namespace: string,
-  answers: Readonly<Record<string, WebAnswer>>,
+  answers: Readonly<Record<string, WebResponse>>,
   directory = "",
   account = "",
 ): Promise<WebServer> {

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 
-const rooms = [
+const modules = [
   "daemon",
   "cli",
   "ui",
@@ -67,7 +67,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
       "announce",
       "conntrack",
       "files",
-      "keeper",
+      "socket-store",
       "netlink",
       "spool",
     ],
@@ -82,30 +82,31 @@ const folders: Readonly<Record<string, readonly string[]>> = {
   "take-over": ["swarm", "formats"],
   swarm: ["resources", "templates", "state", "ca", "tokens"],
 };
-function roomOf(path: string): string | undefined {
-  const [top, room] = path.split("/");
-  return top === "src" ? room : undefined;
+function moduleOf(path: string): string | undefined {
+  const [top, module] = path.split("/");
+  return top === "src" ? module : undefined;
 }
 
 /** Says what is wrong with an import between two folders of a room; undefined if nothing is. */
 function upwards(file: string, target: string): string | undefined {
-  const [, room = "", from = "", ...inside] = file.split("/");
+  const [, module = "", from = "", ...inside] = file.split("/");
   const [, , to = "", ...behind] = target.split("/");
-  const order = folders[room];
+  const order = folders[module];
   if (order === undefined || inside.length === 0 || behind.length === 0 || from === to) return undefined;
   const unplaced = [from, to].find((folder) => !order.includes(folder));
-  if (unplaced !== undefined) return `${room}/${unplaced} has no place in the order of tools/checks/imports.ts`;
-  return order.indexOf(to) < order.indexOf(from) ? `${room}/${from} imports ${room}/${to}` : undefined;
+  if (unplaced !== undefined) return `${module}/${unplaced} has no place in the order of tools/checks/imports.ts`;
+  return order.indexOf(to) < order.indexOf(from) ? `${module}/${from} imports ${module}/${to}` : undefined;
 }
 
 /** Returns a line for each import that breaks the order. */
-export function findImportFaults(home: string, files: readonly string[]): readonly string[] {
-  const faults: string[] = [];
+export function findImportProblems(home: string, files: readonly string[]): readonly string[] {
+  const problems: string[] = [];
   for (const file of files.filter(
     (path) => path.startsWith("src/") && /\.tsx?$/.test(path) && !path.startsWith("src/wire/gen/"),
   )) {
-    const from = roomOf(file) as string;
-    if (!rooms.includes(from)) faults.push(`${file}: room "${from}" is not in the order of tools/checks/imports.ts`);
+    const from = moduleOf(file) as string;
+    if (!modules.includes(from))
+      problems.push(`${file}: room "${from}" is not in the order of tools/checks/imports.ts`);
     let text: string;
     try {
       text = readFileSync(join(home, file), "utf8");
@@ -114,14 +115,14 @@ export function findImportFaults(home: string, files: readonly string[]): readon
     }
     for (const match of text.matchAll(/(?:from|import)\s*\(?"(\.[^"]+)"/g)) {
       const target = normalize(join(dirname(file), match[1] as string));
-      const to = roomOf(target);
+      const to = moduleOf(target);
       if (to === from && !/\.test\.ts$|testing/.test(file)) {
-        const fault = upwards(file, target);
-        if (fault !== undefined) faults.push(`${file}: ${fault}, which stands above it`);
+        const problem = upwards(file, target);
+        if (problem !== undefined) problems.push(`${file}: ${problem}, which stands above it`);
       }
       if (to === undefined || to === from) continue;
-      const down = narrow[from]?.includes(to) ?? rooms.indexOf(to) > rooms.indexOf(from);
-      if (!down) faults.push(`${file}: ${from} must not import ${to}`);
+      const down = narrow[from]?.includes(to) ?? modules.indexOf(to) > modules.indexOf(from);
+      if (!down) problems.push(`${file}: ${from} must not import ${to}`);
       // A folder inside a room may have a mod.ts of its own, such as network/ipam/mod.ts. Tests may import other files
       // of the folder.
       else if (
@@ -130,11 +131,11 @@ export function findImportFaults(home: string, files: readonly string[]): readon
         !target.endsWith("/mod.ts") &&
         !file.endsWith(".test.ts")
       ) {
-        faults.push(`${file}: import ${target} through its mod.ts`);
+        problems.push(`${file}: import ${target} through its mod.ts`);
       }
     }
   }
-  return faults;
+  return problems;
 }
 
 /** For each file, the files of the project that it imports or starts. */

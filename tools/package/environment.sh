@@ -7,7 +7,7 @@ export NODE_USE_SYSTEM_CA=1
 # Memory that a pull or a load has needed is given back to the system, and not kept for each thread.
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-2}" MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-131072}"
 # Most objects of a request become garbage at once. Small areas for them save tens of megabytes and cost no time. The
-# garbage of the start and of bursts is collected afterwards (--expose-gc, src/daemon/stay-small.ts).
+# garbage of the start and of bursts is collected afterwards (--expose-gc, src/daemon/compact-memory.ts).
 node_flags='--max-semi-space-size=2 --expose-gc'
 # A start needs two seconds of processor time, and on a busy host it could take half a minute to get them. So weftd has
 # a higher priority than other processes until it answers (src/base/priority.ts). If the kernel groups processes by

@@ -33,7 +33,7 @@ export async function runInLanes(
 const watchMs = 2000;
 const spareShare = 0.15;
 
-export async function processorsHaveRoom(): Promise<boolean> {
+export async function hasIdleProcessors(): Promise<boolean> {
   const before = processorTicks();
   await sleep(watchMs);
   const after = processorTicks();

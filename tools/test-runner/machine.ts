@@ -49,7 +49,7 @@ function warmNodeCache(home: string, cache: string, files: readonly string[]): s
 }
 
 /** A line by which the runner in the machine tells the one outside how long a file took. */
-export const tellTime = (file: string, seconds: number) => `time    ${file} ${seconds}`;
+export const setClock = (file: string, seconds: number) => `time    ${file} ${seconds}`;
 
 /** Runs test files in one virtual machine. If the machine does not start or does not end, this is a failure. */
 export async function runMachine(
@@ -78,8 +78,8 @@ export async function runMachine(
     WEFTD_NODE_FLAGS: emulatedFlags.join(" "),
     ...(images !== undefined && { [imagesVariable]: images }),
   };
-  const fault = warmNodeCache(home, cache, files);
-  if (fault !== undefined) return fail(fault);
+  const problem = warmNodeCache(home, cache, files);
+  if (problem !== undefined) return fail(problem);
   const command = [
     ...[...machineCommand, "-m", "6000", "-t", String(limitSeconds)],
     ...Object.entries(environment).flatMap(([name, value]) => ["-e", `${name}=${value}`]),

@@ -10,8 +10,8 @@ import { runChecks } from "../check.ts";
 import { chooseTests, type Part, type PartName } from "./choose.ts";
 import { failedAfter, readFailedFiles, saveFailedFiles } from "./failed-files.ts";
 import { Failures } from "./failures.ts";
-import { type Lanes, processorsHaveRoom, runInLanes } from "./lanes.ts";
-import { runMachine, tellTime } from "./machine.ts";
+import { hasIdleProcessors, type Lanes, runInLanes } from "./lanes.ts";
+import { runMachine, setClock } from "./machine.ts";
 import { reportTests, type Totals } from "./report.ts";
 import { Timings } from "./timings.ts";
 
@@ -49,7 +49,7 @@ async function runPart(part: Part): Promise<Totals> {
 }
 
 function lanesOf(part: PartName): Lanes {
-  const hasRoom = processorsHaveRoom;
+  const hasRoom = hasIdleProcessors;
   if (part === "alone" || part === "machines" || isInMachine) return { least: 1, most: 1, hasRoom };
   const processors = availableParallelism();
   return { least: processors, most: processors * (part === "integration" ? 3 : 1), hasRoom };
@@ -115,7 +115,7 @@ async function main(words: readonly string[]): Promise<number> {
   }
   // The process that started the machine prints the failures and times.
   if (isInMachine) {
-    for (const [file, seconds] of timings.seconds) print(tellTime(file, seconds));
+    for (const [file, seconds] of timings.seconds) print(setClock(file, seconds));
   } else {
     timings.save();
     // A run of single tests says nothing about whole files.

@@ -31,23 +31,23 @@ async function inDirectory(work: (path: string) => Promise<void>): Promise<void>
 /** A client that sends a directory. The stream is the server's side. */
 function clientOf(directory: string): { readonly stream: Duplex; readonly sent: Promise<void> } {
   const [stream, own] = duplexPair();
-  const asked = new AsyncQueue<Packet>();
+  const requested = new AsyncQueue<Packet>();
   let rest = Buffer.alloc(0);
   own.on("data", (bytes: Buffer) => {
     rest = Buffer.concat([rest, bytes]);
     while (rest.length >= 5 && rest.length >= 5 + rest.readUInt32BE(1)) {
       const frame = rest.subarray(0, 5 + rest.readUInt32BE(1));
       rest = rest.subarray(frame.length);
-      asked.push(fromBinary(PacketSchema, frame.subarray(5)));
+      requested.push(fromBinary(PacketSchema, frame.subarray(5)));
     }
   });
   const exchange = async function* (ours: AsyncIterable<SentPacket>): AsyncGenerator<Packet> {
     const all = (async () => {
       for await (const packet of ours) own.write(frameOf(packet));
       own.end();
-      asked.close();
+      requested.close();
     })();
-    yield* asked;
+    yield* requested;
     await all;
   };
   return { stream, sent: sendFiles(exchange, directory) };
@@ -95,13 +95,13 @@ test("a client's directory comes over: the same files, links and modes, and late
 test("sendFiles() gives no file that it has not listed, and says which name it cannot send", () =>
   inDirectory(async (path) => {
     await symlink("/etc/passwd", join(path, "link"));
-    const asking = async function* (ours: AsyncIterable<SentPacket>): AsyncGenerator<Packet> {
+    const requesting = async function* (ours: AsyncIterable<SentPacket>): AsyncGenerator<Packet> {
       yield create(PacketSchema, { type: Type.REQUEST, id: 0 });
       for await (const _ of ours);
     };
-    await assert.rejects(sendFiles(asking, path), { message: /asks for a file that does not exist: 0/ });
+    await assert.rejects(sendFiles(requesting, path), { message: /asks for a file that does not exist: 0/ });
     await writeFile(Buffer.concat([Buffer.from(`${path}/`), Buffer.from([0xfc])]), "");
-    await assert.rejects(sendFiles(asking, path), { message: /is not UTF-8: --output type=tar/ });
+    await assert.rejects(sendFiles(requesting, path), { message: /is not UTF-8: --output type=tar/ });
   }));
 
 test("namedContextsOf() knows images, directories of the client and addresses", () => {

@@ -62,8 +62,8 @@ export class ClientSession implements BuildClient, Disposable {
     const stream = await this.#connection.request("POST", pathOfFiles, headers, {});
     // The settings of HTTP/2 only give each stream its window, and the connection's would be 64 KiB.
     stream.session?.setLocalWindowSize(windowBytes);
-    const fail = (told: IncomingHttpHeaders) => {
-      const status = Object.entries(told).filter(([header]) => header.startsWith("grpc-"));
+    const fail = (reported: IncomingHttpHeaders) => {
+      const status = Object.entries(reported).filter(([header]) => header.startsWith("grpc-"));
       const error = findTrailerError(new Headers(status as [string, string][]));
       if (error !== undefined) stream.destroy(error);
     };
@@ -86,7 +86,7 @@ export class ClientSession implements BuildClient, Disposable {
     async function* chunks() {
       for await (const data of createReadStream(path) as AsyncIterable<Buffer>) yield create(ChunkSchema, { data });
     }
-    const answer = await this.#transport.stream(
+    const response = await this.#transport.stream(
       method,
       signal,
       undefined,
@@ -94,7 +94,7 @@ export class ClientSession implements BuildClient, Disposable {
       chunks(),
       createContextValues(),
     );
-    for await (const _ of answer.message);
+    for await (const _ of response.message);
   }
 
   /** The data that the client reads from its standard input. */
@@ -136,8 +136,8 @@ export class ClientSession implements BuildClient, Disposable {
     async function* sent() {
       for await (const data of connection as AsyncIterable<Buffer>) yield { data };
     }
-    const answers = createClient(SSH, this.#transport).forwardAgent(sent(), { headers, signal });
-    for await (const { data } of answers) connection.write(data);
+    const responses = createClient(SSH, this.#transport).forwardAgent(sent(), { headers, signal });
+    for await (const { data } of responses) connection.write(data);
   }
 }
 

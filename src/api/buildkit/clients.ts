@@ -4,7 +4,7 @@ import { EngineError } from "../../base/errors.ts";
 import type { Hijacked } from "../../wire/http/mod.ts";
 import { ClientSession } from "./client-session.ts";
 
-const patienceMs = 20_000;
+const timeoutMs = 20_000;
 
 /** The connected clients of builds, by the names that they have chosen for their sessions. */
 export class BuildClients {
@@ -26,7 +26,7 @@ export class BuildClients {
 
   /** Finds a client. Waits for a while if it has not connected yet. */
   async find(id: string, signal: AbortSignal): Promise<ClientSession> {
-    const limit = this.#clock.timeout(patienceMs);
+    const limit = this.#clock.timeout(timeoutMs);
     try {
       return await withSignal(this.#place(id).promise, AbortSignal.any([signal, limit]));
     } catch (error) {

@@ -24,7 +24,7 @@ const uploads = "http://buildkit-session/";
 /** Determines where the files of a build are: with the client, or at an address that it names. */
 export function contextOf(
   options: FrontendOptions,
-  { session, tell }: { readonly session: ClientSession; readonly tell: BuildListener },
+  { session, report }: { readonly session: ClientSession; readonly report: BuildListener },
   signal: AbortSignal,
 ): BuildContext {
   const { context = "", contextsubdir = "" } = options;
@@ -32,7 +32,7 @@ export function contextOf(
   if (context !== "") return { address: contextsubdir === "" ? context : `${context}:${contextsubdir}` };
   const dockerfile = posix.join(".", options["filename"] ?? "Dockerfile");
   const isRecipeOnly = options["requestid"] !== undefined;
-  return { write: (receiver, until) => fetchFiles(session, { dockerfile, receiver, tell, isRecipeOnly }, until) };
+  return { write: (receiver, until) => fetchFiles(session, { dockerfile, receiver, report, isRecipeOnly }, until) };
 }
 
 /**
@@ -74,12 +74,12 @@ async function fetchFiles(
   wanted: {
     readonly dockerfile: string;
     readonly receiver: Receiver;
-    readonly tell: BuildListener;
+    readonly report: BuildListener;
     readonly isRecipeOnly: boolean;
   },
   signal: AbortSignal,
 ): Promise<OpenContext> {
-  const { dockerfile, receiver, tell, isRecipeOnly } = wanted;
+  const { dockerfile, receiver, report, isRecipeOnly } = wanted;
   const names = [dockerfile, `${dockerfile}.dockerignore`, ...(dockerfile === "Dockerfile" ? ["dockerfile"] : [])];
   const get = async (name: string, followed: readonly string[]) => {
     const stream = await session.files({ name, followed });
@@ -87,13 +87,13 @@ async function fetchFiles(
   };
   const task = internalTask(`[internal] load build definition from ${posix.basename(dockerfile)}`);
   // Both are asked for at once, because each answer takes the client a while.
-  const [recipe, ignored] = await during(task, tell, () =>
+  const [recipe, ignored] = await during(task, report, () =>
     Promise.all([get("dockerfile", names), get("context", [".dockerignore"])]),
   );
   // Questions about the Dockerfile need no other files.
   if (isRecipeOnly) return { files: recipe, recipe };
   const excluded = patternsIn(recipe, `${dockerfile}.dockerignore`) ?? patternsIn(ignored, ".dockerignore");
-  const files = await during(internalTask("[internal] load build context"), tell, () =>
+  const files = await during(internalTask("[internal] load build context"), report, () =>
     fetchNamed(session, { name: "context", receiver, excluded: excluded ?? [] }, signal),
   );
   return { ...files, recipe };

@@ -16,14 +16,14 @@ import { LLBBridge } from "../../wire/gen/buildkit_gateway_pb.ts";
 import { grpcHandler } from "../../wire/http/grpc.ts";
 import type { Hijacked } from "../../wire/http/mod.ts";
 import { cacheDescription, cacheId, cacheType, pruneCache } from "../build-cache.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import { contextOf, namedContextsOf } from "./context.ts";
 import { addQuote, connectErrorOf } from "./errors.ts";
 import { cacheExportsOf, type FrontendOptions, platformsOf, requestOf } from "./options.ts";
 import { type Exporter, fullName, namesOf, outputsOf } from "./output.ts";
 import { definitionOf, resultsIn } from "./references.ts";
-import { answerTo, subjectOf } from "./subrequests.ts";
-import { TaskProgress, toldFor } from "./task-progress.ts";
+import { respondTo, subjectOf } from "./subrequests.ts";
+import { progressFor, TaskProgress } from "./task-progress.ts";
 
 /** The capabilities that clients may use. They do without the others. */
 const capabilities = [
@@ -59,8 +59,8 @@ interface Wanted {
  * Serves BuildKit's control API on one connection. The engine builds Dockerfiles. Builds that are given as a graph of
  * steps are refused, because only BuildKit itself can solve them.
  */
-export async function serveControl(connection: Hijacked, rooms: Rooms, signal: AbortSignal): Promise<void> {
-  const service = new BuildService(rooms, signal);
+export async function serveControl(connection: Hijacked, modules: ApiModules, signal: AbortSignal): Promise<void> {
+  const service = new BuildService(modules, signal);
   const server = createServer(
     { settings: { initialWindowSize: 4 << 20 } },
     grpcHandler({ routes: (router) => service.routes(router) }),
@@ -71,31 +71,32 @@ export async function serveControl(connection: Hijacked, rooms: Rooms, signal: A
 }
 
 class BuildService {
-  readonly #rooms: Rooms;
+  readonly #modules: ApiModules;
   readonly #signal: AbortSignal;
   readonly #builds = new Map<string, Solving>();
 
-  constructor(rooms: Rooms, signal: AbortSignal) {
-    this.#rooms = rooms;
+  constructor(modules: ApiModules, signal: AbortSignal) {
+    this.#modules = modules;
     this.#signal = signal;
   }
 
   routes(router: ConnectRouter): void {
     router.service(Control, {
-      info: () => ({ version: { package: "weft", version: this.#rooms.host.weftVersion } }),
+      info: () => ({ version: { package: "weft", version: this.#modules.host.weftVersion } }),
       listWorkers: () => ({
         // compat: with this label clients let the server push, and write files and caches.
         workers: [
           {
             id: "weft",
             labels: { "org.mobyproject.buildkit.worker.snapshotter": "overlayfs" },
-            platforms: [{ os: "linux", architecture: this.#rooms.host.architecture }],
+            platforms: [{ os: "linux", architecture: this.#modules.host.architecture }],
           },
         ],
       }),
       diskUsage: async () => ({ records: [...(await this.#usage())] }),
       prune: (request) => this.#prune(request),
-      solve: (request, context) => this.#told(this.#build(request.ref), context, () => this.#solve(request, context)),
+      solve: (request, context) =>
+        this.#reported(this.#build(request.ref), context, () => this.#solve(request, context)),
       status: ({ ref }) => this.#build(ref).progress.updates,
     });
     router.service(LLBBridge, {
@@ -105,7 +106,7 @@ class BuildService {
       },
       solve: ({ frontend, options, inputs }, context) => {
         const build = this.#build(context.requestHeader.get(buildHeader) ?? "");
-        return this.#told(build, context, async () => {
+        return this.#reported(build, context, async () => {
           const { requestid } = options;
           if (requestid !== undefined) return { result: { metadata: await this.#describe(build, options, context) } };
           const results = resultsIn(inputs);
@@ -116,16 +117,16 @@ class BuildService {
       },
       evaluate: () => ({}),
       return: ({ result, error }, context) => {
-        const { answer, described } = this.#build(context.requestHeader.get(buildHeader) ?? "");
-        if (error === undefined) answer.resolve(result === undefined ? {} : described);
-        else answer.reject(new ConnectError(error.message, error.code as Code));
+        const { answer: response, described } = this.#build(context.requestHeader.get(buildHeader) ?? "");
+        if (error === undefined) response.resolve(result === undefined ? {} : described);
+        else response.reject(new ConnectError(error.message, error.code as Code));
         return {};
       },
     });
   }
 
   async #usage(): Promise<readonly UsageRecord[]> {
-    const cache = await this.#rooms.builds.cache();
+    const cache = await this.#modules.builds.cache();
     if (cache === undefined) return [];
     const times = { createdAt: timestampFromDate(cache.createdAt), lastUsedAt: timestampFromDate(cache.lastUsedAt) };
     return [
@@ -138,8 +139,8 @@ class BuildService {
 
   async *#prune({ keepDurationNs, reservedBytes }: PruneRequest): AsyncGenerator<UsageRecord> {
     const [record] = await this.#usage();
-    const until = new Date(this.#rooms.clock.wall().getTime() - Number(keepDurationNs / 1_000_000n));
-    const freed = await pruneCache(this.#rooms.builds, { until, keptBytes: Number(reservedBytes) });
+    const until = new Date(this.#modules.clock.wall().getTime() - Number(keepDurationNs / 1_000_000n));
+    const freed = await pruneCache(this.#modules.builds, { until, keptBytes: Number(reservedBytes) });
     if (record !== undefined && freed > 0) yield { ...record, size: BigInt(freed) };
   }
 
@@ -149,7 +150,7 @@ class BuildService {
     const build: Solving = {
       request: Promise.withResolvers(),
       answer: Promise.withResolvers(),
-      progress: new TaskProgress(this.#rooms.clock, ref),
+      progress: new TaskProgress(this.#modules.clock, ref),
       described: {},
       failure: undefined,
     };
@@ -195,24 +196,24 @@ class BuildService {
     let pushed: string | undefined;
     const listener = (event: BuildEvent) => {
       if (event.kind === "pushed") pushed = event.digest;
-      return progress.tell(event);
+      return progress.report(event);
     };
     const buildFor = async (platform: string) => {
       const own = { options: { ...options, platform }, results, isOneOfSeveral };
-      const { asked, session } = await this.#asked(build, own, signal);
-      const tell = isOneOfSeveral ? toldFor(platform, listener) : listener;
-      return { request: asked, context: contextOf(options, { session, tell }, signal), tell };
+      const { asked: requested, session } = await this.#requested(build, own, signal);
+      const report = isOneOfSeveral ? progressFor(platform, listener) : listener;
+      return { request: requested, context: contextOf(options, { session, report }, signal), report };
     };
     try {
       const [first = "", ...others] = platforms;
       const one = await buildFor(first);
-      const { builds } = this.#rooms;
+      const { builds } = this.#modules;
       if (isOneOfSeveral) {
         const digest = await builds.buildPlatforms([one, ...(await Promise.all(others.map(buildFor)))], signal);
         if (digest !== undefined) build.described = describe(digest, one.request.tags);
         return undefined;
       }
-      const id = await builds.build(one.request, one.context, one.tell, signal);
+      const id = await builds.build(one.request, one.context, one.report, signal);
       if (id !== undefined)
         build.described = { "containerimage.config.digest": id, ...describe(pushed ?? id, one.request.tags) };
       return id;
@@ -224,17 +225,17 @@ class BuildService {
     }
   }
 
-  async #asked(
+  async #requested(
     build: Solving,
     { options, results = new Map(), isOneOfSeveral = false }: Omit<Wanted, "frontend"> & { isOneOfSeveral?: boolean },
     signal: AbortSignal,
   ) {
     const { session: sessionId, cache, ...solve } = await withSignal(build.request.promise, signal);
     const exporters = exportersOf(solve);
-    const session = await this.#rooms.buildClients.find(sessionId, signal);
+    const session = await this.#modules.buildClients.find(sessionId, signal);
     const { tags, pushed } = namesOf(exporters);
-    const { ulimits } = this.#rooms.settings().containers;
-    const asked: BuildRequest = {
+    const { ulimits } = this.#modules.settings().containers;
+    const requested: BuildRequest = {
       ...requestOf(options, { tags, defaultUlimits: ulimits }),
       contexts: namedContextsOf(options, session, results),
       cacheTo: cacheExportsOf(cache?.exports ?? [], options),
@@ -243,28 +244,32 @@ class BuildService {
       outputs: outputsOf(exporters, session, isOneOfSeveral),
       pushed,
     };
-    return { asked, session };
+    return { asked: requested, session };
   }
 
   /** Answers `docker build --call`. */
   async #describe(build: Solving, options: FrontendOptions, context: HandlerContext) {
     const subject = subjectOf(options["requestid"] ?? "");
     const signal = AbortSignal.any([context.signal, this.#signal]);
-    const { asked, session } = await this.#asked(build, { options }, signal);
-    const tell = (event: BuildEvent) => build.progress.tell(event);
-    const files = contextOf(options, { session, tell }, signal);
-    return answerTo(subject, await this.#rooms.builds.describe(asked, files, subject, signal), asked.dockerfile);
+    const { asked: requested, session } = await this.#requested(build, { options }, signal);
+    const report = (event: BuildEvent) => build.progress.report(event);
+    const files = contextOf(options, { session, report }, signal);
+    return respondTo(
+      subject,
+      await this.#modules.builds.describe(requested, files, subject, signal),
+      requested.dockerfile,
+    );
   }
 
   /** Answers a call, or passes an error on with the lines of the Dockerfile that it is about. */
-  async #told<T>(build: Solving, context: HandlerContext, act: () => Promise<T>): Promise<T> {
+  async #reported<T>(build: Solving, context: HandlerContext, act: () => Promise<T>): Promise<T> {
     try {
       return await act();
     } catch (error) {
-      const told = connectErrorOf(error);
+      const reported = connectErrorOf(error);
       const quote = build.progress.quoteOf(build.failure);
-      if (quote !== undefined) addQuote(context.responseTrailer, told, quote);
-      throw told;
+      if (quote !== undefined) addQuote(context.responseTrailer, reported, quote);
+      throw reported;
     }
   }
 }

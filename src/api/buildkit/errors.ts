@@ -14,9 +14,9 @@ export interface Quote {
 /** Clients show this many lines around those at fault. */
 const shownAround = 5;
 /** Much more does not fit into the end of an answer. */
-const longestQuote = 20_000;
+const maxQuoteLength = 20_000;
 
-export function wordsOf(error: unknown): string {
+export function messageTextOf(error: unknown): string {
   if (error instanceof ConnectError) return error.rawMessage;
   return error instanceof BuildError ? error.inBuildKit : messageOf(error);
 }
@@ -25,7 +25,7 @@ export function wordsOf(error: unknown): string {
 export function connectErrorOf(error: unknown): ConnectError {
   if (error instanceof ConnectError) return error;
   // compat: BuildKit says this of the build, and not of the step.
-  const words = wordsOf(error).replace(/^(?=failed to calculate checksum)/, "failed to compute cache key: ");
+  const words = messageTextOf(error).replace(/^(?=failed to calculate checksum)/, "failed to compute cache key: ");
   return new ConnectError(words, Code.Unknown, undefined, undefined, error);
 }
 
@@ -36,7 +36,7 @@ export function connectErrorOf(error: unknown): ConnectError {
 export function addQuote(trailer: Headers, { code, rawMessage }: ConnectError, { file, source, lines }: Quote): void {
   const isNear = (line: number) => line >= lines.first - shownAround && line <= lines.last + shownAround;
   const text = source.map((line, index) => (isNear(index + 1) ? line : "")).join("\n");
-  if (text.length > longestQuote) return;
+  if (text.length > maxQuoteLength) return;
   const all = Array.from({ length: lines.last - lines.first + 1 }, (_, index) => ({ line: lines.first + index }));
   const detail = {
     info: { filename: file, data: Buffer.from(text).toString("base64") },

@@ -1,9 +1,9 @@
 import { EngineError, messageOf } from "../../base/errors.ts";
 import {
-  type Advice,
   type Description,
   DockerfileError,
   type DockerfileLines,
+  type LintWarning,
   parseDockerfile,
   rules,
   type Subject,
@@ -26,20 +26,24 @@ export function subjectOf(requestId: string): Subject {
  *
  * @throws {EngineError} if the Dockerfile has a fault that is no part of the answer.
  */
-export function answerTo(subject: Subject, described: Description, file: string): Readonly<Record<string, Uint8Array>> {
+export function respondTo(
+  subject: Subject,
+  described: Description,
+  file: string,
+): Readonly<Record<string, Uint8Array>> {
   if (subject === "lint") return { "result.json": json(lint(described, file)) };
   if (described.fault !== undefined) throw described.fault;
   const sources = [Buffer.from(described.text).toString("base64")];
-  const answer = subject === "targets" ? { targets: targets(described.text) } : outline(described);
-  return { "result.json": json({ ...answer, sources }) };
+  const response = subject === "targets" ? { targets: targets(described.text) } : outline(described);
+  return { "result.json": json({ ...response, sources }) };
 }
 
-function lint({ text, advice, fault }: Description, filename: string): object {
+function lint({ text, advice, fault: problem }: Description, filename: string): object {
   const warnings = advice.map(({ rule, text: detail, lines }) => ({
     ...{ ruleName: rule, description: rules[rule], url: addressOf(rule), detail, location: locationOf(lines) },
   }));
-  const location = fault instanceof DockerfileError ? locationOf(fault.lines) : {};
-  const error = fault === undefined ? {} : { buildError: { message: messageOf(fault), location } };
+  const location = problem instanceof DockerfileError ? locationOf(problem.lines) : {};
+  const error = problem === undefined ? {} : { buildError: { message: messageOf(problem), location } };
   return { warnings, sources: [{ filename, data: Buffer.from(text).toString("base64") }], ...error };
 }
 
@@ -74,7 +78,7 @@ function outline({ plan, text }: Description): object {
 }
 
 /** The page that explains a rule; empty if Docker does not have the rule. */
-export function addressOf(rule: Advice["rule"]): string {
+export function addressOf(rule: LintWarning["rule"]): string {
   if (rule === "RefusedByDocker") return "";
   const name = rule.replace(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, "-").toLowerCase();
   return `https://docs.docker.com/go/dockerfile/rule/${name}/`;

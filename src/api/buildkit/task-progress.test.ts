@@ -24,7 +24,7 @@ test("TaskProgress shows steps with their output, and quotes the lines of the on
     { kind: "output", task: run, stream: "stderr", data: Buffer.from("why") },
     { kind: "fail", task: run, error },
   ];
-  for (const event of events) void progress.tell(event);
+  for (const event of events) void progress.report(event);
   progress.finish();
   const shown: string[] = [];
   for await (const { vertexes, logs } of progress.updates) {

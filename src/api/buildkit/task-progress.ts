@@ -5,30 +5,30 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { AsyncQueue } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import {
-  type Advice,
   type BuildEvent,
   type BuildListener,
   type BuildTask,
   DockerfileError,
   type DockerfileLines,
   internalTask,
+  type LintWarning,
   type Progress,
   rules,
 } from "../../engine/mod.ts";
 import { type StatusResponse, StatusResponseSchema } from "../../wire/gen/buildkit_control_pb.ts";
-import { type Quote, wordsOf } from "./errors.ts";
+import { messageTextOf, type Quote } from "./errors.ts";
 import { fullName } from "./output.ts";
 import { addressOf } from "./subrequests.ts";
 
 type Update = Exclude<MessageInitShape<typeof StatusResponseSchema>, { $typeName: string }>;
 
 /** Tells the events of a build for one of several platforms, so that its tasks are apart from those of the others. */
-export function toldFor(platform: string, tell: BuildListener): BuildListener {
+export function progressFor(platform: string, report: BuildListener): BuildListener {
   return (event) => {
-    if (!("task" in event)) return tell(event);
+    if (!("task" in event)) return report(event);
     const { id, title, ...task } = event.task;
     const named = title?.replace(/^\[(?!internal)/, `[${platform} `);
-    return tell({ ...event, task: { ...task, id: `${platform} ${id}`, title: named } });
+    return report({ ...event, task: { ...task, id: `${platform} ${id}`, title: named } });
   };
 }
 
@@ -54,8 +54,8 @@ export class TaskProgress {
   }
 
   /** @returns a promise to wait for if the reader is behind. */
-  tell(event: BuildEvent): Promise<void> | undefined {
-    this.#tell(event);
+  report(event: BuildEvent): Promise<void> | undefined {
+    this.#report(event);
     return this.#updates.relief;
   }
 
@@ -69,7 +69,7 @@ export class TaskProgress {
     return lines === undefined || this.#dockerfile === undefined ? undefined : { ...this.#dockerfile, lines };
   }
 
-  #tell(event: BuildEvent): void {
+  #report(event: BuildEvent): void {
     switch (event.kind) {
       case "dockerfile":
         this.#dockerfile = { file: event.name, source: event.text.split("\n") };
@@ -95,7 +95,7 @@ export class TaskProgress {
         break;
       case "fail":
         this.#failed ??= event.task.step?.lines;
-        this.#vertex(event.task, { completed: this.#now(), error: wordsOf(event.error) });
+        this.#vertex(event.task, { completed: this.#now(), error: messageTextOf(event.error) });
         break;
       case "built":
         this.#built(event);
@@ -112,7 +112,7 @@ export class TaskProgress {
     this.#send({ vertexes: [{ digest: this.#digestOf(task), name, started, ...end }] });
   }
 
-  #advise({ rule, text, lines }: Advice): void {
+  #advise({ rule, text, lines }: LintWarning): void {
     const { file = "", source = [] } = this.#dockerfile ?? {};
     const warning = {
       vertex: this.#digestOf(internalTask(`[internal] load build definition from ${posix.basename(file)}`)),
@@ -135,11 +135,11 @@ export class TaskProgress {
   /** compat: scripts read the image's id and names from these lines. */
   #built({ id, tags }: Extract<BuildEvent, { kind: "built" }>): void {
     const task = { id: "export", title: "exporting to image" };
-    this.#tell({ kind: "begin", task });
+    this.#report({ kind: "begin", task });
     for (const line of [`writing image ${id}`, ...tags.map((tag) => `naming to ${fullName(tag)}`)]) {
       this.#status(task, line, { completed: this.#now() });
     }
-    this.#tell({ kind: "end", task });
+    this.#report({ kind: "end", task });
   }
 
   #status(task: BuildTask, id: string, amounts: NonNullable<Update["statuses"]>[number]): void {

@@ -42,8 +42,8 @@ function note(keys: Keys, key: string, isText: boolean): void {
   keys.folded ??= new Map();
   const wasText = keys.folded.get(foldedName(key));
   if (keys.exact.has(key) || (wasText !== undefined && !(wasText && isText))) {
-    const why = "an authorization plugin could read the other one";
-    throw invalid(`invalid JSON: the field ${JSON.stringify(key.slice(0, 100))} is there twice, and ${why}`);
+    const reason = "an authorization plugin could read the other one";
+    throw invalid(`invalid JSON: the field ${JSON.stringify(key.slice(0, 100))} is there twice, and ${reason}`);
   }
   keys.exact.add(key);
   keys.folded.set(foldedName(key), isText);

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { type IpAddress, tryParseIp } from "../../base/ip.ts";
@@ -57,12 +58,12 @@ export function parseContainer(
   const rawHost = raw.HostConfig ?? {};
   refuseUnsupported(rawHost);
   const host = body.HostConfig ?? hostConfigBody.parse({});
-  const askedMode = host.NetworkMode === "" || host.NetworkMode === "default" ? "bridge" : host.NetworkMode;
-  if (body.MacAddress !== "" && (askedMode === "host" || askedMode.startsWith("container:"))) {
+  const requestedMode = host.NetworkMode === "" || host.NetworkMode === "default" ? "bridge" : host.NetworkMode;
+  if (body.MacAddress !== "" && (requestedMode === "host" || requestedMode.startsWith("container:"))) {
     throw invalid("conflicting options: mac-address and the network mode");
   }
   // compat: `NetworkDisabled` wins over the mode.
-  const networkMode = body.NetworkDisabled ? "none" : askedMode;
+  const networkMode = body.NetworkDisabled ? "none" : requestedMode;
   const { HostConfig: _host, NetworkingConfig: _networking, ...rawConfig } = raw;
   const healthcheck = parseHealthcheck(body.Healthcheck);
   const spec: ContainerSpec = {
@@ -112,8 +113,8 @@ export function parseImageConfig(json: unknown): unknown {
 }
 
 function parseHost(host: HostBody, defaults: Defaults, version: ApiVersion): HostSpec {
-  const asked = [...host.Binds.map((bind) => parseBind(bind, host.VolumeDriver)), ...host.Mounts.map(parseMount)];
-  const mounts = version < 44 ? asked.map(readonlyAtTop) : asked;
+  const requested = [...host.Binds.map((bind) => parseBind(bind, host.VolumeDriver)), ...host.Mounts.map(parseMount)];
+  const mounts = version < 44 ? requested.map(readonlyAtTop) : requested;
   const tmpfs: Record<string, string> = {};
   for (const [target, options] of Object.entries(host.Tmpfs)) {
     // A relative path stays as it is, and the engine refuses it.
@@ -180,12 +181,11 @@ function parseEndpoints(body: Body, networkMode: string, version: ApiVersion): r
   if (networkMode === "host" || networkMode === "none") {
     const { ipv4, ipv6 } = parseEndpoint(networkMode, configs.get(networkMode));
     if (ipv4 !== undefined || ipv6 !== undefined) {
-      // compat:
-      const faults = [
+      const problems = [
         "* user specified IP address is supported on user defined networks only",
         "* user specified IP address is supported only when connecting to networks with user configured subnets",
       ];
-      throw invalid(`invalid config for network ${networkMode}: invalid endpoint settings:\n${faults.join("\n")}`);
+      throw invalid(`invalid config for network ${networkMode}: invalid endpoint settings:\n${problems.join("\n")}`);
     }
     return networkMode === "host" ? [] : [parseEndpoint(networkMode, undefined)];
   }

@@ -19,12 +19,12 @@ type EndpointBody = z.output<typeof endpointBody>;
 
 /** @throws {EngineError} `invalid`, with `invalid endpoint settings:` and a line for each fault. */
 export function parseEndpoint(network: string, body: EndpointBody): EndpointRequest {
-  const faults: string[] = [];
+  const problems: string[] = [];
   const address = (value: string, family: 4 | 6): IpAddress | undefined => {
     if (value === "") return undefined;
     const ip = tryParseIp(value);
     if (ip === undefined || ip.includes(":") !== (family === 6)) {
-      faults.push(`invalid IPv${family} address: ${value}`);
+      problems.push(`invalid IPv${family} address: ${value}`);
       return undefined;
     }
     return ip;
@@ -33,10 +33,10 @@ export function parseEndpoint(network: string, body: EndpointBody): EndpointRequ
   const ipv6 = address(body?.IPAMConfig?.IPv6Address ?? "", 6);
   const linkLocal = (body?.IPAMConfig?.LinkLocalIPs ?? []).flatMap((text) => {
     const ip = tryParseIp(text);
-    if (ip === undefined) faults.push(`invalid link-local IP address: ${text}`);
+    if (ip === undefined) problems.push(`invalid link-local IP address: ${text}`);
     return ip ?? [];
   });
-  if (faults.length > 0) throw invalid(`invalid endpoint settings:\n${lines(faults)}`);
+  if (problems.length > 0) throw invalid(`invalid endpoint settings:\n${lines(problems)}`);
   return {
     network,
     ipv4,
@@ -51,8 +51,8 @@ export function parseEndpoint(network: string, body: EndpointBody): EndpointRequ
 }
 
 /** Docker's form of several errors: a single one as it is, otherwise a list. */
-export function lines(faults: readonly string[]): string {
-  return faults.length === 1 ? (faults[0] as string) : faults.map((fault) => `* ${fault}`).join("\n");
+export function lines(problems: readonly string[]): string {
+  return problems.length === 1 ? (problems[0] as string) : problems.map((problem) => `* ${problem}`).join("\n");
 }
 
 function parseMac(value: string): MacAddress | undefined {

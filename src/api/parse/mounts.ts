@@ -40,7 +40,7 @@ export function parseBind(spec: string, volumeDriver = ""): MountSpec {
   const type = source.startsWith("/") ? "bind" : "volume";
   const propagation = words.find((word) => propagations.includes(word)) ?? "";
   const prefix = `invalid volume specification: '${spec}': invalid mount config for type "${type}": `;
-  checkTarget(target, (why) => invalid(`${prefix}${why}`));
+  checkTarget(target, (reason) => invalid(`${prefix}${reason}`));
   if (type === "bind" && words.includes("nocopy")) throw invalid(`${prefix}field VolumeOptions must not be specified`);
   if (type === "volume" && propagation !== "") throw invalid(`${prefix}field BindOptions must not be specified`);
   if (type === "volume") checkVolumeName(source);
@@ -90,14 +90,14 @@ export const mountBody = z.object({
 
 type MountBody = z.output<typeof mountBody>;
 
-type Refuse = (why: string) => EngineError;
+type Refuse = (reason: string) => EngineError;
 
 /**
  * Parses a mount as `--mount` sends it.
  * @throws {EngineError} in Docker's words; `unsupported` for unknown kinds.
  */
 export function parseMount(mount: MountBody): MountSpec {
-  const refuse: Refuse = (why) => invalid(`invalid mount config for type "${mount.Type}": ${why}`);
+  const refuse: Refuse = (reason) => invalid(`invalid mount config for type "${mount.Type}": ${reason}`);
   if (mount.Type === "cluster") {
     throw new EngineError("unsupported", "mounts of type cluster are not supported by this version");
   }

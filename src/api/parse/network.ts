@@ -68,15 +68,15 @@ export function parseNetwork(json: unknown, version: ApiVersion): NetworkSpec {
 }
 
 function parsePools(pools: readonly PoolBody[]): readonly IpamPoolSpec[] {
-  const faults: string[] = [];
+  const problems: string[] = [];
   const cidr = (what: string, value: string): Cidr | undefined => {
     const parsed = tryParseCidr(value);
-    if (parsed === undefined) faults.push(`invalid ${what} ${value}: invalid CIDR block notation`);
+    if (parsed === undefined) problems.push(`invalid ${what} ${value}: invalid CIDR block notation`);
     return parsed;
   };
   const address = (what: string, value: string, shown: string): IpAddress | undefined => {
     const parsed = tryParseIp(value);
-    if (parsed === undefined) faults.push(`invalid ${what} ${shown}: invalid address`);
+    if (parsed === undefined) problems.push(`invalid ${what} ${shown}: invalid address`);
     return parsed;
   };
   const parsed = pools
@@ -97,6 +97,6 @@ function parsePools(pools: readonly PoolBody[]): readonly IpamPoolSpec[] {
         auxiliary,
       };
     });
-  if (faults.length > 0) throw invalid(`invalid network config:\n${lines(faults)}`);
+  if (problems.length > 0) throw invalid(`invalid network config:\n${lines(problems)}`);
   return parsed;
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import * as z from "zod";
 import { invalid } from "../errors.ts";
 import { withFieldNames } from "./go-json.ts";
@@ -21,13 +22,11 @@ export function parsePlatformQuery(text: string): string | undefined {
   try {
     json = JSON.parse(text);
   } catch (cause) {
-    // compat:
     throw invalid(`failed to parse platform: ${String(cause)}`);
   }
   const parsed = wireForm.safeParse(withFieldNames(wireForm, json));
   if (!parsed.success) throw invalid("failed to parse platform: its fields are not text");
   const { os = "", architecture = "", variant = "" } = parsed.data;
-  // compat:
   if (os === "" || architecture === "") {
     throw invalid("both OS and Architecture must be provided: failed to parse platform");
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import * as z from "zod";
 import {
   type DeviceLimit,
@@ -160,7 +161,6 @@ function parseDevice(body: {
   readonly CgroupPermissions: string;
 }): DeviceMapping {
   const { PathOnHost: hostPath, PathInContainer, CgroupPermissions: permissions } = body;
-  // compat:
   if (!/^[rwm]*$/.test(permissions)) throw invalid(`invalid device mode: ${permissions}`);
   return {
     hostPath,

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
@@ -42,9 +43,8 @@ function decodeData(data: string, type: string): Uint8Array<ArrayBuffer> {
   if (wrong === undefined && /^(?:.{4})*$/.test(bare) && /^[^=]*={0,2}$/.test(bare)) {
     return new Uint8Array(Buffer.from(bare, "base64"));
   }
-  // compat:
-  const why = `illegal base64 data at input byte ${wrong ?? bare.length}`;
+  const reason = `illegal base64 data at input byte ${wrong ?? bare.length}`;
   throw invalid(
-    `invalid JSON: json: cannot unmarshal string into Go struct field ${type}.Data of type []uint8: ${why}`,
+    `invalid JSON: json: cannot unmarshal string into Go struct field ${type}.Data of type []uint8: ${reason}`,
   );
 }

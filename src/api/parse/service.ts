@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import {
@@ -99,7 +100,7 @@ export function parseServiceSpec(json: unknown): ServiceSpec {
 function parseMode(body: Body["Mode"]): ServiceSpec["mode"] {
   const { Replicated, Global, ReplicatedJob, GlobalJob } = body ?? {};
   if ([Replicated, Global, ReplicatedJob, GlobalJob].filter((mode) => mode !== undefined).length > 1) {
-    throw invalid("must specify only one service mode"); // compat:
+    throw invalid("must specify only one service mode");
   }
   if (Global !== undefined) return { case: "global", value: create(GlobalServiceSchema) };
   if (GlobalJob !== undefined) return { case: "globalJob", value: create(GlobalJobSchema) };

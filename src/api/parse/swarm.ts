@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { Secret } from "../../base/secret.ts";
@@ -140,8 +141,8 @@ export function parseObjectVersion(kind: string, text: string): bigint {
   if (/^\d{1,19}$/.test(text)) return BigInt(text);
   // compat: these two errors have no details.
   if (kind === "secret" || kind === "config") throw invalid(`invalid ${kind} version`);
-  const why = `strconv.ParseUint: parsing ${JSON.stringify(text)}: invalid syntax`;
-  throw invalid(`invalid ${kind} version '${text}': ${why}`);
+  const reason = `strconv.ParseUint: parsing ${JSON.stringify(text)}: invalid syntax`;
+  throw invalid(`invalid ${kind} version '${text}': ${reason}`);
 }
 
 function parseAvailability(value: string): "active" | "pause" | "drain" {
@@ -199,6 +200,6 @@ function toClusterSpec(body: z.output<typeof specBody>): ClusterSpec {
  * @throws {EngineError} in Docker's words.
  */
 function parseCaProtocol(name: string): ExternalCA_CAProtocol {
-  if (name.toUpperCase() !== "CFSSL") throw invalid(`invalid protocol: ${JSON.stringify(name)}`); // compat:
+  if (name.toUpperCase() !== "CFSSL") throw invalid(`invalid protocol: ${JSON.stringify(name)}`);
   return ExternalCA_CAProtocol.CFSSL;
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { type ContainerSpec, ContainerSpec_Isolation, ContainerSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
@@ -123,7 +124,6 @@ function parseFile(file: NonNullable<z.output<typeof fileBody>>) {
 
 function parseConfig(config: Body["Configs"][number]) {
   const named = { configId: config.ConfigID, configName: config.ConfigName };
-  // compat:
   if (config.File !== undefined && config.Runtime !== undefined) {
     throw invalid("invalid Config: cannot specify both File and Runtime");
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
@@ -76,7 +77,7 @@ export function parseTaskSpec(body: z.output<typeof taskBody>): TaskSpec {
   // compat: the engine itself creates network attachments, for containers that join a swarm network.
   if (body.Runtime !== "" && body.Runtime !== "container") throw invalid("unsupported runtime");
   const container = body.ContainerSpec;
-  if (container === undefined) throw invalid("mismatched Runtime and *Spec fields"); // compat:
+  if (container === undefined) throw invalid("mismatched Runtime and *Spec fields");
   const pids = body.Resources?.Limits?.Pids ?? 0n;
   return create(TaskSpecSchema, {
     runtime: { case: "container", value: { ...parseTaskContainer(container), pidsLimit: pids } },

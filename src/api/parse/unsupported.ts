@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 
 type Raw = Readonly<Record<string, unknown>>;
@@ -18,7 +19,6 @@ export const discardedPorts = "Published ports are discarded when using host net
 /** @throws {EngineError} for the first unsupported setting. */
 export function refuseUnsupported(raw: Raw): void {
   const isolation = raw["Isolation"];
-  // compat:
   if (!isEmpty(isolation) && isolation !== "default") {
     throw new EngineError("invalid", `invalid isolation (${String(isolation)}): linux only supports 'default'`);
   }
@@ -36,7 +36,6 @@ export function warnings(
   facts: { readonly isHostNetwork: boolean; readonly hasPorts: boolean },
 ): readonly string[] {
   const out: string[] = [];
-  // compat:
   if (!isEmpty(raw["KernelMemory"])) {
     out.push("Specifying a kernel memory limit is deprecated and will be removed in a future release.");
   }
@@ -48,12 +47,10 @@ export function warnings(
     ({ Type: type, VolumeOptions: options }) => type === "volume" && isEmpty(options?.DriverConfig?.Name),
   );
   if (!isEmpty(raw["VolumeDriver"]) && hasNoDriver) {
-    // compat:
     out.push(
       "WARNING: the container-wide volume-driver configuration is ignored for volumes specified via 'mount'. Use '--mount type=volume,volume-driver=...' instead",
     );
   }
-  // compat:
   if (mounts.some(({ Type: type }) => type === "image")) out.push("Image mount is an experimental feature");
   if (facts.isHostNetwork && facts.hasPorts) out.push(discardedPorts);
   return out;

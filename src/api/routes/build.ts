@@ -17,10 +17,10 @@ import { contextOf, outputsOf, TaskProgress } from "../buildkit/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import type { ApiModules } from "../modules.ts";
 import { withFieldNames } from "../parse/go-json.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 import { ulimitList } from "../parse/resources.ts";
-import type { Rooms } from "../rooms.ts";
 import { pruneBoundary } from "./containers-lifecycle.ts";
 import { withProgress } from "./images-create.ts";
 
@@ -39,16 +39,16 @@ const outputList = z
 const textList = z.array(z.string()).nullable();
 
 /** As in Docker, a build ends when the client disconnects. */
-async function build(call: Call, rooms: Rooms): Promise<Reply> {
+async function build(call: Call, modules: ApiModules): Promise<Reply> {
   const { query } = call;
   refuseOthers(call);
-  if (query.text("version") === "2") return await buildAsBuildKit(call, rooms);
-  const request = requestOf(call, rooms);
+  if (query.text("version") === "2") return await buildAsBuildKit(call, modules);
+  const request = requestOf(call, modules);
   const context = sentContext(call);
   const isQuiet = query.flag("q");
   return await withProgress(async (progress) => {
-    const told = (step: Parameters<typeof progress>[0]) => (isQuiet ? undefined : progress(step));
-    const id = await rooms.builds.build(request, context, inClassicText(told), call.gone);
+    const reported = (step: Parameters<typeof progress>[0]) => (isQuiet ? undefined : progress(step));
+    const id = await modules.builds.build(request, context, inClassicText(reported), call.gone);
     if (isQuiet) progress({ stream: `${id}\n` });
   });
 }
@@ -57,20 +57,20 @@ async function build(call: Call, rooms: Rooms): Promise<Reply> {
  * A build by BuildKit without the plugin buildx. The progress is sent in BuildKit's own form. docker 20.10 serves the
  * files from its session. Libraries send them as the body, and may have no session.
  */
-async function buildAsBuildKit(call: Call, rooms: Rooms): Promise<Reply> {
+async function buildAsBuildKit(call: Call, modules: ApiModules): Promise<Reply> {
   const { query, gone } = call;
   const remote = query.text("remote");
   if (remote === "upload-request") {
     throw invalid("this build cannot read an archive from standard input: use DOCKER_BUILDKIT=0");
   }
   const hasSession = query.text("session") !== "";
-  const session = hasSession ? await rooms.buildClients.find(query.text("session"), gone) : undefined;
+  const session = hasSession ? await modules.buildClients.find(query.text("session"), gone) : undefined;
   if (session === undefined && remote === "client-session") throw invalid("a context from the client needs a session");
   const outputs = (parameter(call, "outputs", outputList) ?? []).map(({ Type, Attrs }) => ({
     type: Type,
     attributes: Attrs ?? {},
   }));
-  const plain = requestOf(call, rooms);
+  const plain = requestOf(call, modules);
   const request: BuildRequest = {
     ...plain,
     credentials: async (registry, signal) =>
@@ -78,22 +78,22 @@ async function buildAsBuildKit(call: Call, rooms: Rooms): Promise<Reply> {
     client: session ?? withoutSession,
     outputs: outputsOf(outputs, session),
   };
-  return await withProgress(async (told) => {
-    const progress = new TaskProgress(rooms.clock, query.text("session"));
+  return await withProgress(async (reported) => {
+    const progress = new TaskProgress(modules.clock, query.text("session"));
     const drawn = (async () => {
       for await (const update of progress.updates) {
         const trace = Buffer.from(toBinary(StatusResponseSchema, update)).toString("base64");
-        await told({ id: "moby.buildkit.trace", aux: trace });
+        await reported({ id: "moby.buildkit.trace", aux: trace });
       }
     })();
     try {
-      const tell = (event: BuildEvent) => progress.tell(event);
+      const report = (event: BuildEvent) => progress.report(event);
       const files =
         remote === "client-session" && session !== undefined
-          ? contextOf({ filename: request.dockerfile }, { session, tell }, gone)
+          ? contextOf({ filename: request.dockerfile }, { session, report }, gone)
           : sentContext(call);
-      const id = await rooms.builds.build(request, files, tell, gone);
-      if (id !== undefined) told({ id: "moby.image.id", aux: { ID: id } });
+      const id = await modules.builds.build(request, files, report, gone);
+      if (id !== undefined) reported({ id: "moby.image.id", aux: { ID: id } });
     } finally {
       progress.finish();
       await drawn;
@@ -132,10 +132,13 @@ function refuseOthers({ query }: Call): void {
   }
 }
 
-function requestOf(call: Call, rooms: Rooms): BuildRequest {
+function requestOf(call: Call, modules: ApiModules): BuildRequest {
   const { query } = call;
   const number = (name: string) => query.integer(name) ?? 0;
-  const ulimits = withDefaultUlimits(parameter(call, "ulimits", ulimitList) ?? [], rooms.settings().containers.ulimits);
+  const ulimits = withDefaultUlimits(
+    parameter(call, "ulimits", ulimitList) ?? [],
+    modules.settings().containers.ulimits,
+  );
   checkUlimits(ulimits);
   const credentials = credentialsIn(call.headers["x-registry-config"]);
   return {
@@ -169,14 +172,14 @@ function requestOf(call: Call, rooms: Rooms): BuildRequest {
   };
 }
 
-async function prune({ query }: Call, rooms: Rooms): Promise<Reply> {
+async function prune({ query }: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(query.text("filters"), [
     ...["until", "unused-for", "id", "parent", "type", "description", "inuse", "shared", "private"],
   ]);
   if (!filters.exact("id", cacheId) || !filters.exact("type", cacheType)) return json(pruned(0));
-  const until = filters.get("until").length === 0 ? undefined : pruneBoundary(filters, rooms.clock.wall());
+  const until = filters.get("until").length === 0 ? undefined : pruneBoundary(filters, modules.clock.wall());
   const kept = ["keep-storage", "reserved-space", "max-used-space"].map((name) => query.integer(name) ?? 0);
-  return json(pruned(await pruneCache(rooms.builds, { until, keptBytes: Math.max(...kept) })));
+  return json(pruned(await pruneCache(modules.builds, { until, keptBytes: Math.max(...kept) })));
 }
 
 function pruned(bytes: number) {

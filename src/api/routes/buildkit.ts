@@ -1,8 +1,9 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { Hijacked } from "../../wire/http/mod.ts";
 import { serveControl } from "../buildkit/mod.ts";
 import type { Call, Route } from "../call.ts";
 import { invalid } from "../errors.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 
 /** The two connections of a client with the buildx plugin. */
 export const buildkitRoutes: readonly Route[] = [
@@ -10,20 +11,19 @@ export const buildkitRoutes: readonly Route[] = [
   { method: "POST", path: "/session", hijack: session },
 ];
 
-async function control(call: Call, rooms: Rooms, accept: (tty: boolean) => Hijacked): Promise<undefined> {
+async function control(call: Call, modules: ApiModules, accept: (tty: boolean) => Hijacked): Promise<undefined> {
   refusePlain(call);
-  await serveControl(accept(true), rooms, call.signal);
+  await serveControl(accept(true), modules, call.signal);
 }
 
-async function session(call: Call, rooms: Rooms, accept: (tty: boolean) => Hijacked): Promise<undefined> {
+async function session(call: Call, modules: ApiModules, accept: (tty: boolean) => Hijacked): Promise<undefined> {
   refusePlain(call);
   const id = call.headers["x-docker-expose-session-uuid"];
   if (typeof id !== "string" || id === "") throw invalid("a session needs its name in X-Docker-Expose-Session-Uuid");
   const sharedKey = call.headers["x-docker-expose-session-sharedkey"];
-  await rooms.buildClients.serve(id, accept(true), typeof sharedKey === "string" ? sharedKey : undefined);
+  await modules.buildClients.serve(id, accept(true), typeof sharedKey === "string" ? sharedKey : undefined);
 }
 
 function refusePlain({ headers }: Call): void {
-  // compat:
   if (headers.upgrade !== "h2c") throw invalid(`protocol ${String(headers.upgrade ?? "")} not supported`);
 }

@@ -1,8 +1,9 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { pipeline } from "node:stream/promises";
 import type { FileChange, PathStat } from "../../engine/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 
 export const containerArchiveRoutes: readonly Route[] = [
   { method: "HEAD", path: "/containers/{id}/archive", handle: stat },
@@ -12,13 +13,13 @@ export const containerArchiveRoutes: readonly Route[] = [
   { method: "GET", path: "/containers/{id}/changes", handle: changes },
 ];
 
-async function stat(call: Call, rooms: Rooms): Promise<Reply> {
-  const found = await rooms.containers.files.stat(containerOf(call), pathOf(call), call.gone);
+async function stat(call: Call, modules: ApiModules): Promise<Reply> {
+  const found = await modules.containers.files.stat(containerOf(call), pathOf(call), call.gone);
   return { kind: "empty", status: 200, headers: { "X-Docker-Container-Path-Stat": statHeader(found) } };
 }
 
-async function archive(call: Call, rooms: Rooms): Promise<Reply> {
-  const found = await rooms.containers.files.archive(containerOf(call), pathOf(call), call.gone);
+async function archive(call: Call, modules: ApiModules): Promise<Reply> {
+  const found = await modules.containers.files.archive(containerOf(call), pathOf(call), call.gone);
   return {
     kind: "stream",
     contentType: "application/x-tar",
@@ -27,25 +28,25 @@ async function archive(call: Call, rooms: Rooms): Promise<Reply> {
   };
 }
 
-async function extract(call: Call, rooms: Rooms): Promise<Reply> {
+async function extract(call: Call, modules: ApiModules): Promise<Reply> {
   const options = {
     path: pathOf(call),
     keepsKinds: call.query.flag("noOverwriteDirNonDir"),
     copiesOwner: call.query.flag("copyUIDGID"),
   };
-  await rooms.containers.files.extract(containerOf(call), options, call.body, call.gone);
+  await modules.containers.files.extract(containerOf(call), options, call.body, call.gone);
   return empty(200);
 }
 
-async function exportAll(call: Call, rooms: Rooms): Promise<Reply> {
-  const body = await rooms.containers.files.export(containerOf(call), call.gone);
+async function exportAll(call: Call, modules: ApiModules): Promise<Reply> {
+  const body = await modules.containers.files.export(containerOf(call), call.gone);
   return { kind: "stream", contentType: "application/octet-stream", run: (out) => pipeline(body, out) };
 }
 
 const changeKinds: Readonly<Record<FileChange["kind"], number>> = { modified: 0, added: 1, deleted: 2 };
 
-async function changes(call: Call, rooms: Rooms): Promise<Reply> {
-  const found = await rooms.containers.files.changes(containerOf(call), call.gone);
+async function changes(call: Call, modules: ApiModules): Promise<Reply> {
+  const found = await modules.containers.files.changes(containerOf(call), call.gone);
   return json(
     found.length === 0 ? null : found.map(({ path, kind }) => ({ Path: shown(path), Kind: changeKinds[kind] })),
   );
@@ -57,7 +58,6 @@ function containerOf(call: Call): string {
 
 function pathOf(call: Call): string {
   const path = call.query.path("path");
-  // compat:
   if (path === "") throw invalid("bad parameter: 'path' cannot be empty");
   return path;
 }

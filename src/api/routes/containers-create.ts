@@ -1,32 +1,34 @@
 import { type ContainerSpec, type ImageToRun, parseContainerName, refusePrivateDataRoot } from "../../engine/mod.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
+import type { ApiModules } from "../modules.ts";
 import { parseContainer } from "../parse/container.ts";
-import type { Rooms } from "../rooms.ts";
 import { networkFinder } from "./network-finder.ts";
 
 export const containerCreateRoutes: readonly Route[] = [{ method: "POST", path: "/containers/create", handle: create }];
 
-async function create(call: Call, rooms: Rooms): Promise<Reply> {
-  const settings = rooms.settings();
+async function create(call: Call, modules: ApiModules): Promise<Reply> {
+  const settings = modules.settings();
   const { spec, warnings } = parseContainer(await call.json(), call.version, {
     ...settings.containers,
-    cgroupVersion: rooms.host.cgroupVersion,
+    cgroupVersion: modules.host.cgroupVersion,
     runtimes: Object.keys(settings.runtimes),
   });
   refusePrivateDataRoot(spec, settings.dataRoot);
   const typed = call.query.text("name");
   const name = typed === "" ? undefined : parseContainerName(typed);
   const platform = call.query.text("platform");
-  const image = await (platform === "" ? rooms.images.toRun(spec.image) : rooms.images.findFor(spec.image, platform));
-  const complete = await withOneNameEach(spec, rooms);
-  const made = await rooms.containers.create(complete, name, call.signal);
-  const foreign = platform === "" ? foreignWarning(image, rooms) : [];
+  const image = await (platform === ""
+    ? modules.images.toRun(spec.image)
+    : modules.images.findFor(spec.image, platform));
+  const complete = await withOneNameEach(spec, modules);
+  const made = await modules.containers.create(complete, name, call.signal);
+  const foreign = platform === "" ? foreignWarning(image, modules) : [];
   return json({ Id: made.id, Warnings: [...warnings, ...foreign, ...made.warnings] }, 201);
 }
 
 /** compat: dockerd's warning about an image for another platform. */
-function foreignWarning(image: ImageToRun, rooms: Rooms): readonly string[] {
-  const foreign = rooms.images.foreignPlatform(image);
+function foreignWarning(image: ImageToRun, modules: ApiModules): readonly string[] {
+  const foreign = modules.images.foreignPlatform(image);
   if (foreign === undefined) return [];
   return [
     `The requested image's platform (${foreign.image}) does not match the detected host platform (${foreign.host}) ` +
@@ -38,10 +40,10 @@ function foreignWarning(image: ImageToRun, rooms: Rooms): readonly string[] {
  * Merges the two entries of a network that the client has named twice, by name (`NetworkMode`) and by id
  * (`EndpointsConfig`).
  */
-async function withOneNameEach(spec: ContainerSpec, rooms: Rooms): Promise<ContainerSpec> {
+async function withOneNameEach(spec: ContainerSpec, modules: ApiModules): Promise<ContainerSpec> {
   const [first, ...others] = spec.endpoints;
   if (first === undefined || others.length === 0) return spec;
-  const find = await networkFinder(rooms);
+  const find = await networkFinder(modules);
   const firstId = find(first.network)?.id;
   const same = others.find((other) => firstId !== undefined && find(other.network)?.id === firstId);
   if (same === undefined) return spec;

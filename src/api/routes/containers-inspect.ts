@@ -1,5 +1,5 @@
 import { type Call, json, type Reply, type Route } from "../call.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import { containerInspect } from "../shapes/container.ts";
 import { networkFinder } from "./network-finder.ts";
 
@@ -7,19 +7,19 @@ export const containerInspectRoutes: readonly Route[] = [
   { method: "GET", path: "/containers/{id}/json", handle: inspect },
 ];
 
-async function inspect(call: Call, rooms: Rooms): Promise<Reply> {
-  const record = rooms.containers.find(call.params["id"] ?? "");
-  const sizes = call.query.flag("size") ? await rooms.images.containerBytes(record) : undefined;
+async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
+  const record = modules.containers.find(call.params["id"] ?? "");
+  const sizes = call.query.flag("size") ? await modules.images.containerBytes(record) : undefined;
   return json({
     ...containerInspect(record, {
-      sandbox: record.sandboxId === undefined ? undefined : rooms.networks.sandbox(record.sandboxId),
-      findNetwork: await networkFinder(rooms),
+      sandbox: record.sandboxId === undefined ? undefined : modules.networks.sandbox(record.sandboxId),
+      findNetwork: await networkFinder(modules),
       version: call.version,
-      settings: rooms.settings(),
-      snapshotter: rooms.host.snapshotter,
-      hasAppArmor: rooms.host.hasAppArmor,
-      cgroupVersion: rooms.host.cgroupVersion,
-      execIds: rooms.containers.execs.idsOf(record.id),
+      settings: modules.settings(),
+      snapshotter: modules.host.snapshotter,
+      hasAppArmor: modules.host.hasAppArmor,
+      cgroupVersion: modules.host.cgroupVersion,
+      execIds: modules.containers.execs.idsOf(record.id),
     }),
     ...(sizes === undefined ? {} : { SizeRw: sizes.writtenBytes, SizeRootFs: sizes.totalBytes }),
   });

@@ -1,11 +1,12 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { parseGoDuration } from "../../base/go-values.ts";
 import { type ContainerRecord, parseSignal } from "../../engine/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import type { ApiModules } from "../modules.ts";
 import type { Query } from "../query.ts";
-import type { Rooms } from "../rooms.ts";
 import { publishPrune } from "./container-event.ts";
 
 // Changes continue if the client disconnects, so they use `call.signal`, not `call.gone`.
@@ -23,34 +24,42 @@ export const containerLifecycleRoutes: readonly Route[] = [
   { method: "DELETE", path: "/containers/{id}/{alias}", handle: removeByLink },
 ];
 
-function target(call: Call, rooms: Rooms): ContainerRecord {
-  return rooms.containers.find(call.params["id"] ?? "");
+function target(call: Call, modules: ApiModules): ContainerRecord {
+  return modules.containers.find(call.params["id"] ?? "");
 }
 
-async function start(call: Call, rooms: Rooms): Promise<Reply> {
+async function start(call: Call, modules: ApiModules): Promise<Reply> {
   if (call.query.text("checkpoint") !== "") {
     throw new EngineError("unsupported", "not supported by this version of weftd: checkpoints of running containers");
   }
-  await rooms.containers.start(target(call, rooms).id, call.signal);
+  await modules.containers.start(target(call, modules).id, call.signal);
   return empty();
 }
 
-async function stop(call: Call, rooms: Rooms): Promise<Reply> {
-  await rooms.containers.stop(target(call, rooms).id, stopOptions(call.query, call.params["id"] ?? ""), call.signal);
+async function stop(call: Call, modules: ApiModules): Promise<Reply> {
+  await modules.containers.stop(
+    target(call, modules).id,
+    stopOptions(call.query, call.params["id"] ?? ""),
+    call.signal,
+  );
   return empty();
 }
 
-async function restart(call: Call, rooms: Rooms): Promise<Reply> {
-  await rooms.containers.restart(target(call, rooms).id, stopOptions(call.query, call.params["id"] ?? ""), call.signal);
+async function restart(call: Call, modules: ApiModules): Promise<Reply> {
+  await modules.containers.restart(
+    target(call, modules).id,
+    stopOptions(call.query, call.params["id"] ?? ""),
+    call.signal,
+  );
   return empty();
 }
 
-async function kill(call: Call, rooms: Rooms): Promise<Reply> {
+async function kill(call: Call, modules: ApiModules): Promise<Reply> {
   // compat: only this request has its own text for a missing container.
   const failed = `cannot kill container: ${call.params["id"] ?? ""}`;
   const number = withPrefix(failed, () => parseSignal(call.query.text("signal") || "KILL"));
-  const { id } = withPrefix(failed, () => target(call, rooms));
-  await rooms.containers.kill(id, number);
+  const { id } = withPrefix(failed, () => target(call, modules));
+  await modules.containers.kill(id, number);
   return empty();
 }
 
@@ -64,56 +73,56 @@ function withPrefix<T>(failed: string, act: () => T): T {
   }
 }
 
-async function pause(call: Call, rooms: Rooms): Promise<Reply> {
-  await rooms.containers.pause(target(call, rooms).id);
+async function pause(call: Call, modules: ApiModules): Promise<Reply> {
+  await modules.containers.pause(target(call, modules).id);
   return empty();
 }
 
-async function unpause(call: Call, rooms: Rooms): Promise<Reply> {
-  await rooms.containers.unpause(target(call, rooms).id);
+async function unpause(call: Call, modules: ApiModules): Promise<Reply> {
+  await modules.containers.unpause(target(call, modules).id);
   return empty();
 }
 
-async function rename(call: Call, rooms: Rooms): Promise<Reply> {
-  const record = target(call, rooms);
+async function rename(call: Call, modules: ApiModules): Promise<Reply> {
+  const record = target(call, modules);
   const name = call.query.text("name");
   if (name === "") throw invalid("Neither old nor new names may be empty");
-  await rooms.containers.rename(record.id, name);
+  await modules.containers.rename(record.id, name);
   return empty();
 }
 
-async function resize(call: Call, rooms: Rooms): Promise<Reply> {
+async function resize(call: Call, modules: ApiModules): Promise<Reply> {
   const size = parseSize(call.query);
-  await rooms.containers.resize(target(call, rooms).id, size);
+  await modules.containers.resize(target(call, modules).id, size);
   return empty(200);
 }
 
 /** Handles a path with a link instead of a container's name. `docker rm --link` removes only the link. */
-async function removeByLink(call: Call, rooms: Rooms): Promise<Reply> {
+async function removeByLink(call: Call, modules: ApiModules): Promise<Reply> {
   const [parent, alias] = [call.params["id"] ?? "", call.params["alias"] ?? ""];
-  if (!call.query.flag("link")) return await removeContainer(`${parent}/${alias}`, call, rooms);
-  await rooms.containers.removeLink(parent, alias, call.signal);
+  if (!call.query.flag("link")) return await removeContainer(`${parent}/${alias}`, call, modules);
+  await modules.containers.removeLink(parent, alias, call.signal);
   return empty();
 }
 
-async function remove(call: Call, rooms: Rooms): Promise<Reply> {
+async function remove(call: Call, modules: ApiModules): Promise<Reply> {
   if (call.query.flag("link")) {
     // compat: the code is not `not-found`.
     throw new EngineError("internal", "Conflict, cannot remove the default link name of the container");
   }
-  return await removeContainer(call.params["id"] ?? "", call, rooms);
+  return await removeContainer(call.params["id"] ?? "", call, modules);
 }
 
-async function removeContainer(term: string, { query, signal }: Call, rooms: Rooms): Promise<Reply> {
-  const { id } = rooms.containers.find(term);
-  await rooms.containers.remove(id, { force: query.flag("force"), volumes: query.flag("v") }, signal);
+async function removeContainer(term: string, { query, signal }: Call, modules: ApiModules): Promise<Reply> {
+  const { id } = modules.containers.find(term);
+  await modules.containers.remove(id, { force: query.flag("force"), volumes: query.flag("v") }, signal);
   return empty();
 }
 
-async function prune(call: Call, rooms: Rooms): Promise<Reply> {
+async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["label", "label!", "until"]);
-  const until = pruneBoundary(filters, rooms.clock.wall());
-  const stopped = rooms.containers
+  const until = pruneBoundary(filters, modules.clock.wall());
+  const stopped = modules.containers
     .list()
     .filter((record) => record.state.kind !== "running" && record.state.kind !== "removing")
     .filter((record) => filters.labels(record.spec.labels) && Date.parse(record.createdAt) <= until.getTime());
@@ -121,17 +130,17 @@ async function prune(call: Call, rooms: Rooms): Promise<Reply> {
   let reclaimedBytes = 0;
   for (const record of stopped) {
     try {
-      const { writtenBytes } = await rooms.images.containerBytes(record);
-      await rooms.containers.remove(record.id, { force: false, volumes: false }, call.signal);
+      const { writtenBytes } = await modules.images.containerBytes(record);
+      await modules.containers.remove(record.id, { force: false, volumes: false }, call.signal);
       deleted.push(record.id);
       reclaimedBytes += writtenBytes;
     } catch (error) {
       // Somebody has started or removed the container meanwhile.
       if (!(error instanceof EngineError)) throw error;
-      rooms.log.debug("a container was not pruned", { container: record.id, error: error.message });
+      modules.log.debug("a container was not pruned", { container: record.id, error: error.message });
     }
   }
-  publishPrune(rooms, "container", reclaimedBytes);
+  publishPrune(modules, "container", reclaimedBytes);
   return json({ ContainersDeleted: deleted.length === 0 ? null : deleted, SpaceReclaimed: reclaimedBytes });
 }
 
@@ -143,7 +152,7 @@ export function pruneBoundary(filters: Filters, now: Date): Date {
   const time =
     duration === undefined ? (/^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text)) : now.getTime() - duration;
   if (!Number.isFinite(time)) {
-    throw invalid(`failed to parse value as time or duration: ${JSON.stringify(text)}`); // compat:
+    throw invalid(`failed to parse value as time or duration: ${JSON.stringify(text)}`);
   }
   return new Date(time);
 }
@@ -151,7 +160,7 @@ export function pruneBoundary(filters: Filters, now: Date): Date {
 export function parseSize(query: Query): { readonly rows: number; readonly columns: number } {
   const number = (name: string, what: string) => {
     const text = query.text(name);
-    const refuse = (why: string) => invalid(`invalid resize ${what} ${JSON.stringify(text)}: ${why}`);
+    const refuse = (reason: string) => invalid(`invalid resize ${what} ${JSON.stringify(text)}: ${reason}`);
     if (!/^[+-]?\d+$/.test(text)) throw refuse("invalid syntax");
     if (Number(text) < 0 || Number(text) > 0xffff_ffff) throw refuse("value out of range");
     // The size of a terminal is stored in 16 bits.

@@ -1,9 +1,10 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { type ContainerRecord, healthName, type ImageToRun, type MountPoint } from "../../engine/mod.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import { containerSummary, isRestarting, type SummaryPort, statusName, summaryPorts } from "../shapes/container.ts";
 import { endpointSettings, type NetworkFacts } from "../shapes/endpoint.ts";
 import { namesByLinks } from "./link-names.ts";
@@ -32,37 +33,37 @@ const accepted = [
 ];
 const statuses = ["created", "running", "paused", "restarting", "removing", "exited", "dead"];
 
-async function list(call: Call, rooms: Rooms): Promise<Reply> {
+async function list(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), accepted);
   checkFilters(filters);
   const limit = call.query.integer("limit") ?? 0;
-  const findNetwork = await networkFinder(rooms);
-  const imageIds = await descendants(filters, rooms);
+  const findNetwork = await networkFinder(modules);
+  const imageIds = await descendants(filters, modules);
   // compat: `-n` and filters on the state include stopped containers.
   const wantsAll =
     call.query.flag("all") || limit > 0 || filters.get("status").length > 0 || filters.get("exited").length > 0;
   const sandboxOf = ({ sandboxId }: ContainerRecord) =>
-    sandboxId === undefined ? undefined : rooms.networks.sandbox(sandboxId);
+    sandboxId === undefined ? undefined : modules.networks.sandbox(sandboxId);
   const portsOf = (record: ContainerRecord) => summaryPorts(record, sandboxOf(record));
   const networkFacts = (record: ContainerRecord) => ({
     sandbox: sandboxOf(record),
     findNetwork,
     version: call.version,
   });
-  const newestFirst = [...rooms.containers.list()].sort((a, b) => b.createdAt.localeCompare(a.createdAt));
+  const newestFirst = [...modules.containers.list()].sort((a, b) => b.createdAt.localeCompare(a.createdAt));
   const matches = newestFirst.filter(
     (record) =>
       (wantsAll || record.state.kind === "running" || isRestarting(record.state)) &&
-      isWanted(record, filters, rooms, imageIds) &&
+      isWanted(record, filters, modules, imageIds) &&
       filters.any("network", (term) => isOnNetwork(record, term, networkFacts(record))) &&
       hasWantedPort(filters, () => portsOf(record)),
   );
-  const nowMs = rooms.clock.wall().getTime();
+  const nowMs = modules.clock.wall().getTime();
   const linkNames = namesByLinks(newestFirst);
   const shown = limit > 0 ? matches.slice(0, limit) : matches;
-  const currentIds = await idsOf(new Set(shown.map((record) => record.spec.image)), rooms);
+  const currentIds = await idsOf(new Set(shown.map((record) => record.spec.image)), modules);
   const sizes = call.query.flag("size")
-    ? await Promise.all(shown.map((record) => containerSizes(record, rooms)))
+    ? await Promise.all(shown.map((record) => containerSizes(record, modules)))
     : undefined;
   return json(
     shown.map((record, i) => ({
@@ -81,13 +82,13 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
 function isWanted(
   record: ContainerRecord,
   filters: Filters,
-  rooms: Rooms,
+  modules: ApiModules,
   imageIds: ReadonlySet<string> | undefined,
 ): boolean {
   const { state, spec } = record;
   const created = Date.parse(record.createdAt);
   const boundary = (name: string, test: (other: number) => boolean) =>
-    filters.any(name, (term) => test(Date.parse(rooms.containers.find(term).createdAt)));
+    filters.any(name, (term) => test(Date.parse(modules.containers.find(term).createdAt)));
   return (
     filters.match("id", record.id) &&
     (filters.match("name", record.name) || filters.match("name", `/${record.name}`)) &&
@@ -142,7 +143,6 @@ function checkFilters(filters: Filters): void {
   const among = (name: string, what: string, known: readonly string[]) => {
     for (const value of filters.get(name)) {
       if (known.includes(value)) continue;
-      // compat:
       throw invalid(
         `invalid filter '${name}=${value}': invalid value for ${what} (${value}): must be one of ${known.join(", ")}`,
       );
@@ -178,15 +178,15 @@ function portMatches(wanted: string, port: number, protocol: string): boolean {
 }
 
 /** The ids of the images that these names have now. Unknown names are left out. */
-async function idsOf(names: ReadonlySet<string>, rooms: Rooms): Promise<ReadonlyMap<string, string>> {
-  const found = await Promise.all([...names].map(async (name) => [name, await findImage(name, rooms)] as const));
+async function idsOf(names: ReadonlySet<string>, modules: ApiModules): Promise<ReadonlyMap<string, string>> {
+  const found = await Promise.all([...names].map(async (name) => [name, await findImage(name, modules)] as const));
   return new Map(found.flatMap(([name, image]) => (image === undefined ? [] : [[name, image.id] as const])));
 }
 
 /** Finds one image without listing all. */
-async function findImage(term: string, rooms: Rooms): Promise<ImageToRun | undefined> {
+async function findImage(term: string, modules: ApiModules): Promise<ImageToRun | undefined> {
   try {
-    return await rooms.images.toRun(term);
+    return await modules.images.toRun(term);
   } catch (error) {
     if (error instanceof EngineError) return undefined;
     throw error;
@@ -194,12 +194,12 @@ async function findImage(term: string, rooms: Rooms): Promise<ImageToRun | undef
 }
 
 /** The containers' images that the `ancestor` filter names, or that were made from those. Unknown names match nothing. */
-async function descendants(filters: Filters, rooms: Rooms): Promise<ReadonlySet<string> | undefined> {
+async function descendants(filters: Filters, modules: ApiModules): Promise<ReadonlySet<string> | undefined> {
   const terms = filters.get("ancestor");
   if (terms.length === 0) return undefined;
-  const found = await Promise.all(terms.map((term) => findImage(term, rooms)));
+  const found = await Promise.all(terms.map((term) => findImage(term, modules)));
   const named = new Set(found.map((image) => image?.id));
-  const used = [...new Set(rooms.containers.list().map(({ imageId }) => imageId))];
-  const lines = await Promise.all(used.map(async (id) => [id, ...(await rooms.images.ancestorsOf(id))]));
+  const used = [...new Set(modules.containers.list().map(({ imageId }) => imageId))];
+  const lines = await Promise.all(used.map(async (id) => [id, ...(await modules.images.ancestorsOf(id))]));
   return new Set(used.filter((_, at) => lines[at]?.some((id) => named.has(id))));
 }

@@ -1,14 +1,14 @@
 import type { Call, Reply, Route } from "../call.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import { logOptionsOf, logReply } from "./log-lines.ts";
 
 export const containerLogsRoutes: readonly Route[] = [{ method: "GET", path: "/containers/{id}/logs", handle: logs }];
 
-function logs(call: Call, rooms: Rooms): Reply {
+function logs(call: Call, modules: ApiModules): Reply {
   const { query } = call;
   const options = logOptionsOf(call);
-  const record = rooms.containers.find(call.params["id"] ?? "");
+  const record = modules.containers.find(call.params["id"] ?? "");
   // compat: 0 means "no end" here, unlike in `events`.
   const until = query.text("until") === "0" ? undefined : query.nanoTime("until");
-  return logReply(call, rooms.containers.logs(record.id, { ...options, until }, call.gone), record.spec.tty);
+  return logReply(call, modules.containers.logs(record.id, { ...options, until }, call.gone), record.spec.tty);
 }

@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 
 export const containerTopRoutes: readonly Route[] = [{ method: "GET", path: "/containers/{id}/top", handle: top }];
 
@@ -13,26 +13,26 @@ const run = promisify(execFile);
  * Runs the host's `ps` and keeps the container's processes. The table cannot be built here, because users choose the
  * options of `ps`.
  */
-async function top(call: Call, rooms: Rooms): Promise<Reply> {
-  const record = rooms.containers.find(call.params["id"] ?? "");
-  const pids = new Set(await rooms.containers.usage.pids(record.id));
+async function top(call: Call, modules: ApiModules): Promise<Reply> {
+  const record = modules.containers.find(call.params["id"] ?? "");
+  const pids = new Set(await modules.containers.usage.pids(record.id));
   const args = (call.query.text("ps_args") || "-ef").split(/\s+/);
   let output: string;
   try {
     output = (await run("ps", args, { maxBuffer: 16 * 1024 * 1024, signal: call.gone })).stdout;
   } catch (cause) {
     // compat: the message is the first line of the errors that ps prints.
-    const [said = ""] = String((cause as { readonly stderr?: unknown }).stderr ?? "").split("\n");
-    throw new EngineError("internal", `ps: ${said === "" ? messageOf(cause) : said}`, { cause });
+    const [output = ""] = String((cause as { readonly stderr?: unknown }).stderr ?? "").split("\n");
+    throw new EngineError("internal", `ps: ${output === "" ? messageOf(cause) : output}`, { cause });
   }
   const processes = selectProcesses(output, pids);
-  rooms.events.publish({
+  modules.events.publish({
     type: "container",
     action: "top",
     id: record.id,
     attributes: { ...record.spec.labels, image: record.spec.image, name: record.name },
     scope: "local",
-    timeMs: rooms.clock.wall().getTime(),
+    timeMs: modules.clock.wall().getTime(),
   });
   return json(processes);
 }

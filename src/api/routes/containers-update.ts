@@ -1,8 +1,8 @@
 import * as z from "zod";
 import { type Call, json, type Reply, type Route } from "../call.ts";
+import type { ApiModules } from "../modules.ts";
 import { decodeBody, integer, text } from "../parse/go-json.ts";
 import { limitOr, parseResources, resourceFields } from "../parse/resources.ts";
-import type { Rooms } from "../rooms.ts";
 
 export const containerUpdateRoutes: readonly Route[] = [
   { method: "POST", path: "/containers/{id}/update", handle: update },
@@ -16,11 +16,11 @@ const body = z.object({
     .transform((value) => value ?? { Name: "", MaximumRetryCount: 0 }),
 });
 
-async function update(call: Call, rooms: Rooms): Promise<Reply> {
+async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const sent = decodeBody(body, await call.json());
-  const record = rooms.containers.find(call.params["id"] ?? "");
+  const record = modules.containers.find(call.params["id"] ?? "");
   const { Name: name, MaximumRetryCount: maximumRetryCount } = sent.RestartPolicy;
-  const warnings = await rooms.containers.update(record.id, {
+  const warnings = await modules.containers.update(record.id, {
     // compat: an update can change this limit since 1.40.
     resources: parseResources({ ...sent, PidsLimit: call.version < 40 ? undefined : limitOr(sent.PidsLimit, 0) }),
     restartPolicy: name === "" ? undefined : { name, maximumRetryCount },

@@ -2,7 +2,7 @@ import { AsyncQueue } from "../../base/async.ts";
 import type { EngineEvent } from "../../engine/mod.ts";
 import type { Call, Reply, Route } from "../call.ts";
 import { Filters } from "../filters.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import type { ApiVersion } from "../version.ts";
 import { drained } from "./stream-pump.ts";
 
@@ -13,22 +13,22 @@ const accepted = [...byObject, "event", "image", "label", "label!", "scope", "ty
 /** If more events than this wait for a client, its stream ends, so that it knows that it misses some. */
 const maximumWaiting = 10_000;
 
-function events(call: Call, rooms: Rooms): Reply {
+function events(call: Call, modules: ApiModules): Reply {
   const filters = Filters.parse(call.query.text("filters"), accepted);
   const [since, until] = [call.query.timeMs("since"), call.query.timeMs("until")];
-  const nowMs = rooms.clock.wall().getTime();
+  const nowMs = modules.clock.wall().getTime();
   const queue = new AsyncQueue<EngineEvent>();
   // There is no `await` between subscribing and reading the past events, so that none is lost or repeated.
-  const listener = rooms.events.listen((event) => {
+  const listener = modules.events.listen((event) => {
     if (queue.length < maximumWaiting) queue.push(event);
     else queue.close();
   });
   // compat: with an end and no start, all past events are sent.
-  const past = since === undefined && until === undefined ? [] : rooms.events.since(since ?? 0);
+  const past = since === undefined && until === undefined ? [] : modules.events.since(since ?? 0);
   const live = until === undefined || until > nowMs;
   const ends = AbortSignal.any([
     call.gone,
-    ...(until === undefined || !live ? [] : [rooms.clock.timeout(until - nowMs)]),
+    ...(until === undefined || !live ? [] : [modules.clock.timeout(until - nowMs)]),
   ]);
   const close = () => queue.close();
   return {

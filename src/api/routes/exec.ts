@@ -1,12 +1,13 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import * as z from "zod";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Attached, ExecSpec } from "../../engine/mod.ts";
 import { encodeFrame, type Hijacked } from "../../wire/http/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
+import type { ApiModules } from "../modules.ts";
 import { defaultDetachKeys, parseDetachKeys } from "../parse/detach-keys.ts";
 import { decodeBody, flag, text, textOrTexts, texts } from "../parse/go-json.ts";
-import type { Rooms } from "../rooms.ts";
 import { publishForContainer } from "./container-event.ts";
 import { parseSize } from "./containers-lifecycle.ts";
 import { joinStreams } from "./stream-pump.ts";
@@ -39,11 +40,10 @@ const createBody = z.object({
 
 const startBody = z.object({ Detach: flag, Tty: flag, ConsoleSize: consoleSize });
 
-async function create(call: Call, rooms: Rooms): Promise<Reply> {
+async function create(call: Call, modules: ApiModules): Promise<Reply> {
   const body = decodeBody(createBody, await call.json());
   if (body.Cmd === undefined || body.Cmd.length === 0) throw invalid("No exec command specified");
-  const record = rooms.containers.find(call.params["id"] ?? "");
-  // compat:
+  const record = modules.containers.find(call.params["id"] ?? "");
   if (parseDetachKeys(body.DetachKeys) === undefined) {
     throw invalid(`Invalid escape keys (${body.DetachKeys}) provided`);
   }
@@ -51,7 +51,7 @@ async function create(call: Call, rooms: Rooms): Promise<Reply> {
     // compat: the text has the name as the user typed it.
     throw new EngineError("conflict", `Container ${call.params["id"]} is paused, unpause the container before exec`);
   }
-  const id = rooms.containers.execs.create(record.id, {
+  const id = modules.containers.execs.create(record.id, {
     command: body.Cmd,
     tty: body.Tty,
     attachStdin: body.AttachStdin,
@@ -72,22 +72,22 @@ function sizeOf([rows = 0, columns = 0]: readonly number[], { version }: Call): 
   return version >= 42 && rows > 0 && columns > 0 ? { size: { rows, columns } } : {};
 }
 
-async function start(call: Call, rooms: Rooms, accept: (tty: boolean) => Hijacked): Promise<Reply | undefined> {
+async function start(call: Call, modules: ApiModules, accept: (tty: boolean) => Hijacked): Promise<Reply | undefined> {
   const body = decodeBody(startBody, await call.json());
   const id = call.params["id"] ?? "";
-  const { spec } = rooms.containers.execs.find(id);
+  const { spec } = modules.containers.execs.find(id);
   const size = (body.Tty ? sizeOf(body.ConsoleSize, call).size : undefined) ?? spec.size;
   const startIt = () =>
-    rooms.containers.execs.start(id, {
+    modules.containers.execs.start(id, {
       detach: body.Detach,
       ...(spec.tty && size !== undefined ? { size } : {}),
     });
   // compat: the start request decides whether output has frames, not the process's terminal.
   const isRaw = body.Tty;
-  if (body.Detach || !canRun(rooms, id)) {
+  if (body.Detach || !canRun(modules, id)) {
     const attached = await startIt();
     if (attached === undefined) return empty(200);
-    await join(rooms, id, { connection: accept(isRaw), attached, isRaw });
+    await join(modules, id, { connection: accept(isRaw), attached, isRaw });
     return undefined;
   }
   // The response is sent before the process runs, because some clients lose output that arrives in the same packet as
@@ -103,13 +103,13 @@ async function start(call: Call, rooms: Rooms, accept: (tty: boolean) => Hijacke
     connection.end();
     return undefined;
   }
-  if (attached !== undefined) await join(rooms, id, { connection, attached, isRaw });
+  if (attached !== undefined) await join(modules, id, { connection, attached, isRaw });
   return undefined;
 }
 
 /** Connects the client with the process until the process ends or the client disconnects. */
 async function join(
-  rooms: Rooms,
+  modules: ApiModules,
   id: string,
   {
     connection,
@@ -117,30 +117,30 @@ async function join(
     isRaw,
   }: { readonly connection: Hijacked; readonly attached: Attached; readonly isRaw: boolean },
 ): Promise<void> {
-  const { containerId, spec } = rooms.containers.execs.find(id);
-  const record = rooms.containers.find(containerId);
+  const { containerId, spec } = modules.containers.execs.find(id);
+  const record = modules.containers.find(containerId);
   const detachKeys = parseDetachKeys(spec.detachKeys) ?? defaultDetachKeys;
   const end = await joinStreams(connection, attached, { closesStdin: true, detachKeys, isRaw });
-  if (end === "detached") publishForContainer(rooms, record, "exec_detach", { execID: id });
+  if (end === "detached") publishForContainer(modules, record, "exec_detach", { execID: id });
 }
 
 /**
  * Whether the container can run commands. compat: whether this exec runs already or has ended is not checked here but
  * told in the stream, because `docker compose watch` starts each of its commands twice.
  */
-function canRun(rooms: Rooms, id: string): boolean {
-  const { state } = rooms.containers.find(rooms.containers.execs.find(id).containerId);
+function canRun(modules: ApiModules, id: string): boolean {
+  const { state } = modules.containers.find(modules.containers.execs.find(id).containerId);
   return state.kind === "running" && state.paused !== true;
 }
 
-async function resize(call: Call, rooms: Rooms): Promise<Reply> {
+async function resize(call: Call, modules: ApiModules): Promise<Reply> {
   const size = parseSize(call.query);
-  await rooms.containers.execs.resize(call.params["id"] ?? "", size);
+  await modules.containers.execs.resize(call.params["id"] ?? "", size);
   return empty(200);
 }
 
-function inspect(call: Call, rooms: Rooms): Reply {
-  const exec = rooms.containers.execs.find(call.params["id"] ?? "");
+function inspect(call: Call, modules: ApiModules): Reply {
+  const exec = modules.containers.execs.find(call.params["id"] ?? "");
   const [entrypoint = "", ...args] = exec.spec.command;
   return json({
     ID: exec.id,

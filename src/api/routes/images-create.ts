@@ -3,8 +3,8 @@ import { messageOf } from "../../base/errors.ts";
 import { BuildError, type Progress, parseRegistryAuth } from "../../engine/mod.ts";
 import type { Call, Reply, Route } from "../call.ts";
 import { invalid } from "../errors.ts";
+import type { ApiModules } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
-import type { Rooms } from "../rooms.ts";
 import { drained } from "./stream-pump.ts";
 
 export const imageCreateRoutes: readonly Route[] = [
@@ -13,7 +13,7 @@ export const imageCreateRoutes: readonly Route[] = [
 ];
 
 /** Handles `docker pull` and `docker import`. As in Docker, a pull ends when the client disconnects. */
-function create(call: Call, rooms: Rooms): Promise<Reply> {
+function create(call: Call, modules: ApiModules): Promise<Reply> {
   const { query } = call;
   const name = query.text("fromImage");
   if (name !== "") {
@@ -22,7 +22,7 @@ function create(call: Call, rooms: Rooms): Promise<Reply> {
     const auth = parseRegistryAuth(call.headers["x-registry-auth"]);
     const platform = query.text("platform");
     return withProgress((progress) =>
-      rooms.images.pull(
+      modules.images.pull(
         reference,
         // compat: without a tag, all tags are pulled. The CLI itself adds `latest`.
         { progress, allTags: true, ...(auth === undefined ? {} : { auth }), ...(platform === "" ? {} : { platform }) },
@@ -37,9 +37,9 @@ function create(call: Call, rooms: Rooms): Promise<Reply> {
   return withProgress(async (progress) => {
     // compat: an address without a scheme means http.
     const url = /^[a-z]+:\/\//i.test(source) ? source : `http://${source}`;
-    const archive = source === "-" ? call.body : (await rooms.images.openAddress(url, call.gone)).body;
+    const archive = source === "-" ? call.body : (await modules.images.openAddress(url, call.gone)).body;
     if (source !== "-") progress({ status: `Downloading from ${source}` });
-    const id = await rooms.images.import(
+    const id = await modules.images.import(
       archive,
       {
         ...(repository === "" ? {} : { reference: tag === "" ? repository : `${repository}:${tag}` }),
@@ -54,13 +54,13 @@ function create(call: Call, rooms: Rooms): Promise<Reply> {
   });
 }
 
-function load(call: Call, rooms: Rooms): Promise<Reply> {
+function load(call: Call, modules: ApiModules): Promise<Reply> {
   const isQuiet = call.query.flag("quiet");
   const platforms = call.query.all("platform");
   if (platforms.length > 1) throw invalid("images have one platform with Weft: load one platform at a time");
   const platform = parsePlatformQuery(platforms[0] ?? "");
   return withProgress((progress) =>
-    rooms.images.load(
+    modules.images.load(
       call.body,
       (step) => (isQuiet && step.stream === undefined ? undefined : progress(step)),
       call.gone,

@@ -1,9 +1,10 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { createdMs, type ImageSummary } from "../../engine/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import type { ApiModules } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
-import type { Rooms } from "../rooms.ts";
 import { historyLine, imageInspect, imageManifests, imageSummary } from "../shapes/image.ts";
 import { pruneBoundary } from "./containers-lifecycle.ts";
 
@@ -16,7 +17,7 @@ export const imageRoutes: readonly Route[] = [
   { method: "DELETE", path: "/images/{name...}", handle: remove },
 ];
 
-async function list(call: Call, rooms: Rooms): Promise<Reply> {
+async function list(call: Call, modules: ApiModules): Promise<Reply> {
   const sent = Filters.parse(call.query.text("filters"), [
     "before",
     "dangling",
@@ -29,14 +30,14 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
   // compat: old clients send this parameter instead of the filter `reference`.
   const name = call.version < 41 ? call.query.text("filter") : "";
   const filters = name === "" ? sent : sent.with("reference", name);
-  const images = await rooms.images.list();
+  const images = await modules.images.list();
   const [before, since] = await Promise.all([
-    boundary(filters.get("before"), rooms),
-    boundary(filters.get("since"), rooms),
+    boundary(filters.get("before"), modules),
+    boundary(filters.get("since"), modules),
   ]);
   const dangling = filters.truth("dangling");
-  const until = filters.get("until").length === 0 ? undefined : pruneBoundary(filters, rooms.clock.wall()).getTime();
-  const usage = call.query.flag("shared-size") ? await rooms.images.usage() : undefined;
+  const until = filters.get("until").length === 0 ? undefined : pruneBoundary(filters, modules.clock.wall()).getTime();
+  const usage = call.query.flag("shared-size") ? await modules.images.usage() : undefined;
   const wanted = images.filter((image) => {
     const created = createdMs(image);
     return (
@@ -54,28 +55,28 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
         onlyNamed(image, filters),
         // compat: this count exists since 1.51.
         {
-          containers: call.version < 51 ? -1 : usersOf(image, rooms).length,
+          containers: call.version < 51 ? -1 : usersOf(image, modules).length,
           sharedBytes: usage?.sharedBytes.get(image.id) ?? -1,
         },
         call.version,
       ),
-      ...manifestsOf(image, call, rooms),
+      ...manifestsOf(image, call, modules),
     })),
   );
 }
 
 /** The ids of the containers that use an image. */
-function usersOf(image: ImageSummary, rooms: Rooms): readonly string[] {
-  return rooms.containers
+function usersOf(image: ImageSummary, modules: ApiModules): readonly string[] {
+  return modules.containers
     .list()
     .filter(({ imageId }) => imageId === image.id)
     .map(({ id }) => id);
 }
 
 /** The manifests, for clients that ask for them. This exists since 1.47. */
-function manifestsOf(image: ImageSummary, call: Call, rooms: Rooms): Readonly<Record<string, unknown>> {
-  const isAskedFor = call.version >= 47 && call.query.flag("manifests");
-  return isAskedFor ? { Manifests: imageManifests(image, usersOf(image, rooms)) } : {};
+function manifestsOf(image: ImageSummary, call: Call, modules: ApiModules): Readonly<Record<string, unknown>> {
+  const isRequested = call.version >= 47 && call.query.flag("manifests");
+  return isRequested ? { Manifests: imageManifests(image, usersOf(image, modules)) } : {};
 }
 
 function namesOf(image: ImageSummary): readonly string[] {
@@ -98,50 +99,50 @@ function onlyNamed(image: ImageSummary, filters: Filters): ImageSummary {
   return { ...image, repoTags: image.repoTags.filter(isNamed), repoDigests: image.repoDigests.filter(isNamed) };
 }
 
-async function inspect(call: Call, rooms: Rooms): Promise<Reply> {
+async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
   const name = call.params["name"] ?? "";
   const platform = parsePlatformQuery(call.query.text("platform"));
-  const image = await (platform === undefined ? rooms.images.find(name) : rooms.images.findFor(name, platform));
-  return json({ ...imageInspect(image, rooms.host.snapshotter, call.version), ...manifestsOf(image, call, rooms) });
+  const image = await (platform === undefined ? modules.images.find(name) : modules.images.findFor(name, platform));
+  return json({ ...imageInspect(image, modules.host.snapshotter, call.version), ...manifestsOf(image, call, modules) });
 }
 
-async function history(call: Call, rooms: Rooms): Promise<Reply> {
+async function history(call: Call, modules: ApiModules): Promise<Reply> {
   const platform = parsePlatformQuery(call.query.text("platform"));
-  const entries = await rooms.images.history(call.params["name"] ?? "", platform === undefined ? {} : { platform });
+  const entries = await modules.images.history(call.params["name"] ?? "", platform === undefined ? {} : { platform });
   return json(entries.map(historyLine));
 }
 
-async function tag(call: Call, rooms: Rooms): Promise<Reply> {
+async function tag(call: Call, modules: ApiModules): Promise<Reply> {
   const [repository, name] = [call.query.text("repo"), call.query.text("tag")];
-  await rooms.images.tag(call.params["name"] ?? "", name === "" ? repository : `${repository}:${name}`);
+  await modules.images.tag(call.params["name"] ?? "", name === "" ? repository : `${repository}:${name}`);
   return empty(201);
 }
 
-async function remove(call: Call, rooms: Rooms): Promise<Reply> {
-  const removed = await rooms.images.remove(call.params["name"] ?? "", {
+async function remove(call: Call, modules: ApiModules): Promise<Reply> {
+  const removed = await modules.images.remove(call.params["name"] ?? "", {
     force: call.query.flag("force"),
     noPrune: call.query.flag("noprune"),
-    usedBy: (imageId) => rooms.containers.list().filter((record) => record.imageId === imageId),
+    usedBy: (imageId) => modules.containers.list().filter((record) => record.imageId === imageId),
   });
   return json(removed.map((one) => ("untagged" in one ? { Untagged: one.untagged } : { Deleted: one.deleted })));
 }
 
-async function prune(call: Call, rooms: Rooms): Promise<Reply> {
+async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["dangling", "label", "label!", "until"]);
   const onlyDangling = filters.truth("dangling") ?? true;
-  const until = pruneBoundary(filters, rooms.clock.wall()).getTime();
-  const { removed, reclaimedBytes } = await rooms.images.prune({
+  const until = pruneBoundary(filters, modules.clock.wall()).getTime();
+  const { removed, reclaimedBytes } = await modules.images.prune({
     isWanted: (image) =>
       (!onlyDangling || image.repoTags.length === 0) && filters.labels(image.labels) && createdMs(image) <= until,
-    usedBy: (imageId) => rooms.containers.list().filter((record) => record.imageId === imageId),
+    usedBy: (imageId) => modules.containers.list().filter((record) => record.imageId === imageId),
   });
   const deleted = removed.map((one) => ("untagged" in one ? { Untagged: one.untagged } : { Deleted: one.deleted }));
   return json({ ImagesDeleted: deleted.length === 0 ? null : deleted, SpaceReclaimed: reclaimedBytes });
 }
 
-async function boundary(terms: readonly string[], rooms: Rooms): Promise<number | undefined> {
+async function boundary(terms: readonly string[], modules: ApiModules): Promise<number | undefined> {
   const [term] = terms;
-  return term === undefined ? undefined : createdMs(await rooms.images.find(term));
+  return term === undefined ? undefined : createdMs(await modules.images.find(term));
 }
 
 /** Whether a name matches a pattern such as `name` or `name:tag`, in which `*` and `?` do not match a slash. */
@@ -154,7 +155,6 @@ export function referenceMatches(pattern: string, name: string): boolean {
   try {
     regex = new RegExp(`^${source}$`);
   } catch {
-    // compat:
     throw invalid("syntax error in pattern");
   }
   const at = name.indexOf("@");

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { detailsText, type LogLine, type LogOptions } from "../../engine/mod.ts";
 import { encodeFrame } from "../../wire/http/mod.ts";
 import type { Call, Reply } from "../call.ts";
@@ -7,7 +8,7 @@ import { drained } from "./stream-pump.ts";
 /** The parameters that requests for the lines of containers, services and tasks have in common. */
 export function logOptionsOf({ query }: Call): Omit<LogOptions, "until"> {
   const [stdout, stderr] = [query.flag("stdout"), query.flag("stderr")];
-  if (!stdout && !stderr) throw invalid("Bad parameters: you must choose at least one stream"); // compat:
+  if (!stdout && !stderr) throw invalid("Bad parameters: you must choose at least one stream");
   const tail = query.text("tail");
   return {
     stdout,

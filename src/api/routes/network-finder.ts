@@ -1,9 +1,9 @@
 import type { Network } from "../../network/mod.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 
 /** Finds networks by name, then id, then id prefix. The networks are listed only once, for responses that name many. */
-export async function networkFinder(rooms: Rooms): Promise<(term: string) => Network | undefined> {
-  const networks = await rooms.networks.list();
+export async function networkFinder(modules: ApiModules): Promise<(term: string) => Network | undefined> {
+  const networks = await modules.networks.list();
   return (term) =>
     networks.find((network) => network.id === term) ??
     networks.find((network) => network.spec.name === term) ??

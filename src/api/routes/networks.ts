@@ -5,16 +5,16 @@ import { type Network, predefinedNames } from "../../network/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import type { ApiModules } from "../modules.ts";
 import { endpointBody, parseEndpoint } from "../parse/endpoints.ts";
 import { decodeBody, flag, text } from "../parse/go-json.ts";
 import { parseNetwork } from "../parse/network.ts";
-import type { Rooms } from "../rooms.ts";
 import { networkEncryption } from "../shapes/encryption.ts";
 import { requestsOf } from "../shapes/endpoint.ts";
 import { type NetworkView, networkJson } from "../shapes/network.ts";
+import { parseBoolParameter } from "./bool-parameter.ts";
 import { publishPrune } from "./container-event.ts";
 import { pruneBoundary } from "./containers-lifecycle.ts";
-import { truth } from "./truth.ts";
 
 export const networkRoutes: readonly Route[] = [
   { method: "GET", path: "/networks", handle: list },
@@ -30,7 +30,7 @@ export const networkRoutes: readonly Route[] = [
 const connectBody = z.object({ Container: text, EndpointConfig: endpointBody });
 const disconnectBody = z.object({ Container: text, Force: flag });
 
-async function list(call: Call, rooms: Rooms): Promise<Reply> {
+async function list(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), [
     "dangling",
     "driver",
@@ -47,7 +47,7 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
   }
   // Compose looks for an external network with a filter. The whole list has only those in use here, as on Docker.
   const isLookup = filters.get("name").length > 0 || filters.get("id").length > 0;
-  const known = [...(await rooms.networks.list()), ...(isLookup ? rooms.networks.attachableElsewhere() : [])];
+  const known = [...(await modules.networks.list()), ...(isLookup ? modules.networks.attachableElsewhere() : [])];
   const networks = known.filter(
     (network) =>
       filters.match("id", network.id) &&
@@ -56,112 +56,112 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
       filters.exact("scope", network.scope) &&
       filters.labels(network.spec.labels) &&
       filters.exact("type", isBuiltin(network) ? "builtin" : "custom") &&
-      (dangling === undefined || dangling === isDangling(network, rooms)),
+      (dangling === undefined || dangling === isDangling(network, modules)),
   );
   // compat: since 1.28 the members are only shown when a single network is inspected.
   const hasMembers = call.version < 28;
-  return json(networks.map((network) => networkJson(network, hasMembers ? viewOf(network, rooms) : undefined)));
+  return json(networks.map((network) => networkJson(network, hasMembers ? viewOf(network, modules) : undefined)));
 }
 
-async function inspect(call: Call, rooms: Rooms): Promise<Reply> {
+async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
   const term = call.params["id"] ?? "";
   const scope = call.query.text("scope");
   // compat: the CLI uses this scope to find a service's networks.
-  const network = await (scope === "swarm" ? rooms.networks.findInSwarm(term) : rooms.networks.find(term));
+  const network = await (scope === "swarm" ? modules.networks.findInSwarm(term) : modules.networks.find(term));
   if (scope !== "" && network.scope !== scope) throw new EngineError("not-found", `network ${term} not found`);
-  const isVerbose = truth(call, "verbose");
+  const isVerbose = parseBoolParameter(call, "verbose");
   return json(
     networkJson(
       network,
       {
-        ...viewOf(network, rooms),
-        encryption: await encryptionOf(network, rooms),
-        ...(isVerbose ? { serviceTasks: rooms.networks.serviceTasks(network.id) } : {}),
+        ...viewOf(network, modules),
+        encryption: await encryptionOf(network, modules),
+        ...(isVerbose ? { serviceTasks: modules.networks.serviceTasks(network.id) } : {}),
       },
       call.version,
     ),
   );
 }
 
-function viewOf({ id }: Network, { networks }: Rooms): NetworkView {
+function viewOf({ id }: Network, { networks }: ApiModules): NetworkView {
   return { members: networks.endpoints(id), peers: networks.peers(id) };
 }
 
 /**
  * Reads the state of the encryption. It is only called for networks that may be encrypted, because it asks the kernel.
  */
-async function encryptionOf(network: Network, rooms: Rooms): Promise<NetworkView["encryption"]> {
+async function encryptionOf(network: Network, modules: ApiModules): Promise<NetworkView["encryption"]> {
   if (network.spec.driver !== "overlay" || network.spec.options["encrypted"] === undefined) return undefined;
-  return networkEncryption(await rooms.networks.encryption(), network.id);
+  return networkEncryption(await modules.networks.encryption(), network.id);
 }
 
-async function create(call: Call, rooms: Rooms): Promise<Reply> {
-  const made = await rooms.networks.create(parseNetwork(await call.json(), call.version), call.signal);
+async function create(call: Call, modules: ApiModules): Promise<Reply> {
+  const made = await modules.networks.create(parseNetwork(await call.json(), call.version), call.signal);
   return json({ Id: made.network.id, Warning: made.warning }, 201);
 }
 
-async function remove(call: Call, rooms: Rooms): Promise<Reply> {
-  await rooms.networks.remove(call.params["id"] ?? "", call.signal);
+async function remove(call: Call, modules: ApiModules): Promise<Reply> {
+  await modules.networks.remove(call.params["id"] ?? "", call.signal);
   return empty();
 }
 
-async function connect(call: Call, rooms: Rooms): Promise<Reply> {
+async function connect(call: Call, modules: ApiModules): Promise<Reply> {
   const body = decodeBody(connectBody, await call.json());
-  const term = await networkTerm(call.params["id"] ?? "", rooms);
+  const term = await networkTerm(call.params["id"] ?? "", modules);
   const request = parseEndpoint(term, body.EndpointConfig);
-  await rooms.containers.connect(findContainer(body.Container, rooms).id, request, call.signal);
+  await modules.containers.connect(findContainer(body.Container, modules).id, request, call.signal);
   return empty(200);
 }
 
-async function disconnect(call: Call, rooms: Rooms): Promise<Reply> {
+async function disconnect(call: Call, modules: ApiModules): Promise<Reply> {
   const body = decodeBody(disconnectBody, await call.json());
   const typed = call.params["id"] ?? "";
-  const member = await findMember(body, typed, rooms);
+  const member = await findMember(body, typed, modules);
   // compat: a container can leave a network that was removed, so its own name for a network is not looked up.
   const isListed = requestsOf(member).some(({ network }) => network === typed);
-  const term = isListed ? typed : await networkTerm(typed, rooms);
-  await rooms.containers.disconnect(member.id, term, body.Force, call.signal);
+  const term = isListed ? typed : await networkTerm(typed, modules);
+  await modules.containers.disconnect(member.id, term, body.Force, call.signal);
   return empty(200);
 }
 
-async function prune(call: Call, rooms: Rooms): Promise<Reply> {
+async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["label", "label!", "until"]);
-  const until = pruneBoundary(filters, rooms.clock.wall()).getTime();
-  const names = await rooms.networks.prune(
+  const until = pruneBoundary(filters, modules.clock.wall()).getTime();
+  const names = await modules.networks.prune(
     (network) => filters.labels(network.spec.labels) && Date.parse(network.createdAt) <= until,
     call.signal,
   );
-  publishPrune(rooms, "network", 0);
+  publishPrune(modules, "network", 0);
   return json({ NetworksDeleted: names.length === 0 ? null : names });
 }
 
 /** Returns the network's name, so that a container's record has no abbreviated id. */
-async function networkTerm(term: string, rooms: Rooms): Promise<string> {
+async function networkTerm(term: string, modules: ApiModules): Promise<string> {
   try {
-    return (await rooms.networks.find(term)).spec.name;
+    return (await modules.networks.find(term)).spec.name;
   } catch (error) {
     // A worker only learns of an attachable swarm network when it asks the manager for an attachment.
-    if (hasCode(error, "not-found") && rooms.swarm.info().state === "active") return term;
+    if (hasCode(error, "not-found") && modules.swarm.info().state === "active") return term;
     throw error;
   }
 }
 
-function findContainer(term: string, rooms: Rooms): ContainerRecord {
+function findContainer(term: string, modules: ApiModules): ContainerRecord {
   if (term === "") throw invalid('invalid name or ID supplied: ""');
-  return rooms.containers.find(term);
+  return modules.containers.find(term);
 }
 
 /** compat: with `force` the error names an unknown network, or else an endpoint, instead of the container. */
 async function findMember(
   { Container: term, Force: force }: z.output<typeof disconnectBody>,
   network: string,
-  rooms: Rooms,
+  modules: ApiModules,
 ): Promise<ContainerRecord> {
   try {
-    return findContainer(term, rooms);
+    return findContainer(term, modules);
   } catch (error) {
     if (!force || !hasCode(error, "not-found")) throw error;
-    await networkTerm(network, rooms);
+    await networkTerm(network, modules);
     throw new EngineError("not-found", `endpoint ${term} not found`, { cause: error });
   }
 }
@@ -170,6 +170,6 @@ function isBuiltin(network: Network): boolean {
   return predefinedNames.has(network.spec.name);
 }
 
-function isDangling(network: Network, rooms: Rooms): boolean {
-  return !isBuiltin(network) && rooms.networks.endpoints(network.id).length === 0;
+function isDangling(network: Network, modules: ApiModules): boolean {
+  return !isBuiltin(network) && modules.networks.endpoints(network.id).length === 0;
 }

@@ -1,8 +1,8 @@
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import type { ApiModules } from "../modules.ts";
 import { parseNodeSpec, parseObjectVersion } from "../parse/swarm.ts";
-import type { Rooms } from "../rooms.ts";
 import { nodeJson, roleName } from "../shapes/swarm.ts";
 
 export const nodeRoutes: readonly Route[] = [
@@ -12,7 +12,7 @@ export const nodeRoutes: readonly Route[] = [
   { method: "DELETE", path: "/nodes/{id}", handle: remove },
 ];
 
-async function list(call: Call, rooms: Rooms): Promise<Reply> {
+async function list(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), [
     "id",
     "label",
@@ -23,8 +23,8 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
   ]);
   refuseOthers(filters, "role", ["worker", "manager"]);
   refuseOthers(filters, "membership", ["accepted", "pending"]);
-  await rooms.swarm.checkRecords(call.gone);
-  const nodes = (await rooms.swarm.nodes()).filter((node) => {
+  await modules.swarm.checkRecords(call.gone);
+  const nodes = (await modules.swarm.nodes()).filter((node) => {
     const hostname = node.description?.hostname ?? "";
     return (
       filters.prefix("id", node.id) &&
@@ -38,21 +38,21 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
   return json(nodes.map(nodeJson));
 }
 
-async function inspect(call: Call, rooms: Rooms): Promise<Reply> {
-  return json(nodeJson(await rooms.swarm.findNode(call.params["id"] ?? "")));
+async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
+  return json(nodeJson(await modules.swarm.findNode(call.params["id"] ?? "")));
 }
 
-async function update(call: Call, rooms: Rooms): Promise<Reply> {
+async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const spec = parseNodeSpec(await call.json());
   const version = parseObjectVersion("node", call.query.text("version"));
-  const node = await rooms.swarm.findNode(call.params["id"] ?? "");
-  await rooms.swarm.updateNode(node.id, version, spec);
+  const node = await modules.swarm.findNode(call.params["id"] ?? "");
+  await modules.swarm.updateNode(node.id, version, spec);
   return empty(200);
 }
 
-async function remove(call: Call, rooms: Rooms): Promise<Reply> {
-  const node = await rooms.swarm.findNode(call.params["id"] ?? "");
-  await rooms.swarm.removeNode(node.id, call.query.flag("force"));
+async function remove(call: Call, modules: ApiModules): Promise<Reply> {
+  const node = await modules.swarm.findNode(call.params["id"] ?? "");
+  await modules.swarm.removeNode(node.id, call.query.flag("force"));
   return empty(200);
 }
 

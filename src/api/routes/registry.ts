@@ -2,8 +2,8 @@ import { authBody, parseRegistryAuth } from "../../engine/mod.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
-import type { Rooms } from "../rooms.ts";
 
 /** The endpoints that ask registries for the CLI: `docker login`, and lookups without a pull. */
 export const registryRoutes: readonly Route[] = [
@@ -12,9 +12,9 @@ export const registryRoutes: readonly Route[] = [
   { method: "GET", path: "/images/search", handle: search },
 ];
 
-async function logIn(call: Call, rooms: Rooms): Promise<Reply> {
+async function logIn(call: Call, modules: ApiModules): Promise<Reply> {
   const body = decodeBody(authBody, await call.json());
-  const { status, identityToken } = await rooms.images.logIn(
+  const { status, identityToken } = await modules.images.logIn(
     {
       username: body.username,
       password: body.password,
@@ -26,9 +26,9 @@ async function logIn(call: Call, rooms: Rooms): Promise<Reply> {
   return json({ IdentityToken: identityToken, Status: status });
 }
 
-async function lookUp(call: Call, rooms: Rooms): Promise<Reply> {
+async function lookUp(call: Call, modules: ApiModules): Promise<Reply> {
   const auth = parseRegistryAuth(call.headers["x-registry-auth"]);
-  const found = await rooms.images.distribution(call.params["name"] ?? "", auth, call.gone);
+  const found = await modules.images.distribution(call.params["name"] ?? "", auth, call.gone);
   return json({
     Descriptor: { mediaType: found.mediaType, digest: found.digest, size: found.sizeBytes },
     Platforms: found.platforms.map(({ os, architecture, variant }) => ({
@@ -39,7 +39,7 @@ async function lookUp(call: Call, rooms: Rooms): Promise<Reply> {
   });
 }
 
-async function search(call: Call, rooms: Rooms): Promise<Reply> {
+async function search(call: Call, modules: ApiModules): Promise<Reply> {
   const { query } = call;
   const text = query.text("limit");
   // compat: dockerd's words, here and below
@@ -54,11 +54,11 @@ async function search(call: Call, rooms: Rooms): Promise<Reply> {
   // say.
   if (filters.truth("is-automated") === true) return json([]);
   const auth = parseRegistryAuth(call.headers["x-registry-auth"]);
-  const found = await rooms.images.search({ term: query.text("term"), limit: Number(text), auth }, call.gone);
+  const found = await modules.images.search({ term: query.text("term"), limit: Number(text), auth }, call.gone);
   return json(
     found
       .filter((one) => isOfficial === undefined || one.isOfficial === isOfficial)
-      .filter((one) => stars.every((least) => one.stars >= least))
+      .filter((one) => stars.every((min) => one.stars >= min))
       .map((one) => ({
         star_count: one.stars,
         is_official: one.isOfficial,

@@ -1,9 +1,9 @@
 import type { Config, Secret } from "../../wire/gen/swarm_objects_pb.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { Filters } from "../filters.ts";
+import type { ApiModules } from "../modules.ts";
 import { parseConfigSpec, parseSecretSpec } from "../parse/secret.ts";
 import { parseObjectVersion } from "../parse/swarm.ts";
-import type { Rooms } from "../rooms.ts";
 import { configJson, secretJson } from "../shapes/secret.ts";
 
 /** The endpoints for secrets and configs, which are files for a service's tasks. */
@@ -20,65 +20,65 @@ export const secretRoutes: readonly Route[] = [
   { method: "DELETE", path: "/configs/{id}", handle: removeConfig },
 ];
 
-async function listSecrets(call: Call, rooms: Rooms): Promise<Reply> {
+async function listSecrets(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = filtersOf(call);
-  const secrets = await rooms.swarm.control().secrets();
+  const secrets = await modules.swarm.control().secrets();
   return json(secrets.filter((secret) => isWanted(secret, filters)).map(secretJson));
 }
 
-async function createSecret(call: Call, rooms: Rooms): Promise<Reply> {
+async function createSecret(call: Call, modules: ApiModules): Promise<Reply> {
   // Here and below the body is read before the swarm is asked, so that invalid JSON gives the same error everywhere.
   const body = await call.json();
-  const { id } = await rooms.swarm.control().createSecret(parseSecretSpec(body));
+  const { id } = await modules.swarm.control().createSecret(parseSecretSpec(body));
   return json({ ID: id }, 201);
 }
 
-async function inspectSecret(call: Call, rooms: Rooms): Promise<Reply> {
-  return json(secretJson(await rooms.swarm.control().findSecret(idOf(call))));
+async function inspectSecret(call: Call, modules: ApiModules): Promise<Reply> {
+  return json(secretJson(await modules.swarm.control().findSecret(idOf(call))));
 }
 
-async function updateSecret(call: Call, rooms: Rooms): Promise<Reply> {
+async function updateSecret(call: Call, modules: ApiModules): Promise<Reply> {
   const body = await call.json();
-  const control = rooms.swarm.control();
+  const control = modules.swarm.control();
   const version = parseObjectVersion("secret", call.query.text("version"));
   const spec = parseSecretSpec(body);
   await control.updateSecret((await control.findSecret(idOf(call))).id, version, spec);
   return empty(200);
 }
 
-async function removeSecret(call: Call, rooms: Rooms): Promise<Reply> {
-  const control = rooms.swarm.control();
+async function removeSecret(call: Call, modules: ApiModules): Promise<Reply> {
+  const control = modules.swarm.control();
   await control.removeSecret((await control.findSecret(idOf(call))).id);
   return empty();
 }
 
-async function listConfigs(call: Call, rooms: Rooms): Promise<Reply> {
+async function listConfigs(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = filtersOf(call);
-  const configs = await rooms.swarm.control().configs();
+  const configs = await modules.swarm.control().configs();
   return json(configs.filter((config) => isWanted(config, filters)).map(configJson));
 }
 
-async function createConfig(call: Call, rooms: Rooms): Promise<Reply> {
+async function createConfig(call: Call, modules: ApiModules): Promise<Reply> {
   const body = await call.json();
-  const { id } = await rooms.swarm.control().createConfig(parseConfigSpec(body));
+  const { id } = await modules.swarm.control().createConfig(parseConfigSpec(body));
   return json({ ID: id }, 201);
 }
 
-async function inspectConfig(call: Call, rooms: Rooms): Promise<Reply> {
-  return json(configJson(await rooms.swarm.control().findConfig(idOf(call))));
+async function inspectConfig(call: Call, modules: ApiModules): Promise<Reply> {
+  return json(configJson(await modules.swarm.control().findConfig(idOf(call))));
 }
 
-async function updateConfig(call: Call, rooms: Rooms): Promise<Reply> {
+async function updateConfig(call: Call, modules: ApiModules): Promise<Reply> {
   const body = await call.json();
-  const control = rooms.swarm.control();
+  const control = modules.swarm.control();
   const version = parseObjectVersion("config", call.query.text("version"));
   const spec = parseConfigSpec(body);
   await control.updateConfig((await control.findConfig(idOf(call))).id, version, spec);
   return empty(200);
 }
 
-async function removeConfig(call: Call, rooms: Rooms): Promise<Reply> {
-  const control = rooms.swarm.control();
+async function removeConfig(call: Call, modules: ApiModules): Promise<Reply> {
+  const control = modules.swarm.control();
   await control.removeConfig((await control.findConfig(idOf(call))).id);
   return empty();
 }

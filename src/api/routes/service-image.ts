@@ -2,7 +2,7 @@ import { EngineError } from "../../base/errors.ts";
 import { parseRegistryAuth } from "../../engine/mod.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { Call } from "../call.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 
 /** Since this version clients look up the image's digest themselves. */
 const clientsPin = 30;
@@ -14,7 +14,7 @@ const clientsPin = 30;
 export async function pinImage(
   spec: ServiceSpec,
   call: Call,
-  rooms: Rooms,
+  modules: ApiModules,
 ): Promise<{ readonly spec: ServiceSpec; readonly warnings: readonly string[] | null }> {
   const { task } = spec;
   if (call.version >= clientsPin || task?.runtime.case !== "container") return { spec, warnings: null };
@@ -23,13 +23,13 @@ export async function pinImage(
   const tagged = /:[^/]*$/.test(image) ? image : `${image}:latest`;
   try {
     const auth = parseRegistryAuth(call.headers["x-registry-auth"]);
-    const { digest } = await rooms.images.distribution(tagged, auth, call.gone);
+    const { digest } = await modules.images.distribution(tagged, auth, call.gone);
     if (digest === "") throw new EngineError("not-found", `no digest of ${tagged}`);
     const container = { ...task.runtime.value, image: `${tagged}@${digest}` };
     return { spec: { ...spec, task: { ...task, runtime: { case: "container", value: container } } }, warnings: null };
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
-    rooms.log.debug("not pinned", { image, reason: error.message });
+    modules.log.debug("not pinned", { image, reason: error.message });
     return { spec, warnings: [warning(image)] };
   }
 }

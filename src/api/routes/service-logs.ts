@@ -2,7 +2,7 @@ import type { LogLine } from "../../engine/mod.ts";
 import type { ServiceLogLine } from "../../swarm/mod.ts";
 import type { TaskSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { Call, Reply, Route } from "../call.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import { logOptionsOf, logReply } from "./log-lines.ts";
 
 export const serviceLogsRoutes: readonly Route[] = [
@@ -10,17 +10,17 @@ export const serviceLogsRoutes: readonly Route[] = [
   { method: "GET", path: "/tasks/{id}/logs", handle: taskLogs },
 ];
 
-async function serviceLogs(call: Call, rooms: Rooms): Promise<Reply> {
+async function serviceLogs(call: Call, modules: ApiModules): Promise<Reply> {
   const options = logOptionsOf(call);
-  const control = rooms.swarm.control();
+  const control = modules.swarm.control();
   const { id, spec } = await control.findService(call.params["id"] ?? "");
   const lines = control.serviceLogs({ serviceIds: [id], taskIds: [] }, options, call.gone);
   return logReply(call, withTasks(lines), isTty(spec?.task));
 }
 
-async function taskLogs(call: Call, rooms: Rooms): Promise<Reply> {
+async function taskLogs(call: Call, modules: ApiModules): Promise<Reply> {
   const options = logOptionsOf(call);
-  const control = rooms.swarm.control();
+  const control = modules.swarm.control();
   const { id, spec } = await control.findTask(call.params["id"] ?? "");
   const lines = control.serviceLogs({ serviceIds: [], taskIds: [id] }, options, call.gone);
   return logReply(call, withTasks(lines), isTty(spec));

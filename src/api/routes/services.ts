@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
 import { labelWarnings } from "../../swarm/mod.ts";
@@ -7,16 +8,16 @@ import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import type { ApiModules } from "../modules.ts";
 import { parseServiceSpec } from "../parse/service.ts";
 import { parseObjectVersion } from "../parse/swarm.ts";
 import { discardedPorts } from "../parse/unsupported.ts";
-import type { Rooms } from "../rooms.ts";
 import { serviceWithLocalIds } from "../shapes/local-network-ids.ts";
 import { modeName, serviceJson } from "../shapes/service.ts";
 import { withDefaults } from "../shapes/service-defaults.ts";
+import { parseBoolParameter } from "./bool-parameter.ts";
 import { pinImage } from "./service-image.ts";
-import { truth } from "./truth.ts";
-import { withRouteFaults } from "./weft-http.ts";
+import { withRouteProblems } from "./weft-http.ts";
 
 export const serviceRoutes: readonly Route[] = [
   { method: "GET", path: "/services", handle: list },
@@ -26,12 +27,12 @@ export const serviceRoutes: readonly Route[] = [
   { method: "DELETE", path: "/services/{id}", handle: remove },
 ];
 
-async function list(call: Call, rooms: Rooms): Promise<Reply> {
+async function list(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["id", "label", "mode", "name", "runtime"]);
-  await rooms.swarm.checkRecords(call.gone);
-  const control = rooms.swarm.control();
-  const withStatus = truth(call, "status");
-  const localIds = rooms.networks.localIdsOfPredefined();
+  await modules.swarm.checkRecords(call.gone);
+  const control = modules.swarm.control();
+  const withStatus = parseBoolParameter(call, "status");
+  const localIds = modules.networks.localIdsOfPredefined();
   const matching = (await control.services()).filter(({ id, spec }) => {
     const name = spec?.annotations?.name ?? "";
     return (
@@ -45,51 +46,55 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
   const services = matching.map((service) => serviceWithLocalIds(service, localIds));
   if (!withStatus) return json(services.map((service) => serviceJson(service)));
   const tasks = Map.groupBy(await control.tasks(), ({ serviceId }) => serviceId);
-  const nodes = await rooms.swarm.nodes();
+  const nodes = await modules.swarm.nodes();
   const lostNodes = new Set(nodes.filter(({ status }) => status?.state === NodeStatus_State.DOWN).map(({ id }) => id));
   return json(services.map((service) => serviceJson(service, { tasks: tasks.get(service.id) ?? [], lostNodes })));
 }
 
-async function inspect(call: Call, rooms: Rooms): Promise<Reply> {
-  const insertDefaults = truth(call, "insertDefaults");
-  const found = await rooms.swarm.control().findService(call.params["id"] ?? "");
-  const service = serviceWithLocalIds(found, rooms.networks.localIdsOfPredefined());
+async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
+  const insertDefaults = parseBoolParameter(call, "insertDefaults");
+  const found = await modules.swarm.control().findService(call.params["id"] ?? "");
+  const service = serviceWithLocalIds(found, modules.networks.localIdsOfPredefined());
   return json(serviceJson(insertDefaults ? withDefaults(service) : service));
 }
 
-async function createOne(call: Call, rooms: Rooms): Promise<Reply> {
+async function createOne(call: Call, modules: ApiModules): Promise<Reply> {
   const body = await call.json();
-  const control = rooms.swarm.control();
-  const { spec, warnings } = await pinImage(withAuth(parseServiceSpec(body), call), call, rooms);
+  const control = modules.swarm.control();
+  const { spec, warnings } = await pinImage(withAuth(parseServiceSpec(body), call), call, modules);
   const service = await control.createService(spec);
-  return json({ ID: service.id, Warnings: await withFaults(warnings, service, rooms) }, 201);
+  return json({ ID: service.id, Warnings: await withProblems(warnings, service, modules) }, 201);
 }
 
-async function update(call: Call, rooms: Rooms): Promise<Reply> {
+async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const { query } = call;
   const body = await call.json();
-  const control = rooms.swarm.control();
+  const control = modules.swarm.control();
   const parsed = parseServiceSpec(body);
   const version = parseObjectVersion("service", query.text("version"));
   const options = { rollback: rollbackOf(call), registryAuthFrom: registryAuthFromOf(call) };
   const service: Service = await control.findService(call.params["id"] ?? "");
-  const { spec, warnings } = await pinImage(withAuth(parsed, call), call, rooms);
+  const { spec, warnings } = await pinImage(withAuth(parsed, call), call, modules);
   const updated = await control.updateService(service.id, version, spec, options);
-  return json({ Warnings: await withFaults(warnings, updated, rooms) });
+  return json({ Warnings: await withProblems(warnings, updated, modules) });
 }
 
 /** Adds warnings about labels and ports of the service that have no effect. */
-async function withFaults(warnings: readonly string[] | null, service: Service, rooms: Rooms) {
-  const faults = labelWarnings(service.spec?.annotations?.labels ?? {});
-  if (await isPublishedInVain(service, rooms)) faults.push(discardedPorts);
-  return await withRouteFaults(faults.length === 0 ? warnings : [...(warnings ?? []), ...faults], service, rooms);
+async function withProblems(warnings: readonly string[] | null, service: Service, modules: ApiModules) {
+  const problems = labelWarnings(service.spec?.annotations?.labels ?? {});
+  if (await isPublishIneffective(service, modules)) problems.push(discardedPorts);
+  return await withRouteProblems(
+    problems.length === 0 ? warnings : [...(warnings ?? []), ...problems],
+    service,
+    modules,
+  );
 }
 
 /**
  * Whether the service publishes ports although its tasks are on the host's network. The routing mesh needs an address
  * for each task, and these have none.
  */
-async function isPublishedInVain({ spec }: Service, { networks }: Rooms): Promise<boolean> {
+async function isPublishIneffective({ spec }: Service, { networks }: ApiModules): Promise<boolean> {
   if ((spec?.endpoint?.ports ?? []).length === 0) return false;
   for (const { target } of spec?.task?.networks ?? []) {
     try {
@@ -102,8 +107,8 @@ async function isPublishedInVain({ spec }: Service, { networks }: Rooms): Promis
   return false;
 }
 
-async function remove(call: Call, rooms: Rooms): Promise<Reply> {
-  const control = rooms.swarm.control();
+async function remove(call: Call, modules: ApiModules): Promise<Reply> {
+  const control = modules.swarm.control();
   const service = await control.findService(call.params["id"] ?? "");
   await control.removeService(service.id);
   return empty(200);
@@ -126,12 +131,12 @@ function rollbackOf(call: Call): "" | "previous" {
   const rollback = call.query.text("rollback");
   if (rollback === "" || rollback === "none") return "";
   if (rollback === "previous") return rollback;
-  throw invalid(`unrecognized rollback option ${rollback}`); // compat:
+  throw invalid(`unrecognized rollback option ${rollback}`);
 }
 
 function registryAuthFromOf(call: Call): "spec" | "previous-spec" {
   const from = call.query.text("registryAuthFrom");
   if (from === "" || from === "spec") return "spec";
   if (from === "previous-spec") return from;
-  throw invalid("unsupported registryAuthFrom value"); // compat:
+  throw invalid("unsupported registryAuthFrom value");
 }

@@ -3,30 +3,30 @@ import type { ContainerRecord } from "../../engine/mod.ts";
 import { cacheDescription, cacheId, cacheType } from "../build-cache.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import { containerSummary } from "../shapes/container.ts";
 import { buildCacheSums, containerSums, imageSums, type Sums, volumeSums } from "../shapes/disk-usage.ts";
 import { imageSummary } from "../shapes/image.ts";
 import { volumeJson } from "../shapes/volume.ts";
+import { parseBoolParameter } from "./bool-parameter.ts";
 import { namesByLinks } from "./link-names.ts";
 import { networkFinder } from "./network-finder.ts";
-import { truth } from "./truth.ts";
 
 export const diskUsageRoutes: readonly Route[] = [{ method: "GET", path: "/system/df", handle: diskUsage }];
 
 const kinds = ["container", "image", "volume", "build-cache"];
 
 /** Handles `docker system df`. Kinds that were not requested are null. */
-async function diskUsage(call: Call, rooms: Rooms): Promise<Reply> {
-  const asked = call.query.all("type");
-  for (const kind of asked) if (!kinds.includes(kind)) throw invalid(`unknown object type: ${kind}`);
-  const isWanted = (kind: string) => asked.length === 0 || asked.includes(kind);
-  const records = rooms.containers.list();
+async function diskUsage(call: Call, modules: ApiModules): Promise<Reply> {
+  const requested = call.query.all("type");
+  for (const kind of requested) if (!kinds.includes(kind)) throw invalid(`unknown object type: ${kind}`);
+  const isWanted = (kind: string) => requested.length === 0 || requested.includes(kind);
+  const records = modules.containers.list();
   const [images, containers, volumes, buildCache] = await Promise.all([
-    isWanted("image") ? imagesUsage(call, rooms, records) : { LayersSize: 0, Images: null },
-    isWanted("container") ? containersUsage(call, rooms, records) : null,
-    isWanted("volume") ? volumesUsage(rooms, records) : null,
-    isWanted("build-cache") ? buildCacheUsage(rooms) : null,
+    isWanted("image") ? imagesUsage(call, modules, records) : { LayersSize: 0, Images: null },
+    isWanted("container") ? containersUsage(call, modules, records) : null,
+    isWanted("volume") ? volumesUsage(modules, records) : null,
+    isWanted("build-cache") ? buildCacheUsage(modules) : null,
   ]);
   const legacy = {
     ...images,
@@ -37,7 +37,7 @@ async function diskUsage(call: Call, rooms: Rooms): Promise<Reply> {
   };
   if (call.version < 52) return json(legacy);
   // compat: since 1.52 there are totals for each kind. The old fields are sent too, unless the client chooses a format.
-  const isVerbose = truth(call, "verbose");
+  const isVerbose = parseBoolParameter(call, "verbose");
   const withItems = (sums: Sums | undefined, items: unknown) =>
     sums === undefined ? undefined : { ...sums, ...(isVerbose ? { Items: items } : {}) };
   return json({
@@ -53,7 +53,7 @@ async function diskUsage(call: Call, rooms: Rooms): Promise<Reply> {
 }
 
 /** The build cache as a single entry. */
-async function buildCacheUsage({ builds }: Rooms) {
+async function buildCacheUsage({ builds }: ApiModules) {
   const cache = await builds.cache();
   if (cache === undefined) return [];
   const times = { CreatedAt: cache.createdAt.toISOString(), LastUsedAt: cache.lastUsedAt.toISOString() };
@@ -65,8 +65,8 @@ async function buildCacheUsage({ builds }: Rooms) {
   ];
 }
 
-async function imagesUsage(call: Call, rooms: Rooms, records: readonly ContainerRecord[]) {
-  const [images, usage] = await Promise.all([rooms.images.list(), rooms.images.usage()]);
+async function imagesUsage(call: Call, modules: ApiModules, records: readonly ContainerRecord[]) {
+  const [images, usage] = await Promise.all([modules.images.list(), modules.images.usage()]);
   return {
     LayersSize: usage.layersBytes,
     Images: images.map((image) =>
@@ -82,39 +82,42 @@ async function imagesUsage(call: Call, rooms: Rooms, records: readonly Container
   };
 }
 
-async function containersUsage(call: Call, rooms: Rooms, records: readonly ContainerRecord[]) {
-  const findNetwork = await networkFinder(rooms);
-  const nowMs = rooms.clock.wall().getTime();
+async function containersUsage(call: Call, modules: ApiModules, records: readonly ContainerRecord[]) {
+  const findNetwork = await networkFinder(modules);
+  const nowMs = modules.clock.wall().getTime();
   const linkNames = namesByLinks(records);
   return await Promise.all(
     records.map(async (record) => ({
       ...containerSummary(record, {
-        sandbox: record.sandboxId === undefined ? undefined : rooms.networks.sandbox(record.sandboxId),
+        sandbox: record.sandboxId === undefined ? undefined : modules.networks.sandbox(record.sandboxId),
         findNetwork,
         version: call.version,
         nowMs,
         linkNames: linkNames.get(record.name) ?? [],
       }),
-      ...(await containerSizes(record, rooms)),
+      ...(await containerSizes(record, modules)),
     })),
   );
 }
 
 /** The sizes of a container's files. compat: a size of zero is left out. */
-export async function containerSizes(record: ContainerRecord, rooms: Rooms): Promise<Readonly<Record<string, number>>> {
-  const { writtenBytes, totalBytes } = await rooms.images.containerBytes(record);
+export async function containerSizes(
+  record: ContainerRecord,
+  modules: ApiModules,
+): Promise<Readonly<Record<string, number>>> {
+  const { writtenBytes, totalBytes } = await modules.images.containerBytes(record);
   return {
     ...(writtenBytes === 0 ? {} : { SizeRw: writtenBytes }),
     ...(totalBytes === 0 ? {} : { SizeRootFs: totalBytes }),
   };
 }
 
-async function volumesUsage(rooms: Rooms, records: readonly ContainerRecord[]) {
+async function volumesUsage(modules: ApiModules, records: readonly ContainerRecord[]) {
   const out: (Readonly<Record<string, unknown>> & {
     readonly UsageData: { readonly Size: number; readonly RefCount: number };
   })[] = [];
   // The volumes are measured one after another, because this keeps the disk busy.
-  for (const volume of await rooms.volumes.list()) {
+  for (const volume of await modules.volumes.list()) {
     // compat: a volume with options is mounted from elsewhere, so it takes no space on this disk.
     if (Object.keys(volume.options).length > 0) continue;
     const refCount = records.filter((record) => record.mounts.some((mount) => mount.name === volume.name)).length;

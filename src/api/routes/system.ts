@@ -4,7 +4,7 @@ import { wantedIssuerOf } from "../../manager/mod.ts";
 import type { Cluster } from "../../wire/gen/swarm_objects_pb.ts";
 import { type NodeTLSInfo, NodeTLSInfoSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import { infoJson } from "../shapes/info.ts";
 import { currentVersion, dockerVersion, formatVersion } from "../version.ts";
 
@@ -15,8 +15,8 @@ export const systemRoutes: readonly Route[] = [
   { method: "GET", path: "/info", handle: info },
 ];
 
-function ping(_call: Call, rooms: Rooms): Reply {
-  const swarm = rooms.swarm.info();
+function ping(_call: Call, modules: ApiModules): Reply {
+  const swarm = modules.swarm.info();
   const role = swarm.controlAvailable ? "/manager" : swarm.state === "active" ? "/worker" : "";
   return {
     kind: "text",
@@ -33,7 +33,7 @@ function ping(_call: Call, rooms: Rooms): Reply {
   };
 }
 
-function version(_call: Call, { host, settings }: Rooms): Reply {
+function version(_call: Call, { host, settings }: ApiModules): Reply {
   const engine = {
     Version: dockerVersion,
     ApiVersion: formatVersion(currentVersion),
@@ -62,22 +62,22 @@ function version(_call: Call, { host, settings }: Rooms): Reply {
   });
 }
 
-async function info(_call: Call, rooms: Rooms): Promise<Reply> {
-  const [images, networks] = await Promise.all([rooms.images.list(), rooms.networks.list()]);
-  const swarm = rooms.swarm.info();
+async function info(_call: Call, modules: ApiModules): Promise<Reply> {
+  const [images, networks] = await Promise.all([modules.images.list(), modules.networks.list()]);
+  const swarm = modules.swarm.info();
   return json(
     infoJson({
-      host: rooms.host,
-      settings: rooms.settings(),
-      containers: rooms.containers.list(),
-      crunFailure: rooms.containers.crunFailure(),
+      host: modules.host,
+      settings: modules.settings(),
+      containers: modules.containers.list(),
+      crunFailure: modules.containers.crunFailure(),
       images: images.length,
       swarm,
       tls: wantedTls(swarm.cluster),
-      listeners: rooms.events.listeners,
-      cdiDevices: [...readCdiDevices(rooms.settings().cdiDirectories).devices.keys()],
-      nowMs: rooms.events.moment(rooms.clock.wall().getTime()),
-      networkWarnings: rooms.networks.warnings(),
+      listeners: modules.events.listeners,
+      cdiDevices: [...readCdiDevices(modules.settings().cdiDirectories).devices.keys()],
+      nowMs: modules.events.moment(modules.clock.wall().getTime()),
+      networkWarnings: modules.networks.warnings(),
       networkDrivers: networks.filter(({ spec }) => !spec.configOnly).map(({ spec }) => spec.driver),
     }),
   );

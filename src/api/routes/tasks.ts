@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { isDirty } from "../../manager/mod.ts";
 import type { ServiceRecords } from "../../swarm/mod.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -5,7 +6,7 @@ import type { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import { taskWithLocalIds } from "../shapes/local-network-ids.ts";
 import { stateOf, taskJson } from "../shapes/task.ts";
 
@@ -16,21 +17,21 @@ export const taskRoutes: readonly Route[] = [
 
 const accepted = ["_up-to-date", "desired-state", "id", "label", "name", "node", "runtime", "service"];
 
-async function list(call: Call, rooms: Rooms): Promise<Reply> {
+async function list(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), accepted);
-  await rooms.swarm.checkRecords(call.gone);
-  const control = rooms.swarm.control();
+  await modules.swarm.checkRecords(call.gone);
+  const control = modules.swarm.control();
   const services = new Set(
     await Promise.all(filters.get("service").map(async (term) => (await control.findService(term)).id)),
   );
   const nodes = new Set(
-    await Promise.all(filters.get("node").map(async (term) => (await rooms.swarm.findNode(term)).id)),
+    await Promise.all(filters.get("node").map(async (term) => (await modules.swarm.findNode(term)).id)),
   );
   const states = new Set(filters.get("desired-state").map(parseState));
   const onlyCurrent = filters.get("_up-to-date").includes("true");
   const all = await control.services();
   const byId = new Map(all.map((service) => [service.id, service]));
-  const nodesById = new Map(onlyCurrent ? (await rooms.swarm.nodes()).map((node) => [node.id, node]) : []);
+  const nodesById = new Map(onlyCurrent ? (await modules.swarm.nodes()).map((node) => [node.id, node]) : []);
   const tasks = (await tasksOf(services, control)).filter(
     (task) =>
       filters.prefix("id", task.id) &&
@@ -43,13 +44,13 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
       isOfRuntime(task, filters) &&
       (!onlyCurrent || isCurrent(task, byId.get(task.serviceId), nodesById)),
   );
-  const localIds = rooms.networks.localIdsOfPredefined();
+  const localIds = modules.networks.localIdsOfPredefined();
   return json(tasks.map((task) => taskJson(taskWithLocalIds(task, localIds))));
 }
 
-async function inspect(call: Call, rooms: Rooms): Promise<Reply> {
-  const task = await rooms.swarm.control().findTask(call.params["id"] ?? "");
-  return json(taskJson(taskWithLocalIds(task, rooms.networks.localIdsOfPredefined())));
+async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
+  const task = await modules.swarm.control().findTask(call.params["id"] ?? "");
+  return json(taskJson(taskWithLocalIds(task, modules.networks.localIdsOfPredefined())));
 }
 
 /** Finds the tasks of the requested services without reading all others. */
@@ -60,7 +61,7 @@ async function tasksOf(services: ReadonlySet<string>, control: ServiceRecords): 
 
 function parseState(name: string): TaskState {
   const state = stateOf(name);
-  if (state === undefined) throw invalid(`Invalid desired-state filter: '${name}'`); // compat:
+  if (state === undefined) throw invalid(`Invalid desired-state filter: '${name}'`);
   return state;
 }
 

@@ -2,8 +2,8 @@ import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { Filters } from "../filters.ts";
+import type { ApiModules } from "../modules.ts";
 import { anything, decodeBody, text, textMap } from "../parse/go-json.ts";
-import type { Rooms } from "../rooms.ts";
 import { volumeJson } from "../shapes/volume.ts";
 import { publishPrune } from "./container-event.ts";
 
@@ -23,11 +23,11 @@ const createBody = z.object({
   ClusterVolumeSpec: anything,
 });
 
-async function list(call: Call, rooms: Rooms): Promise<Reply> {
+async function list(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["dangling", "driver", "label", "label!", "name"]);
   const dangling = filters.truth("dangling");
-  const used = new Set(rooms.containers.list().flatMap(({ mounts }) => mounts.map(({ name }) => name)));
-  const volumes = (await rooms.volumes.list()).filter(
+  const used = new Set(modules.containers.list().flatMap(({ mounts }) => mounts.map(({ name }) => name)));
+  const volumes = (await modules.volumes.list()).filter(
     (volume) =>
       filters.match("name", volume.name) &&
       filters.exact("driver", volume.driver) &&
@@ -37,16 +37,16 @@ async function list(call: Call, rooms: Rooms): Promise<Reply> {
   return json({ Volumes: volumes.map(volumeJson), Warnings: null });
 }
 
-async function inspect(call: Call, rooms: Rooms): Promise<Reply> {
-  return json(volumeJson(await rooms.volumes.find(call.params["name"] ?? "")));
+async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
+  return json(volumeJson(await modules.volumes.find(call.params["name"] ?? "")));
 }
 
-async function create(call: Call, rooms: Rooms): Promise<Reply> {
+async function create(call: Call, modules: ApiModules): Promise<Reply> {
   const body = decodeBody(createBody, await call.json());
   if (body.ClusterVolumeSpec !== undefined && body.ClusterVolumeSpec !== null) {
     throw new EngineError("unsupported", "cluster volumes are not supported by this version");
   }
-  const volume = await rooms.volumes.create({
+  const volume = await modules.volumes.create({
     name: body.Name === "" ? undefined : body.Name,
     driver: body.Driver === "" ? "local" : body.Driver,
     labels: body.Labels,
@@ -55,16 +55,16 @@ async function create(call: Call, rooms: Rooms): Promise<Reply> {
   return json(volumeJson(volume), 201);
 }
 
-async function remove(call: Call, rooms: Rooms): Promise<Reply> {
-  await rooms.volumes.remove(call.params["name"] ?? "", call.query.flag("force"));
+async function remove(call: Call, modules: ApiModules): Promise<Reply> {
+  await modules.volumes.remove(call.params["name"] ?? "", call.query.flag("force"));
   return empty();
 }
 
-async function prune(call: Call, rooms: Rooms): Promise<Reply> {
+async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["all", "label", "label!"]);
   // compat: since 1.42 only anonymous volumes are removed, unless `all` is set.
   const all = filters.truth("all") ?? call.version < 42;
-  const { deleted, reclaimedBytes } = await rooms.volumes.prune(
+  const { deleted, reclaimedBytes } = await modules.volumes.prune(
     // compat: volumes with driver options refer to storage elsewhere and never count as unused.
     (volume) =>
       (all || volume.anonymous) &&
@@ -72,6 +72,6 @@ async function prune(call: Call, rooms: Rooms): Promise<Reply> {
       Object.keys(volume.options).length === 0 &&
       filters.labels(volume.labels),
   );
-  publishPrune(rooms, "volume", reclaimedBytes);
+  publishPrune(modules, "volume", reclaimedBytes);
   return json({ VolumesDeleted: deleted, SpaceReclaimed: reclaimedBytes });
 }

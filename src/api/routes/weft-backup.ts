@@ -4,7 +4,7 @@ import * as z from "zod";
 import { Secret } from "../../base/secret.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 
 /** Weft's own API for `weft backup` and `weft restore`. */
 export const weftBackupRoutes: readonly Route[] = [
@@ -33,7 +33,7 @@ const request = z.strictObject({
   passphrase: z.string().min(1).optional(),
 });
 
-async function take(call: Call, { backups }: Rooms): Promise<Reply> {
+async function take(call: Call, { backups }: ApiModules): Promise<Reply> {
   const parsed = request.safeParse((await call.json()) ?? {});
   if (!parsed.success) throw invalid(`invalid request for a backup: ${z.prettifyError(parsed.error)}`);
   const { passphrase, ...wanted } = parsed.data;
@@ -49,7 +49,7 @@ async function take(call: Call, { backups }: Rooms): Promise<Reply> {
   };
 }
 
-async function restore(call: Call, { backups }: Rooms): Promise<Reply> {
+async function restore(call: Call, { backups }: ApiModules): Promise<Reply> {
   const report = await backups.restore(call.body, keyOf(call), call.gone);
   // The restart begins after the response has been sent, which waits for authorization plugins.
   const restart = () => setImmediate(() => call.signal.aborted || backups.restart());

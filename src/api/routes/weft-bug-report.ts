@@ -6,6 +6,6 @@ export const weftBugReportRoutes: readonly Route[] = [
   {
     method: "GET",
     path: "/weft/bugreport",
-    handle: async ({ gone }, rooms) => json(withoutSecrets(await bugReport(rooms, gone))),
+    handle: async ({ gone }, modules) => json(withoutSecrets(await bugReport(modules, gone))),
   },
 ];

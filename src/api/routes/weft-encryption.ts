@@ -1,5 +1,5 @@
 import { json, type Route } from "../call.ts";
-import { encryptionAnswer } from "../shapes/encryption.ts";
+import { encryptionResponse } from "../shapes/encryption.ts";
 
 /** Weft's own API for `weft doctor encryption` and `weft rotate-keys`. */
 export const weftEncryptionRoutes: readonly Route[] = [
@@ -7,7 +7,7 @@ export const weftEncryptionRoutes: readonly Route[] = [
     method: "GET",
     path: "/weft/encryption",
     handle: async (_call, { networks, clock }) =>
-      json(encryptionAnswer(await networks.encryption(), clock.wall().getTime())),
+      json(encryptionResponse(await networks.encryption(), clock.wall().getTime())),
   },
   {
     method: "POST",

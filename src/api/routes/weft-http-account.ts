@@ -51,8 +51,8 @@ export async function chooseAccount(
 ): Promise<ChosenAccount> {
   const { cluster, given, service } = options;
   if (cluster !== "" && given !== undefined) {
-    const why = "all sets of proxies share the certificate authority: set it without --cluster";
-    throw new EngineError("invalid", why);
+    const reason = "all sets of proxies share the certificate authority: set it without --cluster";
+    throw new EngineError("invalid", reason);
   }
   const account = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === accountSecretName);
   const before = account && choiceOf(account);

@@ -30,8 +30,8 @@ import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
+import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
-import type { Rooms } from "../rooms.ts";
 import { serviceStatus } from "../shapes/service.ts";
 import { authorityBody, chooseAccount } from "./weft-http-account.ts";
 
@@ -59,7 +59,7 @@ const settingsBody = (kept: ProxySettings, constraints: readonly string[]) =>
     trusted: fields.trusted.default([...kept.trusted]),
   });
 
-async function enable(call: Call, { swarm }: Rooms): Promise<Reply> {
+async function enable(call: Call, { swarm }: ApiModules): Promise<Reply> {
   const control = swarm.control();
   const body = await call.json();
   const about = "settings of the HTTP proxies";
@@ -67,8 +67,8 @@ async function enable(call: Call, { swarm }: Rooms): Promise<Reply> {
   const name = proxyServiceName(cluster);
   const before = await find(swarm, name);
   if (before !== undefined && !isOurs(before)) {
-    const why = `there is already another service named ${name}; remove or rename it`;
-    throw new EngineError("conflict", `cannot enable HTTP routing: ${why}`);
+    const reason = `there is already another service named ${name}; remove or rename it`;
+    throw new EngineError("conflict", `cannot enable HTTP routing: ${reason}`);
   }
   const { thumbprint: earlier, ...kept } = before === undefined ? { ...defaultSettings, cluster } : settingsOf(before);
   const placement = before?.spec?.task?.placement?.constraints ?? [];
@@ -124,7 +124,7 @@ async function putService(control: ServiceChanges, spec: ServiceSpec, before: Se
 
 /** Sets the trust label of each node, or removes it if the value is undefined. */
 async function labelNodes(
-  swarm: Rooms["swarm"],
+  swarm: ApiModules["swarm"],
   nodes: readonly Node[],
   labelValue: (node: Node) => string | undefined,
 ): Promise<void> {
@@ -145,7 +145,7 @@ function trustLabelOf({ spec }: Node): string | undefined {
   return spec?.annotations?.labels[trustLabel.name];
 }
 
-async function disable(call: Call, { swarm }: Rooms): Promise<Reply> {
+async function disable(call: Call, { swarm }: ApiModules): Promise<Reply> {
   const given = decodeBody(clusterBody, await call.json(), "which HTTP proxies to end");
   const service = await find(swarm, proxyServiceName(given.cluster));
   if (service === undefined || !isOurs(service)) {
@@ -156,7 +156,7 @@ async function disable(call: Call, { swarm }: Rooms): Promise<Reply> {
   return json({});
 }
 
-async function status(_call: Call, { swarm, networks, clock }: Rooms): Promise<Reply> {
+async function status(_call: Call, { swarm, networks, clock }: ApiModules): Promise<Reply> {
   const control = swarm.control();
   const services = await control.services();
   const sets = services.filter(isOurs).map((service) => ({ service, settings: settingsOf(service) }));
@@ -181,7 +181,7 @@ async function status(_call: Call, { swarm, networks, clock }: Rooms): Promise<R
     nodes: nodes.map((node) => ({
       name: hostnameOf(node),
       isServing: first === undefined || serving.has(node.id),
-      fault: faultOf(node),
+      fault: problemOf(node),
     })),
   });
 }
@@ -197,20 +197,20 @@ async function certificateFacts(
 }
 
 /** Adds warnings about the service's own routes that are not served. */
-export async function withRouteFaults<T extends readonly string[] | null>(
+export async function withRouteProblems<T extends readonly string[] | null>(
   warnings: T,
   service: Service,
-  rooms: Pick<Rooms, "swarm" | "networks">,
+  modules: Pick<ApiModules, "swarm" | "networks">,
 ): Promise<T | readonly string[]> {
   if (!isRouted(service)) return warnings;
-  const proxies = (await rooms.swarm.control().services()).filter(isOurs).map(settingsOf);
+  const proxies = (await modules.swarm.control().services()).filter(isOurs).map(settingsOf);
   if (proxies.length === 0) return warnings;
-  const faults = readService(service, await factsOf(rooms), proxies)?.faults ?? [];
-  if (faults.length === 0) return warnings;
-  return [...(warnings ?? []), ...faults.map(({ route, reason }) => `HTTP route ${route} is not served: ${reason}`)];
+  const problems = readService(service, await factsOf(modules), proxies)?.faults ?? [];
+  if (problems.length === 0) return warnings;
+  return [...(warnings ?? []), ...problems.map(({ route, reason }) => `HTTP route ${route} is not served: ${reason}`)];
 }
 
-async function factsOf({ swarm, networks }: Pick<Rooms, "swarm" | "networks">): Promise<SwarmFacts> {
+async function factsOf({ swarm, networks }: Pick<ApiModules, "swarm" | "networks">): Promise<SwarmFacts> {
   const known = new Map((await networks.list()).map(({ id, spec }) => [id, spec]));
   const secrets = await swarm.control().secrets();
   const services = await swarm.control().services();
@@ -221,7 +221,7 @@ async function factsOf({ swarm, networks }: Pick<Rooms, "swarm" | "networks">): 
   );
 }
 
-async function find(swarm: Rooms["swarm"], name: string): Promise<Service | undefined> {
+async function find(swarm: ApiModules["swarm"], name: string): Promise<Service | undefined> {
   try {
     return await swarm.control().findService(name);
   } catch (error) {
@@ -243,7 +243,7 @@ function isUp({ status }: Node): boolean {
 }
 
 /** The reason why no proxy can run on this node; empty if one can. */
-function faultOf(node: Node): string {
+function problemOf(node: Node): string {
   if (!isUp(node)) return "the node is down";
   if (!isAble(node)) return "haproxy or Weft is missing there: apt install haproxy";
   if (isTrusted(node)) return "";

@@ -2,8 +2,8 @@ import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { Secret } from "../../base/secret.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
+import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
-import type { Rooms } from "../rooms.ts";
 
 /** Weft's own API for `weft registry`: the swarm's registry logins for services' tasks. */
 export const weftRegistryRoutes: readonly Route[] = [
@@ -15,13 +15,13 @@ export const weftRegistryRoutes: readonly Route[] = [
 const loginBody = z.object({ server: z.string(), username: z.string(), password: z.string() });
 const serverBody = z.object({ server: z.string() });
 
-async function list(_call: Call, { swarm }: Rooms): Promise<Reply> {
+async function list(_call: Call, { swarm }: ApiModules): Promise<Reply> {
   const logins = await swarm.control().registries();
   return json(logins.map(({ updatedAt, ...login }) => ({ ...login, updatedAt: updatedAt.toISOString() })));
 }
 
 /** Stores the login only if the registry accepts it. */
-async function logIn(call: Call, { swarm, images }: Rooms): Promise<Reply> {
+async function logIn(call: Call, { swarm, images }: ApiModules): Promise<Reply> {
   const control = swarm.control();
   const { server, username, password } = decodeBody(loginBody, await call.json(), "registry login");
   if (username === "" || password === "") throw new EngineError("invalid", "username and password must not be empty");
@@ -35,7 +35,7 @@ async function logIn(call: Call, { swarm, images }: Rooms): Promise<Reply> {
   return json({ server });
 }
 
-async function remove(call: Call, { swarm }: Rooms): Promise<Reply> {
+async function remove(call: Call, { swarm }: ApiModules): Promise<Reply> {
   const { server } = decodeBody(serverBody, await call.json(), "registry");
   await swarm.control().removeRegistry(server);
   return json({ server });

@@ -1,21 +1,21 @@
 import { measureTraffic } from "../../node/mod.ts";
 import type { NodeTraffic } from "../../swarm/mod.ts";
 import type { Call, Reply, Route } from "../call.ts";
-import type { Rooms } from "../rooms.ts";
+import type { ApiModules } from "../modules.ts";
 import { drained } from "./stream-pump.ts";
 
 /** Weft's own API for `weft dashboard`: a line for each node every two seconds. */
 export const weftTrafficRoutes: readonly Route[] = [{ method: "GET", path: "/weft/traffic", handle: traffic }];
 
-function traffic(call: Call, rooms: Rooms): Reply {
-  const isManager = rooms.swarm.info().controlAvailable;
-  const told = isManager ? rooms.swarm.control().traffic(call.gone) : ownTraffic(rooms, call.gone);
+function traffic(call: Call, modules: ApiModules): Reply {
+  const isManager = modules.swarm.info().controlAvailable;
+  const reported = isManager ? modules.swarm.control().traffic(call.gone) : localTraffic(modules, call.gone);
   return {
     kind: "stream",
     contentType: "application/json",
     run: async (out) => {
       try {
-        for await (const line of told) if (!out.write(`${JSON.stringify(line)}\n`)) await drained(out);
+        for await (const line of reported) if (!out.write(`${JSON.stringify(line)}\n`)) await drained(out);
       } catch (error) {
         if (!call.gone.aborted) throw error;
       }
@@ -24,6 +24,9 @@ function traffic(call: Call, rooms: Rooms): Reply {
 }
 
 /** The traffic of this node alone, for nodes that cannot ask the others. */
-async function* ownTraffic({ containers, clock, swarm }: Rooms, signal: AbortSignal): AsyncGenerator<NodeTraffic> {
+async function* localTraffic(
+  { containers, clock, swarm }: ApiModules,
+  signal: AbortSignal,
+): AsyncGenerator<NodeTraffic> {
   for await (const rows of measureTraffic(containers.usage, clock, signal)) yield { nodeId: swarm.info().nodeId, rows };
 }

@@ -1,15 +1,15 @@
 import { formatCidr } from "../../base/ip.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import type { Rooms } from "../rooms.ts";
-import { encryptionAnswer } from "./encryption.ts";
+import type { ApiModules } from "../modules.ts";
+import { encryptionResponse } from "./encryption.ts";
 
 /**
  * The facts that a maintainer needs to understand a fault. Each field is named here, so that nothing gets in by
  * accident: environments, commands, labels, secrets, configs, logins, keys and tokens stay out.
  */
-export async function bugReport(rooms: Rooms, signal: AbortSignal) {
-  const { host, clock, containers, networks, swarm, doctor, recentLines } = rooms;
-  const { debug, dataRoot, execRoot, liveRestore, cgroupDriver, addressPools, warnings, ...other } = rooms.settings();
+export async function bugReport(modules: ApiModules, signal: AbortSignal) {
+  const { host, clock, containers, networks, swarm, doctor, recentLines } = modules;
+  const { debug, dataRoot, execRoot, liveRestore, cgroupDriver, addressPools, warnings, ...other } = modules.settings();
   const loggingDriver = other.containers.logDriver;
   const { id: _, ...machine } = host;
   const now = clock.wall();
@@ -22,7 +22,7 @@ export async function bugReport(rooms: Rooms, signal: AbortSignal) {
     doctor: await doctor.examineHost([], signal),
     swarm: {
       ...{ state, error, controlAvailable, nodeAddress, managers: remoteManagers.map(({ address }) => address) },
-      ...(controlAvailable ? await managed(rooms) : {}),
+      ...(controlAvailable ? await managed(modules) : {}),
     },
     networks: all.map(({ id, spec, scope, pools, vnis }) => ({
       ...{ id, name: spec.name, driver: spec.driver, scope, vnis },
@@ -33,7 +33,7 @@ export async function bugReport(rooms: Rooms, signal: AbortSignal) {
       peers: networks.peers(id),
     })),
     firewall: await networks.firewall(signal),
-    encryption: encryptionAnswer(await networks.encryption(), now.getTime()),
+    encryption: encryptionResponse(await networks.encryption(), now.getTime()),
     containers: containers.list().map(({ id, name, state: { kind }, spec, restartCount, health }) => ({
       ...{ id, name, state: kind, health: health?.status, restartCount, image: spec.image },
       networkMode: spec.networkMode,
@@ -42,7 +42,7 @@ export async function bugReport(rooms: Rooms, signal: AbortSignal) {
   };
 }
 
-async function managed({ swarm }: Rooms) {
+async function managed({ swarm }: ApiModules) {
   const [nodes, services, tasks] = await Promise.all([
     swarm.nodes(),
     swarm.control().services(),

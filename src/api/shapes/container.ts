@@ -8,7 +8,7 @@ import {
   type MountPoint,
 } from "../../engine/mod.ts";
 import type { Sandbox } from "../../network/mod.ts";
-import type { ApiSettings } from "../rooms.ts";
+import type { ApiSettings } from "../modules.ts";
 import type { ApiVersion } from "../version.ts";
 import { bindingsOf, endpointSettings, type NetworkFacts, visibleEndpoints } from "./endpoint.ts";
 import { healthcheckJson, healthField, healthText } from "./health.ts";
@@ -150,7 +150,7 @@ function mountOf(mount: MountPoint): Readonly<Record<string, unknown>> {
 }
 
 /**
- * The client's configuration, completed by the image's; see engine/containers/shown-config.ts. Unknown fields are left
+ * The client's configuration, completed by the image's; see engine/containers/effective-config.ts. Unknown fields are left
  * out, as in Docker.
  */
 function configOf(record: ContainerRecord, version: ApiVersion): Readonly<Record<string, unknown>> {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import type { EncryptedPeer, EncryptionReport } from "../../network/mod.ts";
-import { encryptionAnswer, networkEncryption } from "./encryption.ts";
+import { encryptionResponse, networkEncryption } from "./encryption.ts";
 
 const peer: EncryptedPeer = {
   vtep: parseIp("10.0.0.2"),
@@ -18,8 +18,8 @@ const peer: EncryptedPeer = {
   replayed: 6n,
   unauthentic: 7n,
 };
-const report = (peers: readonly EncryptedPeer[], fault?: string): EncryptionReport => ({
-  fault,
+const report = (peers: readonly EncryptedPeer[], problem?: string): EncryptionReport => ({
+  fault: problem,
   keyTags: [1, 2, 3],
   keysSinceMs: 1000,
   networks: [
@@ -29,12 +29,12 @@ const report = (peers: readonly EncryptedPeer[], fault?: string): EncryptionRepo
 
 describe("encryption in JSON", () => {
   it("is whole numbers and nulls for `weft doctor`", () => {
-    const answer = encryptionAnswer(report([{ ...peer, sendSpi: undefined, keyAgeS: undefined }]), 4000);
-    assert.deepEqual(JSON.parse(JSON.stringify(answer)), answer);
-    assert.equal(answer.keysAgeS, 3);
-    assert.equal(answer.fault, null);
-    assert.equal(answer.networks[0]?.peers[0]?.sendSpi, null);
-    assert.equal(answer.networks[0]?.stoppedIn, 2);
+    const response = encryptionResponse(report([{ ...peer, sendSpi: undefined, keyAgeS: undefined }]), 4000);
+    assert.deepEqual(JSON.parse(JSON.stringify(response)), response);
+    assert.equal(response.keysAgeS, 3);
+    assert.equal(response.fault, null);
+    assert.equal(response.networks[0]?.peers[0]?.sendSpi, null);
+    assert.equal(response.networks[0]?.stoppedIn, 2);
   });
 
   it("is in network inspect for an encrypted network that the host is on", () => {

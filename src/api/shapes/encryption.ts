@@ -2,7 +2,7 @@ import type { IpAddress } from "../../base/ip.ts";
 import type { EncryptedPeer, EncryptionReport } from "../../network/mod.ts";
 
 /** `GET /weft/encryption`: the network room's report as JSON. */
-export interface EncryptionAnswer {
+export interface EncryptionResponse {
   /** The reason why this host cannot encrypt; null if it can. */
   readonly fault: string | null;
   /** The tags of the keys, oldest first. The second key is used for sending. */
@@ -15,13 +15,13 @@ export interface EncryptionAnswer {
     readonly vnis: readonly number[];
     readonly isUp: boolean;
     readonly isGuarded: boolean;
-    readonly peers: readonly EncryptionAnswerPeer[];
+    readonly peers: readonly EncryptionResponsePeer[];
     readonly stoppedOut: number;
     readonly stoppedIn: number;
   }[];
 }
 
-export interface EncryptionAnswerPeer {
+export interface EncryptionResponsePeer {
   readonly vtep: IpAddress;
   readonly isEncrypted: boolean;
   readonly reason: string | null;
@@ -36,10 +36,10 @@ export interface EncryptionAnswerPeer {
   readonly unauthentic: number;
 }
 
-export function encryptionAnswer(report: EncryptionReport, nowMs: number): EncryptionAnswer {
-  const { fault = null, keyTags, keysSinceMs, networks } = report;
+export function encryptionResponse(report: EncryptionReport, nowMs: number): EncryptionResponse {
+  const { fault: problem = null, keyTags, keysSinceMs, networks } = report;
   return {
-    fault,
+    fault: problem,
     keyTags,
     keysAgeS: keysSinceMs === undefined ? null : Math.max(0, Math.round((nowMs - keysSinceMs) / 1000)),
     networks: networks.map((network) => ({
@@ -48,14 +48,14 @@ export function encryptionAnswer(report: EncryptionReport, nowMs: number): Encry
       vnis: network.vnis,
       isUp: network.isUp,
       isGuarded: network.isGuarded,
-      peers: network.peers.map(answerPeer),
+      peers: network.peers.map(responsePeer),
       stoppedOut: Number(network.stoppedOut),
       stoppedIn: Number(network.stoppedIn),
     })),
   };
 }
 
-function answerPeer(peer: EncryptedPeer): EncryptionAnswerPeer {
+function responsePeer(peer: EncryptedPeer): EncryptionResponsePeer {
   return {
     vtep: peer.vtep,
     isEncrypted: peer.isEncrypted,

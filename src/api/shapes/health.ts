@@ -1,10 +1,10 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { ContainerRecord, HealthSpec } from "../../engine/mod.ts";
 
 /** The end of a running container's status, such as ` (healthy)`. */
 export function healthText(record: ContainerRecord): string {
   const { state } = record;
   if (state.kind !== "running" || state.paused === true || record.health === undefined) return "";
-  // compat:
   return record.health.status === "starting" ? " (health: starting)" : ` (${record.health.status})`;
 }
 

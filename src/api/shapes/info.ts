@@ -2,7 +2,7 @@ import { type ContainerRecord, logDrivers } from "../../engine/mod.ts";
 import { builtInDrivers } from "../../network/mod.ts";
 import type { SwarmInfo } from "../../swarm/mod.ts";
 import type { NodeTLSInfo } from "../../wire/gen/swarm_types_pb.ts";
-import type { ApiSettings, HostFacts } from "../rooms.ts";
+import type { ApiSettings, HostFacts } from "../modules.ts";
 import { dockerVersion } from "../version.ts";
 import { swarmInfoJson } from "./swarm.ts";
 import { genericResourceJson } from "./task-spec.ts";

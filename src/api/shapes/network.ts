@@ -62,13 +62,13 @@ function ipamOf(network: Network): Readonly<Record<string, unknown>> {
   const hasNone = network.pools.length === 0 && ipam.pools.length === 0;
   // compat: a local network shows the requested pools, and then the assigned ones of the address families that were not
   // requested.
-  const asked = ipam.pools.filter((pool) => pool.subnet !== undefined);
+  const requested = ipam.pools.filter((pool) => pool.subnet !== undefined);
   const families = [4, 6] as const;
-  const isAsked = (family: IpFamily) => asked.some((pool) => isOfFamily(pool, family));
+  const isRequested = (family: IpFamily) => requested.some((pool) => isOfFamily(pool, family));
   const ofFamily = <T extends IpamPool | IpamPoolSpec>(pools: readonly T[]) =>
     families.flatMap((family) => pools.filter((pool) => isOfFamily(pool, family)));
-  const assigned = network.pools.filter((pool) => !families.some((f) => isAsked(f) && isOfFamily(pool, f)));
-  const shown = network.scope === "local" ? [...ofFamily(asked), ...ofFamily(assigned)] : network.pools;
+  const assigned = network.pools.filter((pool) => !families.some((f) => isRequested(f) && isOfFamily(pool, f)));
+  const shown = network.scope === "local" ? [...ofFamily(requested), ...ofFamily(assigned)] : network.pools;
   // compat: without options this is null if a swarm's manager gives the addresses, and for the predefined networks.
   const isNull =
     predefinedNames.has(network.spec.name) || (network.scope !== "local" && Object.keys(ipam.options).length === 0);

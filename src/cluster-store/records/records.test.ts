@@ -40,9 +40,9 @@ test("rows of bits are dockerd's, both ways", () => {
 test("a row of bits does what a plain set of numbers does", () => {
   const length = fc.integer({ min: 1, max: 300 });
   const steps = fc.array(fc.record({ at: fc.nat(299), value: fc.boolean() }), { maxLength: 60 });
-  const look = fc.tuple(fc.nat(320), fc.nat(320));
+  const check = fc.tuple(fc.nat(320), fc.nat(320));
   fc.assert(
-    fc.property(length, steps, look, (size, changes, [first, last]) => {
+    fc.property(length, steps, check, (size, changes, [first, last]) => {
       let bits = noBits(size);
       const plain = new Set<number>();
       for (const { at, value } of changes.filter((step) => step.at < size)) {

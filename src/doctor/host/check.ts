@@ -8,7 +8,7 @@ export interface HostCheck {
   readonly isTrying?: true;
   /** Describes for a person what was seen; `untested` is the reason if nothing could be seen. */
   readonly seen: (now: HostReadings) => string | { readonly untested: string };
-  /** Finds problems. `isAskedFor` says that the user has chosen this check by its name. */
+  /** Finds problems. `isRequested` says that the user has chosen this check by its name. */
   readonly find: (samples: Samples, isRequested: boolean) => readonly Cause[];
 }
 

@@ -1,6 +1,6 @@
 import { readdir, readFile, statfs } from "node:fs/promises";
 import type { IpAddress } from "../../base/ip.ts";
-import { type ContainerList, volumeRemarks } from "../../engine/mod.ts";
+import { type ContainerList, volumeWarnings } from "../../engine/mod.ts";
 import type { Gossip, GossipMember } from "../../gossip/mod.ts";
 import { cardCounters, type Kernel } from "../../kernel/mod.ts";
 import type { FirewallReport, NetworkInspector, Networks, SwarmNetworks } from "../../network/mod.ts";
@@ -75,7 +75,7 @@ export async function readHost(
     tries: undefined,
     volumeRemarks: options.containers
       .list()
-      .flatMap(({ name, mounts }) => volumeRemarks(mounts).map((remark) => ({ of: name, remark }))),
+      .flatMap(({ name, mounts }) => volumeWarnings(mounts).map((remark) => ({ of: name, remark }))),
   };
 }
 

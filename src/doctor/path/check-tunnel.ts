@@ -63,10 +63,10 @@ export function usesSamePort({ from, to, shared }: Path): Step {
 export function isEncrypted({ from, to, shared, trip }: Path): Step {
   const name = "encryption";
   if (trip === undefined || shared === undefined) return untested(name);
-  const { sealFault } = trip.reach;
-  if (sealFault === null) return ok(name, "not in the way");
+  const { sealFault: encryptionProblem } = trip.reach;
+  if (encryptionProblem === null) return ok(name, "not in the way");
   return bad(name, "WEFT504", {
-    what: `no traffic from ${from.node} to ${to.node} on encrypted network "${shared.to.networkName}": ${sealFault}`,
+    what: `no traffic from ${from.node} to ${to.node} on encrypted network "${shared.to.networkName}": ${encryptionProblem}`,
     evidence: [],
     remedy: "run weft doctor encryption on both hosts",
     node: from.node,
@@ -95,10 +95,17 @@ interface Loss {
 /** Where probes of this size get lost; undefined if they come back. */
 function lossOf({ from, to, trip }: Path, size: number): Loss | undefined {
   if (trip === undefined || trip.reach.answered.includes(size)) return undefined;
-  const { reach, heard } = trip;
-  return heard.sizes.includes(size)
-    ? { a: to, b: from, sent: heard.frames?.out, came: reach.frames?.in, refused: reach.refused, isReturn: true }
-    : { a: from, b: to, sent: reach.frames?.out, came: heard.frames?.in, refused: heard.refused, isReturn: false };
+  const { reach, heard: received } = trip;
+  return received.sizes.includes(size)
+    ? { a: to, b: from, sent: received.frames?.out, came: reach.frames?.in, refused: reach.refused, isReturn: true }
+    : {
+        a: from,
+        b: to,
+        sent: reach.frames?.out,
+        came: received.frames?.in,
+        refused: received.refused,
+        isReturn: false,
+      };
 }
 
 /**
@@ -109,13 +116,13 @@ export function hasValidChecksums(path: Path): Step {
   const name = "checksums";
   const { shared, trip } = path;
   if (trip === undefined || shared === undefined) return untested(name);
-  const { reach, heard } = trip;
+  const { reach, heard: received } = trip;
   const isSilent = reach.connections.some(({ outcome }) => outcome === "silent");
   const loss =
     lossOf(path, smallProbeBytes) ??
     lossOf(path, Math.max(...reach.sent)) ??
     // Some cards only damage TCP packets, so a connection without an answer counts too.
-    (isSilent ? { a: path.from, b: path.to, refused: heard.refused } : undefined);
+    (isSilent ? { a: path.from, b: path.to, refused: received.refused } : undefined);
   if (loss === undefined || loss.refused.damaged === 0) return ok(name, "no packet was damaged");
   const { a, b, refused } = loss;
   return bad(name, "WEFT206", {

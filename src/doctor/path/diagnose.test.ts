@@ -42,12 +42,12 @@ const reach: Reach = {
     { address: virtualIp, ...open },
   ],
 };
-const heard: Received = { sizes: [100, 1450], frames, refused };
+const received: Received = { sizes: [100, 1450], frames, refused };
 const shared = sharedNetwork(from.container, to.container);
-const healthy: Path = { from, to, shared, trip: { reach, heard } };
+const healthy: Path = { from, to, shared, trip: { reach, heard: received } };
 
 const withTrip = (more: Partial<Reach>, hears: Partial<Received> = {}): Partial<Path> => ({
-  trip: { reach: { ...reach, ...more }, heard: { ...heard, ...hears } },
+  trip: { reach: { ...reach, ...more }, heard: { ...received, ...hears } },
 });
 const withTarget = (more: Partial<DescribedContainer>): Partial<Path> => ({
   to: { ...to, container: { ...to.container, ...more } },
@@ -202,7 +202,10 @@ describe("diagnosePath()", () => {
   it("finds nothing on a healthy way, also without a name, a port or a virtual IP", () => {
     assert.deepEqual(diagnosePath(healthy).findings, []);
     const { resolved: _, ...unnamed } = reach;
-    const plain = { ...healthy, trip: { reach: { ...unnamed, connections: [], way: null, frames: null }, heard } };
+    const plain = {
+      ...healthy,
+      trip: { reach: { ...unnamed, connections: [], way: null, frames: null }, heard: received },
+    };
     assert.deepEqual(diagnosePath(plain).findings, []);
   });
 

@@ -108,7 +108,7 @@ async function find(term: string, options: ExamineOptions, signal: AbortSignal):
       }
     }),
   );
-  const first = descriptions.filter((look) => look !== undefined).sort((x, y) => rank(x) - rank(y))[0];
+  const first = descriptions.filter((check) => check !== undefined).sort((x, y) => rank(x) - rank(y))[0];
   if (first !== undefined) return first;
   const rest = unasked.length === 0 ? "" : `; not asked: ${unasked.join(", ")}`;
   throw new EngineError("not-found", `No such container on any node: ${term}${rest}`);
@@ -221,8 +221,8 @@ async function tryTrip(
         signal,
       ),
     );
-    const heard: Received = receivedSchema.parse(await b.send({ kind: "heard", ticket }, signal));
-    return { trip: { reach, heard } };
+    const received: Received = receivedSchema.parse(await b.send({ kind: "heard", ticket }, signal));
+    return { trip: { reach, heard: received } };
   } catch (error) {
     signal.throwIfAborted();
     return { fault: messageOf(error) };

@@ -46,8 +46,8 @@ export async function countFrames(
     read: async () => {
       const counters = await kernel.nftCounters("host", table);
       const packets = (name: string) => Number(counters.get(name)?.packets ?? 0n);
-      const strangers = [...counters.keys()].flatMap((name) => tryParseIp(name.replace(/^strangers /, "")) ?? []);
-      return { out: packets("leaving"), in: packets("coming"), strangers };
+      const unknownClients = [...counters.keys()].flatMap((name) => tryParseIp(name.replace(/^strangers /, "")) ?? []);
+      return { out: packets("leaving"), in: packets("coming"), strangers: unknownClients };
     },
     stop: () => kernel.reconcile(unit, [], new AbortController().signal),
   };

@@ -36,7 +36,7 @@ const samples: readonly (readonly [z.ZodType, string])[] = [
 
 test("the doctors of different releases understand each other", () => {
   for (const [schema, text] of samples) {
-    const said = JSON.parse(text) as object;
-    assert.deepEqual(schema.parse({ ...said, more: "from a later release" }), said);
+    const output = JSON.parse(text) as object;
+    assert.deepEqual(schema.parse({ ...output, more: "from a later release" }), output);
   }
 });

@@ -86,17 +86,17 @@ export class QueryHandler implements AsyncDisposable {
     const inner = query.from === undefined ? undefined : ([query.from, endpoint.address] as const);
     const frames = await this.#countFrames(ticket, { ...query, inner }, signal);
     const ear = { pid, frames, refusedBefore: await readRefusals(pid) };
-    return await this.#hear(ticket, { path: sandbox.netnsPath }, endpoint.address, ear);
+    return await this.#receive(ticket, { path: sandbox.netnsPath }, endpoint.address, ear);
   }
 
   async #open() {
     const address = this.#options.dataPath()?.address;
     if (address === undefined) throw new EngineError("unavailable", "this node is not in a swarm");
     const ear = { pid: undefined, frames: undefined, refusedBefore: { damaged: 0, undecrypted: 0 } };
-    return await this.#hear(newHexId(this.#options.random).slice(0, 16), "host", address, ear);
+    return await this.#receive(newHexId(this.#options.random).slice(0, 16), "host", address, ear);
   }
 
-  async #hear(ticket: string, ns: Netns, address: IpAddress, ear: Omit<Ear, "listener" | "timer">) {
+  async #receive(ticket: string, ns: Netns, address: IpAddress, ear: Omit<Ear, "listener" | "timer">) {
     const { kernel, clock } = this.#options;
     try {
       if (this.#ears.size >= maxListening)

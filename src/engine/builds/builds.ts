@@ -7,9 +7,9 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { proxyVariables } from "../../base/proxy-variables.ts";
 import { unmountAt } from "../../kernel/files/mod.ts";
-import { leaveRoom } from "../disk-room.ts";
 import { DockerfileError } from "../dockerfile/error.ts";
 import { parseDockerfile } from "../dockerfile/parse.ts";
+import { reserveFreeSpace } from "../free-space.ts";
 import { canonicalString, familiarString, hostPlatform, parseReference, withDefaultTag } from "../images/mod.ts";
 import type { Images } from "../mod.ts";
 import type { RuntimeSettings } from "../runtime-spec/settings.ts";
@@ -19,7 +19,7 @@ import { Digests } from "./digests.ts";
 import { type BuildEvent, type BuildListener, during } from "./events.ts";
 import { FilesThreads } from "./files/threads.ts";
 import { Outputs } from "./outputs.ts";
-import { type Advice, Adviser } from "./plan/advice.ts";
+import { Linter, type LintWarning } from "./plan/lint.ts";
 import type { ImageSource, MissingImage, Plan } from "./plan/plan.ts";
 import { planBuild } from "./plan/planner.ts";
 import { buildPlatforms } from "./platforms.ts";
@@ -40,7 +40,7 @@ export interface Builds {
   build(
     request: BuildRequest,
     context: BuildContext,
-    tell: BuildListener,
+    report: BuildListener,
     signal: AbortSignal,
   ): Promise<string | undefined>;
   /**
@@ -81,7 +81,7 @@ export type Subject = "targets" | "outline" | "lint";
 export interface Description {
   /** The Dockerfile. */
   readonly text: string;
-  readonly advice: readonly Advice[];
+  readonly advice: readonly LintWarning[];
   /** The plan of the build; undefined if only the stages are asked for. */
   readonly plan: Plan | undefined;
   /** Why a build would fail at once. */
@@ -154,43 +154,43 @@ class EngineBuilds implements Builds, AsyncDisposable {
   async build(
     request: BuildRequest,
     context: BuildContext,
-    tell: BuildListener,
+    report: BuildListener,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     // Checked before the context is read, which may be large.
     for (const tag of request.tags) parseReference(tag);
-    const asked = { request, context, tell };
-    const id = await this.#inWork((place, until) => this.#build(asked, place, until), signal);
+    const requested = { request, context, report };
+    const id = await this.#inWork((place, until) => this.#build(requested, place, until), signal);
     if (id === undefined) return undefined;
     const tags = request.tags.map((tag) => familiarString(withDefaultTag(parseReference(tag))));
-    await tell({ kind: "built", id, tags });
+    await report({ kind: "built", id, tags });
     for (const name of request.pushed ?? []) {
-      await tell({ kind: "pushed", digest: await this.#outputs.push(name, { request, tell }, signal) });
+      await report({ kind: "pushed", digest: await this.#outputs.push(name, { request, report }, signal) });
     }
     return id;
   }
 
   buildPlatforms(...[builds, signal]: Parameters<Builds["buildPlatforms"]>): Promise<string | undefined> {
-    const build = ({ request, context, tell }: PlatformBuild, until: AbortSignal) =>
-      this.build(request, context, tell, until);
+    const build = ({ request, context, report }: PlatformBuild, until: AbortSignal) =>
+      this.build(request, context, report, until);
     const deps = { images: this.#options.images, outputs: this.#outputs, build };
     return this.#inWork(({ work }, until) => buildPlatforms(builds, { ...deps, work }, until), signal);
   }
 
   describe(request: BuildRequest, context: BuildContext, about: Subject, signal: AbortSignal): Promise<Description> {
     return this.#inWork(async (place, until) => {
-      const advice: Advice[] = [];
-      const tell = (event: BuildEvent) => {
+      const advice: LintWarning[] = [];
+      const report = (event: BuildEvent) => {
         if (event.kind === "advice") advice.push(event.advice);
       };
-      const asked = { request, context, tell };
-      const { text, sources } = await this.#open(asked, place, until);
+      const requested = { request, context, report };
+      const { text, sources } = await this.#open(requested, place, until);
       await using _ = sources;
       const described = { text, advice, plan: undefined, fault: undefined };
       if (about === "targets") return described;
       const hasAllStages = about === "lint" && request.target === "";
       try {
-        return { ...described, plan: await this.#plan(asked, { text, sources, hasAllStages }, until) };
+        return { ...described, plan: await this.#plan(requested, { text, sources, hasAllStages }, until) };
       } catch (error) {
         if (error instanceof EngineError) return { ...described, fault: error };
         throw error;
@@ -215,7 +215,11 @@ class EngineBuilds implements Builds, AsyncDisposable {
       const work = mkdtempSync(join(this.#work, "build-"));
       try {
         using receiver = this.#receiver.open(work);
-        const result = await leaveRoom({ path: this.#work, clock }, (until) => act({ work, receiver }, until), all);
+        const result = await reserveFreeSpace(
+          { path: this.#work, clock },
+          (until) => act({ work, receiver }, until),
+          all,
+        );
         this.#track(setImmediate().then(() => removeTree(work))).catch((error: unknown) => {
           log.warn("cannot remove the directory of a build; the next start does", { error: messageOf(error) });
         });
@@ -235,15 +239,15 @@ class EngineBuilds implements Builds, AsyncDisposable {
   }
 
   /** Builds the target, and gives it to all outputs. */
-  async #build(asked: PlatformBuild, place: Place, signal: AbortSignal): Promise<string | undefined> {
-    const { request, tell } = asked;
+  async #build(requested: PlatformBuild, place: Place, signal: AbortSignal): Promise<string | undefined> {
+    const { request, report } = requested;
     const { work } = place;
     this.#threads.warm();
-    const { common, text, sources } = await this.#open(asked, place, signal);
+    const { common, text, sources } = await this.#open(requested, place, signal);
     await using _ = sources;
-    const plan = await this.#plan(asked, { text, sources }, signal);
-    await tell({ kind: "planned", stepCount: plan.stepCount });
-    for (const task of plan.globals) await during(task, tell, async () => {});
+    const plan = await this.#plan(requested, { text, sources }, signal);
+    await report({ kind: "planned", stepCount: plan.stepCount });
+    for (const task of plan.globals) await during(task, report, async () => {});
     const directory = join(work, "network");
     const { networkMode: mode, extraHosts, outputs = ["image"] } = request;
     // compat: the names in BuildKit's containers, and in those of the classic builder.
@@ -251,16 +255,16 @@ class EngineBuilds implements Builds, AsyncDisposable {
     await using networks = new BuildNetworks({ mode, extraHosts, directory, hostname }, this.#options);
     const own = { store: this.#store, caches: this.#caches, threads: this.#threads, digests: this.#digests };
     const imported = new ImportedSteps(sources);
-    if (request.isCacheUsed) await imported.open(request.cacheFrom ?? [], tell, signal);
+    if (request.isCacheUsed) await imported.open(request.cacheFrom ?? [], report, signal);
     const all = { ...common, ...own, sources, networks, imported };
     const stages = await new Stages(all, request, signal).run(plan);
     if (plan.unused.length > 0) {
       const text = `One or more build-args [${plan.unused.join(" ")}] were not consumed`;
-      await tell({ kind: "warning", text });
+      await report({ kind: "warning", text });
     }
     const target = stages.at(-1);
     if (target === undefined) throw new EngineError("internal", "the Dockerfile has no stages");
-    const made = { plan, target, stages, work, request, tell };
+    const made = { plan, target, stages, work, request, report };
     const id = outputs.includes("image") ? await this.#outputs.addImage(made, signal) : undefined;
     for (const output of outputs) {
       if (output !== "image") await output.take(await this.#outputs.files(made, output, signal), signal);
@@ -270,22 +274,22 @@ class EngineBuilds implements Builds, AsyncDisposable {
   }
 
   /** Opens the context and finds the Dockerfile. */
-  async #open({ request, context, tell }: PlatformBuild, place: Place, signal: AbortSignal) {
+  async #open({ request, context, report }: PlatformBuild, place: Place, signal: AbortSignal) {
     const { environment } = this.#options;
     const { seccompProfile, apparmorProfile = async () => undefined, crun = () => undefined } = this.#options.runtime;
     const runtime = { seccompProfile, apparmorProfile, crun };
-    const common = { ...this.#options, ...place, runtime, tell, proxies: () => proxyVariables(environment()) };
+    const common = { ...this.#options, ...place, runtime, report, proxies: () => proxyVariables(environment()) };
     // The next build of a project usually has the same name, and often another tag.
     const key = ["archive", request.dockerfile, request.tags.map((tag) => parseReference(tag).path)];
     const opened = await openContext(context, place.work, { ...common, key }, signal);
     const { text } = findDockerfile(opened, request.dockerfile);
-    await tell({ kind: "dockerfile", name: request.dockerfile, text });
+    await report({ kind: "dockerfile", name: request.dockerfile, text });
     return { common, text, sources: new Sources(common, request, opened) };
   }
 
   /** Plans until all base images are known. */
   async #plan(
-    { request, tell }: PlatformBuild,
+    { request, report }: PlatformBuild,
     recipe: { readonly text: string; readonly sources: Sources; readonly hasAllStages?: boolean },
     signal: AbortSignal,
   ): Promise<Plan> {
@@ -301,7 +305,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
       documentOf: (image: ImageSource) => sources.image(image)?.rawConfig,
     };
     for (;;) {
-      const adviser = new Adviser(request.arguments["BUILDKIT_DOCKERFILE_CHECK"] ?? dockerfile.directives.check);
+      const adviser = new Linter(request.arguments["BUILDKIT_DOCKERFILE_CHECK"] ?? dockerfile.directives.check);
       let isLast = true;
       try {
         const planned = planBuild(dockerfile, { ...wanted, adviser });
@@ -312,7 +316,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
         await Promise.all(planned.images.map((image) => bring(image, request, sources, signal)));
         isLast = false;
       } finally {
-        if (isLast) for (const advice of adviser.given) await tell({ kind: "advice", advice });
+        if (isLast) for (const advice of adviser.given) await report({ kind: "advice", advice });
       }
     }
   }

@@ -45,7 +45,7 @@ export class ImportedSteps {
   }
 
   /** Reads the lists of these images, which are pulled if they are not here. One that cannot be used is no error. */
-  async open(references: readonly string[], tell: BuildListener, signal: AbortSignal): Promise<void> {
+  async open(references: readonly string[], report: BuildListener, signal: AbortSignal): Promise<void> {
     for (const name of references) {
       const image: ImageSource = { kind: "image", name, platform: "" };
       try {
@@ -54,7 +54,7 @@ export class ImportedSteps {
         for (const step of steps.data ?? []) this.#found.set(step.key, { step, image });
       } catch (error) {
         signal.throwIfAborted();
-        await tell({ kind: "warning", text: `cannot use the cache of ${name}: ${messageOf(error)}` });
+        await report({ kind: "warning", text: `cannot use the cache of ${name}: ${messageOf(error)}` });
       }
     }
   }

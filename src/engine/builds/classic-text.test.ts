@@ -13,7 +13,7 @@ const output = (step: BuildTask, text: string | Buffer): BuildEvent => ({
 function textOf(events: readonly BuildEvent[]): string {
   const text = new ClassicText();
   return events
-    .flatMap((event) => text.tell(event))
+    .flatMap((event) => text.report(event))
     .map(({ stream, status }) => stream ?? status ?? "")
     .join("");
 }

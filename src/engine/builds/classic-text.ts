@@ -1,11 +1,11 @@
 import { StringDecoder } from "node:string_decoder";
 import type { Progress } from "../engine.ts";
 import type { BuildEvent, BuildTask } from "./events.ts";
-import { type Advice, rules } from "./plan/advice.ts";
+import { type LintWarning, rules } from "./plan/lint.ts";
 
 const shortId = 12;
 /** compat: BuildKit's limit for the output of a step. Here only steps that wait for their turn have one. */
-const mostWaiting = 2 << 20;
+const maxWaiting = 2 << 20;
 
 /** A step whose text has not appeared yet, at least not all of it. */
 interface OpenStep {
@@ -26,7 +26,7 @@ export class ClassicText {
   #current = 1;
 
   /** @returns what to tell the client now. */
-  tell(event: BuildEvent): readonly Progress[] {
+  report(event: BuildEvent): readonly Progress[] {
     switch (event.kind) {
       case "dockerfile":
       case "pushed":
@@ -37,16 +37,16 @@ export class ClassicText {
         this.#stepCount = event.stepCount;
         return [];
       case "begin":
-        return this.#say(
+        return this.#write(
           event.task,
           () => `Step ${event.task.step?.number}/${this.#stepCount} : ${event.task.step?.text}\n`,
         );
       case "output":
-        return this.#say(event.task, ({ decoder }) => decoder.write(Buffer.from(event.data)));
+        return this.#write(event.task, ({ decoder }) => decoder.write(Buffer.from(event.data)));
       case "end": {
         const { task, isCached = false, id } = event;
         const lines = `${isCached ? " ---> Using cache\n" : ""}${id === undefined ? "" : ` ---> ${shorten(id)}\n`}`;
-        return [...this.#say(task, () => lines), ...this.#end(task)];
+        return [...this.#write(task, () => lines), ...this.#end(task)];
       }
       case "fail":
         // The build ends, so no other step has to be waited for.
@@ -64,16 +64,16 @@ export class ClassicText {
     }
   }
 
-  #say({ step }: BuildTask, write: (open: OpenStep) => string): readonly Progress[] {
+  #write({ step }: BuildTask, write: (open: OpenStep) => string): readonly Progress[] {
     if (step === undefined) return [];
     const beginning = { decoder: new StringDecoder("utf8"), waiting: [], waitingLength: 0, isEnded: false };
     const open: OpenStep = this.#open.get(step.number) ?? beginning;
     this.#open.set(step.number, open);
     const text = write(open);
     if (step.number === this.#current) return text === "" ? [] : [{ stream: text }];
-    if (open.waitingLength <= mostWaiting) {
+    if (open.waitingLength <= maxWaiting) {
       open.waitingLength += text.length;
-      open.waiting.push(open.waitingLength > mostWaiting ? "\n[output clipped, log limit 2MiB reached]\n" : text);
+      open.waiting.push(open.waitingLength > maxWaiting ? "\n[output clipped, log limit 2MiB reached]\n" : text);
     }
     return [];
   }
@@ -83,12 +83,12 @@ export class ClassicText {
     const ended = this.#open.get(step?.number ?? 0);
     if (ended === undefined) return [];
     ended.isEnded = true;
-    const said: Progress[] = [];
+    const output: Progress[] = [];
     while (this.#open.get(this.#current)?.isEnded === true) {
       this.#open.delete(this.#current++);
-      said.push(...this.#takeWaiting(this.#current));
+      output.push(...this.#takeWaiting(this.#current));
     }
-    return said;
+    return output;
   }
 
   #takeWaiting(number = 0): readonly Progress[] {
@@ -98,7 +98,7 @@ export class ClassicText {
 }
 
 /** compat: the classic builder only knows this one rule. */
-function adviceText({ rule, text, lines, instruction }: Advice): readonly Progress[] {
+function adviceText({ rule, text, lines, instruction }: LintWarning): readonly Progress[] {
   if (rule === "RefusedByDocker") return [{ stream: `[Warning] ${text} (line ${lines.first})\n` }];
   if (rule !== "NoEmptyContinuation") return [];
   const texts = [`Empty continuation line found in: ${instruction}`, `${rules[rule]}.`];

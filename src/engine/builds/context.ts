@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
@@ -56,7 +57,6 @@ export async function openContext(
   const { address } = context;
   const repository = parseGitAddress(address);
   if (repository !== undefined) return { files: await fetchRepository(repository, files, deps, signal) };
-  // compat:
   if (!/^https?:\/\//.test(address)) {
     throw new EngineError("invalid", `remoteURL (${address}) could not be recognized as URL`);
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
 import { mkdir, mkdtemp, open, rm, utimes, writeFile } from "node:fs/promises";
@@ -155,13 +156,12 @@ async function fetchPart(source: string, action: CopyAction, deps: CopyDeps, sig
     const directory = await fetchRepository(repository, place, deps, signal);
     const commit = await commitIn(place);
     if (!commit.startsWith(action.checksum)) {
-      throw new EngineError("invalid", `expected checksum to match ${action.checksum}, got ${commit}`); // compat:
+      throw new EngineError("invalid", `expected checksum to match ${action.checksum}, got ${commit}`);
     }
     if (!action.isGitKept) await rm(join(place, ".git"), { recursive: true, force: true });
     return { ...part, from: filesIn(directory), selection: { ...plain, sources: ["/"] } };
   }
   const name = basename(new URL(source).pathname);
-  // compat:
   if (name === "") throw new EngineError("invalid", `cannot determine filename for source ${JSON.stringify(source)}`);
   const path = join(place, name);
   const hash = createHash("sha256");
@@ -180,7 +180,7 @@ async function fetchPart(source: string, action: CopyAction, deps: CopyDeps, sig
   if (modifiedAt !== undefined) await utimes(path, modifiedAt, modifiedAt);
   const digest = `sha256:${hash.digest("hex")}`;
   if (action.checksum !== "" && action.checksum !== digest) {
-    throw new EngineError("invalid", `digest mismatch ${digest}: ${action.checksum}`); // compat:
+    throw new EngineError("invalid", `digest mismatch ${digest}: ${action.checksum}`);
   }
   const isUnpacked = action.isRemoteUnpacked && (await isArchive(path));
   return { ...part, isUnpacked, from: filesIn(place), selection: { ...plain, sources: [name] } };

@@ -3,7 +3,7 @@ import type { FilesThreads } from "./files/threads.ts";
 import type { SourceFiles } from "./sources.ts";
 import { hashOf, type StepStore } from "./step-store.ts";
 
-const mostRecent = 1000;
+const maxRecent = 1000;
 
 /**
  * Digests of the files that steps take. Those of images and finished stages are computed only once, and those of a
@@ -33,7 +33,7 @@ export class Digests {
     if (index === undefined) return await compute();
     const key = hashOf([index.digest, what]);
     const digest = this.#recent.get(key) ?? (await compute());
-    if (this.#recent.size >= mostRecent) this.#recent.clear();
+    if (this.#recent.size >= maxRecent) this.#recent.clear();
     this.#recent.set(key, digest);
     return digest;
   }

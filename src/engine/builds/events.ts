@@ -1,6 +1,6 @@
 import type { Lines } from "../dockerfile/model.ts";
 import type { Progress } from "../engine.ts";
-import type { Advice } from "./plan/advice.ts";
+import type { LintWarning } from "./plan/lint.ts";
 
 /**
  * The events of a build. Tasks of different stages may overlap. A listener that gets an event uses its own clock, so
@@ -26,7 +26,7 @@ export type BuildEvent =
   /** `id` is the image that a step has made, or the base image of a `FROM`. */
   | { readonly kind: "end"; readonly task: BuildTask; readonly isCached?: boolean; readonly id?: string }
   | { readonly kind: "fail"; readonly task: BuildTask; readonly error: Error }
-  | { readonly kind: "advice"; readonly advice: Advice }
+  | { readonly kind: "advice"; readonly advice: LintWarning }
   /** Text for the user that belongs to no task. */
   | { readonly kind: "warning"; readonly text: string; readonly lines?: Lines }
   /** The image is complete. `tags` are its new names, in the form that people write. */
@@ -61,20 +61,20 @@ export function internalTask(title: string): BuildTask {
 }
 
 /** Tells that a task begins, and how it ends. */
-export async function during<T>(task: BuildTask, tell: BuildListener, act: () => Promise<T>): Promise<T> {
-  await tell({ kind: "begin", task });
+export async function during<T>(task: BuildTask, report: BuildListener, act: () => Promise<T>): Promise<T> {
+  await report({ kind: "begin", task });
   try {
     const result = await act();
-    await tell({ kind: "end", task });
+    await report({ kind: "end", task });
     return result;
   } catch (error) {
-    await tell({ kind: "fail", task, error: error as Error });
+    await report({ kind: "fail", task, error: error as Error });
     throw error;
   }
 }
 
 /** Tells the progress of a pull or a push as that of a task. */
-export function transfersOf(task: BuildTask, tell: BuildListener): (progress: Progress) => void {
+export function transfersOf(task: BuildTask, report: BuildListener): (progress: Progress) => void {
   // A client that has gone ends the build by its signal.
-  return (progress) => void Promise.resolve(tell({ kind: "transfer", task, progress })).catch(() => {});
+  return (progress) => void Promise.resolve(report({ kind: "transfer", task, progress })).catch(() => {});
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { spawn } from "node:child_process";
 import { readFile, realpath, stat } from "node:fs/promises";
 import { join, relative } from "node:path";
@@ -13,7 +14,7 @@ export interface GitAddress {
   readonly directory: string;
 }
 
-const longestCloneMs = 30 * 60_000;
+const cloneTimeoutMs = 30 * 60_000;
 /** git gives up a server that sends less than 100 bytes a second for a minute. */
 const slowest = ["-c", "http.lowSpeedLimit=100", "-c", "http.lowSpeedTime=60"];
 
@@ -42,8 +43,8 @@ export async function fetchRepository(
   { clock, proxies }: { readonly clock: Clock; readonly proxies: () => Readonly<Record<string, string>> },
   signal: AbortSignal,
 ): Promise<string> {
-  if (ref.startsWith("-")) throw new EngineError("invalid", `invalid refspec: ${ref}`); // compat:
-  const until = AbortSignal.any([signal, clock.timeout(longestCloneMs)]);
+  if (ref.startsWith("-")) throw new EngineError("invalid", `invalid refspec: ${ref}`);
+  const until = AbortSignal.any([signal, clock.timeout(cloneTimeoutMs)]);
   const { address, environment } = apartFromPassword(remote);
   const git = (...args: readonly string[]) => runGit([...slowest, ...args], { ...proxies(), ...environment }, until);
   const inside = (...args: readonly string[]) => git("-C", place, ...args);
@@ -149,9 +150,9 @@ async function runGit(
     signal,
     killSignal: "SIGKILL",
   });
-  let said = "";
+  let output = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
-    said = (said + text).slice(-2000);
+    output = (output + text).slice(-2000);
   });
   const code = await new Promise<number | null>((resolve, reject) => {
     child.once("error", (error) => reject(signal.aborted ? signal.reason : error));
@@ -163,5 +164,5 @@ async function runGit(
     const remedy = `install it on this host ("apt install git" on Debian), or build from a directory`;
     throw new EngineError("unsupported", `building from a git address needs git: ${remedy}`);
   }
-  throw new GitFailure("internal", `error fetching: ${said.trim()}`); // compat:
+  throw new GitFailure("internal", `error fetching: ${output.trim()}`);
 }

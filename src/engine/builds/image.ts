@@ -2,7 +2,7 @@ import type { ImageSettings } from "./plan/plan.ts";
 import type { HistoryLine } from "./stages.ts";
 
 /** The parts of an image's configuration document. */
-export interface ImageParts {
+export interface ImageContents {
   /** The document of the image below; undefined: none. */
   readonly base: Readonly<Record<string, unknown>> | undefined;
   /** Such as `linux/arm64`. */
@@ -16,7 +16,7 @@ export interface ImageParts {
 }
 
 /** The configuration document of an image, as BuildKit writes it. The same parts give the same bytes. Pure. */
-export function imageDocument({ base, platform, settings, history, diffIds, extra }: ImageParts): Uint8Array {
+export function imageDocument({ base, platform, settings, history, diffIds, extra }: ImageContents): Uint8Array {
   const [os = "", architecture = "", variant = ""] = platform.split("/");
   const below = Array.isArray(base?.["history"]) ? (base["history"] as readonly HistoryLine[]) : [];
   const text = (value: unknown) => (typeof value === "string" ? value : undefined);

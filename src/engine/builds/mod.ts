@@ -12,7 +12,7 @@ export { ClassicText } from "./classic-text.ts";
 export { type BuildContext, type OpenContext, pathInside } from "./context.ts";
 export { type BuildEvent, type BuildListener, type BuildTask, during, internalTask } from "./events.ts";
 export { readIgnoreFile } from "./patterns.ts";
-export { type Advice, rules } from "./plan/advice.ts";
+export { type LintWarning, rules } from "./plan/lint.ts";
 export type { ReceiverOfBuild } from "./received.ts";
 export type { BuildClient, BuildLimits, BuildOutput, BuildRequest, CacheExport, NamedContext } from "./request.ts";
 export type { BuildCache } from "./step-store.ts";

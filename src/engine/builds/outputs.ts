@@ -20,7 +20,7 @@ import { cacheField } from "./cache-images.ts";
 import { type BuildListener, during, internalTask, transfersOf } from "./events.ts";
 import type { FilesThreads } from "./files/threads.ts";
 import type { Tree } from "./files/tree.ts";
-import { type ImageParts, imageDocument } from "./image.ts";
+import { type ImageContents, imageDocument } from "./image.ts";
 import type { Plan } from "./plan/plan.ts";
 import type { BuildRequest, CacheExport, FilesOutput } from "./request.ts";
 import type { BuiltStage, HistoryLine, StageFiles } from "./stages.ts";
@@ -31,7 +31,7 @@ import { TemporaryImages } from "./temporary-images.ts";
 const pushedSchema = z.object({ Digest: z.string() });
 
 /** The result of a build, while its files are still open. */
-export interface Made {
+export interface BuiltOutput {
   readonly plan: Plan;
   readonly target: BuiltStage;
   /** All stages that the target needs, and the target. */
@@ -39,7 +39,7 @@ export interface Made {
   /** A directory for temporary files. */
   readonly work: string;
   readonly request: BuildRequest;
-  readonly tell: BuildListener;
+  readonly report: BuildListener;
 }
 
 export interface OutputsDeps {
@@ -57,7 +57,7 @@ export class Outputs {
   }
 
   /** Adds the target to the images, without a name. @returns its id. */
-  async addImage(made: Made, signal: AbortSignal): Promise<string> {
+  async addImage(made: BuiltOutput, signal: AbortSignal): Promise<string> {
     const id = await this.#addTarget(made, signal);
     for (const to of made.request.cacheTo ?? []) if (to.kind === "registry") await this.#exportCache(made, to, signal);
     return id;
@@ -67,7 +67,7 @@ export class Outputs {
    * Writes the target into a directory, or into one file.
    * @returns its path in the build's own directory.
    */
-  async files(made: Made, { form, isOneOfSeveral = false }: FilesOutput, signal: AbortSignal): Promise<string> {
+  async files(made: BuiltOutput, { form, isOneOfSeveral = false }: FilesOutput, signal: AbortSignal): Promise<string> {
     const { threads } = this.#deps;
     const { target, work } = made;
     const [place, file] = [join(work, "output"), join(work, "output.tar")];
@@ -83,7 +83,7 @@ export class Outputs {
     return file;
   }
 
-  async #addTarget({ plan, target, work, request }: Made, signal: AbortSignal): Promise<string> {
+  async #addTarget({ plan, target, work, request }: BuiltOutput, signal: AbortSignal): Promise<string> {
     const { images } = this.#deps;
     const { base, layers } = target.files;
     const below = base === undefined ? undefined : (await images.toRun(base)).rawConfig;
@@ -99,7 +99,7 @@ export class Outputs {
     if (known.length === layers.length) {
       const id = digestOf(configure([...diffIdsOf(below), ...known]));
       if (await isHere(id, images)) {
-        if (parent !== undefined) await images.noteParent(id, parent);
+        if (parent !== undefined) await images.recordParent(id, parent);
         return id;
       }
     }
@@ -124,14 +124,15 @@ export class Outputs {
     const { id, archives } = await this.#deps.images.addLayers({ ...image, layers }, signal);
     for (const [at, { step }] of image.layers.entries()) {
       const archive = archives[at];
-      if (archive !== undefined && archive.digest !== step.archive?.digest) this.#deps.store.noteArchive(step, archive);
+      if (archive !== undefined && archive.digest !== step.archive?.digest)
+        this.#deps.store.recordArchive(step, archive);
     }
     return id;
   }
 
   /** Pushes the steps as an image, which only builds on other hosts read. */
   async #exportCache(
-    { stages, target, work, request, tell }: Made,
+    { stages, target, work, request, report }: BuiltOutput,
     to: Extract<CacheExport, { kind: "registry" }>,
     signal: AbortSignal,
   ): Promise<void> {
@@ -149,7 +150,7 @@ export class Outputs {
     const id = await this.#addLayers({ base: undefined, layers: [...layers.values()], configure }, work, signal);
     await images.tag(id, to.reference);
     try {
-      await this.push(to.reference, { request, tell, title: `exporting cache to ${to.reference}` }, signal);
+      await this.push(to.reference, { request, report, title: `exporting cache to ${to.reference}` }, signal);
     } finally {
       await images.remove(to.reference, { force: true, noPrune: false, usedBy: () => [] });
     }
@@ -200,8 +201,8 @@ export class Outputs {
 
   /** Makes one layer of all new ones. */
   async #squash(
-    { target, work, parent }: Pick<Made, "target" | "work"> & Pick<BuiltImage, "parent">,
-    parts: Omit<ImageParts, "diffIds">,
+    { target, work, parent }: Pick<BuiltOutput, "target" | "work"> & Pick<BuiltImage, "parent">,
+    parts: Omit<ImageContents, "diffIds">,
     signal: AbortSignal,
   ): Promise<string> {
     const { base, layers, tree } = target.files;
@@ -217,7 +218,7 @@ export class Outputs {
   }
 
   /** Writes the image into a file. It only stays among the images if it was there before. */
-  async #save(made: Made, place: string, signal: AbortSignal): Promise<void> {
+  async #save(made: BuiltOutput, place: string, signal: AbortSignal): Promise<void> {
     const { images } = this.#deps;
     await using temporary = await TemporaryImages.open(images);
     const id = temporary.add(await this.addImage(made, signal));
@@ -226,20 +227,20 @@ export class Outputs {
 }
 
 /** The build that pushes. Without a title, its task is named after the image. */
-type Pusher = Pick<Made, "request" | "tell"> & { readonly title?: string };
+type Pusher = Pick<BuiltOutput, "request" | "report"> & { readonly title?: string };
 
 /** Runs a push as a task of the build, with the client's login. */
 function pushing<T>(
   name: string,
-  { request, tell, title }: Pusher,
+  { request, report, title }: Pusher,
   push: (name: string, options: Parameters<Images["push"]>[1]) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {
   const reference = withDefaultTag(parseReference(name));
   const task = internalTask(title ?? `pushing ${canonicalString(reference)}`);
-  return during(task, tell, async () => {
+  return during(task, report, async () => {
     const auth = await request.credentials(reference.domain, signal);
-    const options = { progress: transfersOf(task, tell), ...(auth === undefined ? {} : { auth }) };
+    const options = { progress: transfersOf(task, report), ...(auth === undefined ? {} : { auth }) };
     return await push(canonicalString(reference), options);
   });
 }

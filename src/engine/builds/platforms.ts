@@ -25,7 +25,7 @@ export async function buildPlatforms(
   { images, outputs, work, build }: PlatformsDeps,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const [{ request, tell }] = builds;
+  const [{ request, report }] = builds;
   const { tags, pushed = [], outputs: wanted = ["image"] } = request;
   for (const tag of tags) parseReference(tag);
   const host = hostPlatform(process.arch);
@@ -54,7 +54,7 @@ export async function buildPlatforms(
     await output.take(await outputs.saveIndex(members, `${work}/index-${at}.tar`, signal), signal);
   }
   let digest: string | undefined;
-  for (const name of pushed) digest = await outputs.pushIndex(name, { request, tell, members }, signal);
+  for (const name of pushed) digest = await outputs.pushIndex(name, { request, report, members }, signal);
   const id = own && ids.get(own);
   if (id !== undefined) for (const tag of tags) await images.tag(id, tag);
   return digest;

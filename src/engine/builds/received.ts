@@ -63,19 +63,19 @@ export class Receiver {
   async #receive({ form, stream }: Sent, place: string, signal: AbortSignal): Promise<ReceivedFiles> {
     mkdirSync(place, { recursive: true, mode: 0o700 });
     const feed = new Feed();
-    let fault: unknown;
+    let problem: unknown;
     const fed = pipeline(stream, feed, { signal }).catch((error: unknown) => {
-      fault = error;
+      problem = error;
     });
-    const answer = (bytes: Uint8Array) => {
+    const response = (bytes: Uint8Array) => {
       if (stream instanceof Duplex && stream.writable) stream.write(bytes);
     };
     let digest: string;
     try {
-      digest = await this.#threads.run({ kind: "receive", form, feed: feed.memory, place }, signal, answer);
+      digest = await this.#threads.run({ kind: "receive", form, feed: feed.memory, place }, signal, response);
     } catch (error) {
       signal.throwIfAborted();
-      throw fault ?? error;
+      throw problem ?? error;
     } finally {
       feed.release();
       if (stream instanceof Duplex) stream.end();

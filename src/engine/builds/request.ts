@@ -46,7 +46,7 @@ export interface BuildRequest {
 export interface PlatformBuild {
   readonly request: BuildRequest;
   readonly context: BuildContext;
-  readonly tell: BuildListener;
+  readonly report: BuildListener;
 }
 
 /** The steps are listed in the image itself, or pushed to a registry as an image of their own. */

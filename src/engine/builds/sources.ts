@@ -16,7 +16,7 @@ export interface SourcesDeps extends ContextDeps {
   /** A directory for temporary files. */
   readonly work: string;
   readonly receiver: ReceiverOfBuild;
-  readonly tell: BuildListener;
+  readonly report: BuildListener;
 }
 
 /** Files to copy from. */
@@ -31,20 +31,20 @@ export interface SourceFiles {
   readonly ignored: readonly string[];
 }
 
-type Wishes = Pick<BuildRequest, "dockerfile" | "isPulled" | "platform" | "credentials" | "contexts">;
+type SourceRequests = Pick<BuildRequest, "dockerfile" | "isPulled" | "platform" | "credentials" | "contexts">;
 
 /** The files that a build reads: its context, named contexts and images. Each is opened once, and stays until the build's end. */
 export class Sources implements AsyncDisposable {
   readonly #deps: SourcesDeps;
-  readonly #wishes: Wishes;
+  readonly #requests: SourceRequests;
   readonly #context: OpenContext;
   readonly #found = new Map<string, ImageToRun>();
   readonly #opened = new Map<string, Promise<unknown>>();
   readonly #closing = new DisposableStack();
 
-  constructor(deps: SourcesDeps, wishes: Wishes, context: OpenContext) {
+  constructor(deps: SourcesDeps, requests: SourceRequests, context: OpenContext) {
     this.#deps = deps;
-    this.#wishes = wishes;
+    this.#requests = requests;
     this.#context = context;
   }
 
@@ -79,7 +79,7 @@ export class Sources implements AsyncDisposable {
     return this.#once(`files ${name}`, async () => {
       const directory = join(this.#deps.work, `context-${this.#opened.size}`);
       mkdirSync(directory);
-      const context = this.#wishes.contexts?.get(name) as BuildContext;
+      const context = this.#requests.contexts?.get(name) as BuildContext;
       const deps = { ...this.#deps, key: undefined };
       const { files, index, dockerfile } = await openContext(context, directory, deps, signal);
       if (dockerfile !== undefined) throw new EngineError("invalid", `the build context ${name} is not an archive`);
@@ -104,7 +104,7 @@ export class Sources implements AsyncDisposable {
 
   /** compat: a Dockerfile can have a `.dockerignore` of its own, which wins. */
   #ignored(files: string): readonly string[] {
-    for (const name of [`${this.#wishes.dockerfile}.dockerignore`, ".dockerignore"]) {
+    for (const name of [`${this.#requests.dockerfile}.dockerignore`, ".dockerignore"]) {
       const path = pathInside(files, name);
       if (path !== undefined) return readIgnoreFile(readFileSync(path, "utf8"));
     }
@@ -112,11 +112,11 @@ export class Sources implements AsyncDisposable {
   }
 
   async #findOrPull({ name, platform: own }: ImageSource, signal: AbortSignal): Promise<ImageToRun> {
-    const { images, tell } = this.#deps;
-    const platform = own === "" ? this.#wishes.platform : own;
+    const { images, report } = this.#deps;
+    const platform = own === "" ? this.#requests.platform : own;
     const find = () => (platform === "" ? images.toRun(name) : images.findFor(name, platform));
     const isId = /^(?:sha256:)?[0-9a-f]{64}$/.test(name);
-    if (!this.#wishes.isPulled || isId) {
+    if (!this.#requests.isPulled || isId) {
       try {
         return await find();
       } catch (error) {
@@ -124,10 +124,10 @@ export class Sources implements AsyncDisposable {
       }
     }
     const task = internalTask(`[internal] load metadata for ${name}`);
-    return await during(task, tell, async () => {
-      const auth = await this.#wishes.credentials(parseReference(name).domain, signal);
+    return await during(task, report, async () => {
+      const auth = await this.#requests.credentials(parseReference(name).domain, signal);
       const options = { ...(platform === "" ? {} : { platform }), ...(auth === undefined ? {} : { auth }) };
-      await images.pull(name, { progress: transfersOf(task, tell), ...options }, signal);
+      await images.pull(name, { progress: transfersOf(task, report), ...options }, signal);
       return await images.toRun(name);
     });
   }

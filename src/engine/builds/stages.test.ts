@@ -80,14 +80,14 @@ async function run(
     openLayers: async () => ({ directories: [base], [Symbol.dispose]() {} }),
   } as unknown as Images;
   const cached: string[] = [];
-  const tell = (event: BuildEvent) => {
+  const report = (event: BuildEvent) => {
     if (event.kind === "end" && event.isCached === true) cached.push(event.task.id);
   };
   const wanted = { ...request, ...change };
   const common = {
     images,
     work,
-    tell,
+    report,
     clock: systemClock,
     random: systemRandom,
     proxies: () => ({}),

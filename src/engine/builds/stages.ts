@@ -34,7 +34,7 @@ export interface StagesDeps extends CopyDeps, CommandDeps {
   readonly caches: Caches;
   readonly sources: Sources;
   readonly networks: BuildNetworks;
-  readonly tell: BuildListener;
+  readonly report: BuildListener;
 }
 
 /** The files of a stage after a step. */
@@ -140,17 +140,17 @@ export class Stages {
     task: PlannedStep["task"],
     act: () => Promise<T>,
   ): Promise<T> {
-    const { tell } = this.#deps;
+    const { report } = this.#deps;
     this.#signal.throwIfAborted();
-    await tell({ kind: "begin", task });
+    await report({ kind: "begin", task });
     try {
       const result = await act();
       const { id, isCached = false } = result;
-      await tell({ kind: "end", task, isCached, id });
+      await report({ kind: "end", task, isCached, id });
       return result;
     } catch (error) {
       // Tasks that end because of another one have no failure of their own.
-      if (!this.#signal.aborted) await tell({ kind: "fail", task, error: error as Error });
+      if (!this.#signal.aborted) await report({ kind: "fail", task, error: error as Error });
       throw error;
     }
   }
@@ -273,7 +273,7 @@ export class Stages {
     step: Attempt & { readonly action: RunAction; readonly task: BuildTask; readonly upper: string },
   ): Promise<void> {
     const { action, task, upper, directories, watch } = step;
-    const { networks, caches, threads, execRoot, tell, work } = this.#deps;
+    const { networks, caches, threads, execRoot, report, work } = this.#deps;
     const signal = this.#signal;
     const place = await mkdtemp(join(work, "run-"));
     const secrets = join(execRoot, "build-secrets", `${basename(work)}-${basename(place)}`);
@@ -294,7 +294,7 @@ export class Stages {
     };
     const onOutput: OnOutput = (stream, data) => {
       watch(data);
-      return tell({ kind: "output", task, stream, data });
+      return report({ kind: "output", task, stream, data });
     };
     const command = action.words.join(" ");
     const start = async (network: OpenNetwork) => {
@@ -311,7 +311,7 @@ export class Stages {
 
   /** Shows a warning in a step's output, which the clients of both builders print. */
   async #warn(task: BuildTask, text: string): Promise<void> {
-    await this.#deps.tell({ kind: "output", task, stream: "stderr", data: Buffer.from(`[Warning] ${text}\n`) });
+    await this.#deps.report({ kind: "output", task, stream: "stderr", data: Buffer.from(`[Warning] ${text}\n`) });
   }
 
   async #stage(index: number): Promise<BuiltStage> {

@@ -55,7 +55,7 @@ export interface DoneStep {
 /** The directories of the cache. */
 const parts = ["steps", "layers", "caches", "digests", "contexts"];
 /** How many contexts stay for later builds, and how long if nobody uses them. */
-const mostContexts = 20;
+const maxContexts = 20;
 const contextMs = 48 * 3600 * 1000;
 
 /**
@@ -98,7 +98,7 @@ export class StepStore {
       return await build();
     } finally {
       this.#builds -= 1;
-      this.#tidying ??= this.#tidy().finally(() => {
+      this.#tidying ??= this.#prune().finally(() => {
         this.#tidying = undefined;
       });
     }
@@ -160,7 +160,7 @@ export class StepStore {
   }
 
   /** Remembers the archive of a layer, so that the next image need not make it again. */
-  noteArchive({ key, id, layer, createdAt }: DoneStep, archive: LayerArchive): void {
+  recordArchive({ key, id, layer, createdAt }: DoneStep, archive: LayerArchive): void {
     // Steps of other images are not stored here.
     if (layer !== this.#path("layers", id)) return;
     this.#write(key, { id, hasLayer: layer !== undefined, createdAt, boot: this.#boot, archive });
@@ -209,10 +209,10 @@ export class StepStore {
    * Deletes what was used longest ago, a quarter at a time, until the cache has at most this size. The caches of
    * commands go last. It ends early when a build begins.
    */
-  async shrink(mostBytes: number): Promise<void> {
+  async shrink(maxBytes: number): Promise<void> {
     for (;;) {
       const { bytes = 0 } = (await this.cache()) ?? {};
-      if (bytes <= mostBytes) return;
+      if (bytes <= maxBytes) return;
       this.#log.info("the disk is nearly full: the oldest part of the build cache is deleted", { bytes });
       const entries = await this.#byLastUse("steps", "contexts");
       if (entries.length === 0) return void (await this.#remove());
@@ -256,7 +256,7 @@ export class StepStore {
     return true;
   }
 
-  async #tidy(): Promise<void> {
+  async #prune(): Promise<void> {
     try {
       if (this.#hasNewLayers) await this.#sync();
       if (this.#hasOldLayers) await this.#whileIdle(() => this.#removeOldLayers());
@@ -272,7 +272,7 @@ export class StepStore {
   /** Deletes what clients have sent for builds, except for the last few times. */
   async #removeOldContexts(): Promise<void> {
     const old = (await this.#byLastUse("contexts")).filter(
-      ({ usedMs }, at) => at >= mostContexts || usedMs < Date.now() - contextMs,
+      ({ usedMs }, at) => at >= maxContexts || usedMs < Date.now() - contextMs,
     );
     for (const { path } of old) await this.#whileIdle(() => rm(path, { recursive: true, force: true }));
   }

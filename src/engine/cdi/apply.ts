@@ -95,8 +95,8 @@ function lookUp(path: string): Pick<OciDevice, "type" | "major" | "minor"> {
   const stat = statSync(path, { throwIfNoEntry: false });
   const type = stat?.isBlockDevice() ? "b" : stat?.isCharacterDevice() ? "c" : stat?.isFIFO() ? "p" : undefined;
   if (stat === undefined || type === undefined) {
-    const why = stat === undefined ? "no such file or directory" : "not a device node";
-    const text = `CDI device injection failed: failed to stat CDI host device "${path}": ${why}`;
+    const reason = stat === undefined ? "no such file or directory" : "not a device node";
+    const text = `CDI device injection failed: failed to stat CDI host device "${path}": ${reason}`;
     throw new EngineError("internal", text);
   }
   return { type, ...deviceNumbers(stat.rdev) };

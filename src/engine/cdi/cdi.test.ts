@@ -16,7 +16,7 @@ before(() => {
 after(() => rmSync(root, { recursive: true }));
 
 const found = () => readCdiDevices([join(root, "etc"), join(root, "run"), join(root, "missing")]);
-const asked = (request: Partial<DeviceRequest>): DeviceRequest => ({
+const requested = (request: Partial<DeviceRequest>): DeviceRequest => ({
   ...{ driver: "", count: 0, deviceIds: [], capabilities: [], options: {} },
   ...request,
 });
@@ -47,7 +47,7 @@ test("--gpus and --device ask for devices by name, and what is not there is refu
   const gpu = { capabilities: [["gpu"]] };
   const names = (request: Partial<DeviceRequest>) => {
     const all = found();
-    return devicesFor([asked(request)], all).map((device) => {
+    return devicesFor([requested(request)], all).map((device) => {
       return [...all.devices].find(([, known]) => known === device || known.edits === device.edits)?.[0];
     });
   };
@@ -85,7 +85,7 @@ test("devices are built into the runtime specification, the file's own part once
     mounts: [{ destination: "/usr/lib/libcuda.so", type: "bind", source: "/old", options: [] }],
     linux: { devices: [], resources: { devices: [{ allow: false, access: "rwm" }] } },
   } as unknown as OciSpec;
-  const request = asked({ driver: "cdi", deviceIds: ["nvidia.com/gpu=0", "nvidia.com/gpu=1"] });
+  const request = requested({ driver: "cdi", deviceIds: ["nvidia.com/gpu=0", "nvidia.com/gpu=1"] });
   const made = withDevices(spec, devicesFor([request], found()));
   assert.deepEqual(made.process.env, ["A=b", "NVIDIA_VISIBLE_DEVICES=void", "LAST=1"]);
   assert.deepEqual(
@@ -119,7 +119,7 @@ test("later directories go over earlier ones; a damaged file and a name given tw
   assert.equal(devices.has("x.y/z=one"), false);
   assert.equal(problems.length, 3, problems.join("\n"));
   assert.throws(
-    () => devicesFor([asked({ driver: "cdi", deviceIds: ["x.y/z=one"] })], found()),
+    () => devicesFor([requested({ driver: "cdi", deviceIds: ["x.y/z=one"] })], found()),
     /unresolvable CDI devices x\.y\/z=one \(.*c\.json: .*d\.yaml: .*x\.y\/z=one is there twice\)$/s,
   );
 });

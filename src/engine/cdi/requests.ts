@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { DeviceRequest } from "../model.ts";
 import type { CdiDevice, CdiDevices } from "./specifications.ts";
@@ -15,10 +16,9 @@ export function devicesFor(requests: readonly DeviceRequest[], found: CdiDevices
   const names = requests.flatMap((request) => namesOf(request, found));
   const missing = names.filter((name) => !found.devices.has(name));
   if (missing.length > 0) {
-    const why = found.problems.length === 0 ? "" : ` (${found.problems.join("; ")})`;
-    // compat:
+    const reason = found.problems.length === 0 ? "" : ` (${found.problems.join("; ")})`;
     const text = `CDI device injection failed: unresolvable CDI devices ${missing.join(", ")}`;
-    throw new EngineError("internal", text + why);
+    throw new EngineError("internal", text + reason);
   }
   return [...new Set(names)].flatMap((name) => found.devices.get(name) ?? []);
 }

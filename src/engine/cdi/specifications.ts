@@ -115,8 +115,8 @@ export function readCdiDevices(directories: readonly string[]): CdiDevices {
           here.set(whole, { edits: containerEdits, common: found.containerEdits ?? undefined });
         }
       } catch (error) {
-        const why = error instanceof z.ZodError ? z.prettifyError(error).replace(/\s+/g, " ") : messageOf(error);
-        problems.push(`${path}: ${why}`);
+        const reason = error instanceof z.ZodError ? z.prettifyError(error).replace(/\s+/g, " ") : messageOf(error);
+        problems.push(`${path}: ${reason}`);
       }
     }
     for (const [name, device] of here) devices.set(name, device);

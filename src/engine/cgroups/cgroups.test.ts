@@ -62,14 +62,18 @@ test("checkResources() refuses in Docker's words", () => {
     [{ blkioWeight: 5 }, "Range of blkio weight is from 10 to 1000"],
   ];
   const withWeight = { ...facts, hasBlkioWeight: true };
-  for (const [asked, message] of cases) {
-    assert.throws(() => checkResources({ ...noLimits, ...asked }, withWeight), { name: "EngineError", message });
+  for (const [requested, message] of cases) {
+    assert.throws(() => checkResources({ ...noLimits, ...requested }, withWeight), { name: "EngineError", message });
   }
 });
 
 test("checkResources() leaves out what the kernel cannot do, and says so", () => {
-  const asked = { ...noLimits, blkioWeight: 300, oomKillDisable: true, memorySwappiness: 10 };
-  const { resources, warnings } = checkResources(asked, { ...facts, hasOomKillDisable: false, hasSwappiness: false });
+  const requested = { ...noLimits, blkioWeight: 300, oomKillDisable: true, memorySwappiness: 10 };
+  const { resources, warnings } = checkResources(requested, {
+    ...facts,
+    hasOomKillDisable: false,
+    hasSwappiness: false,
+  });
   assert.deepEqual(resources, noLimits);
   assert.deepEqual(warnings, [
     "Your kernel does not support memory swappiness capabilities or the cgroup is not mounted. Memory swappiness discarded.",

@@ -10,13 +10,13 @@ const minimumMemoryBytes = 6 << 20;
  * @throws {EngineError} `invalid`.
  */
 export function checkResources(
-  asked: Resources,
+  requested: Resources,
   facts: CgroupFacts,
   isUpdate = false,
 ): { readonly resources: Resources; readonly warnings: readonly string[] } {
   const warnings: string[] = [];
-  const drop = (lacks: boolean, what: string, discarded: string, without: Partial<Resources>) => {
-    if (!lacks) return {};
+  const drop = (missing: boolean, what: string, discarded: string, without: Partial<Resources>) => {
+    if (!missing) return {};
     warnings.push(
       `Your kernel does not support ${what} or the cgroup is not mounted. ${discarded}`.replace(
         "OomKillDisable or the cgroup is not mounted.",
@@ -25,98 +25,108 @@ export function checkResources(
     );
     return without;
   };
-  checkMemory(asked, isUpdate);
+  checkMemory(requested, isUpdate);
   const memory = {
     ...drop(
-      asked.memoryBytes > 0 && asked.memorySwapBytes !== -1 && !facts.hasSwapLimit,
+      requested.memoryBytes > 0 && requested.memorySwapBytes !== -1 && !facts.hasSwapLimit,
       "swap limit capabilities",
       "Memory limited without swap.",
       { memorySwapBytes: -1 },
     ),
     ...drop(
-      asked.memorySwappiness !== undefined && asked.memorySwappiness !== -1 && !facts.hasSwappiness,
+      requested.memorySwappiness !== undefined && requested.memorySwappiness !== -1 && !facts.hasSwappiness,
       "memory swappiness capabilities",
       "Memory swappiness discarded.",
       { memorySwappiness: undefined },
     ),
     ...drop(
-      asked.memoryReservationBytes > 0 && !facts.hasMemoryReservation,
+      requested.memoryReservationBytes > 0 && !facts.hasMemoryReservation,
       "memory soft limit capabilities",
       "Limitation discarded.",
       { memoryReservationBytes: 0 },
     ),
-    ...drop(asked.oomKillDisable && !facts.hasOomKillDisable, "OomKillDisable", "OomKillDisable discarded.", {
+    ...drop(requested.oomKillDisable && !facts.hasOomKillDisable, "OomKillDisable", "OomKillDisable discarded.", {
       oomKillDisable: false,
     }),
   };
-  if (asked.oomKillDisable && facts.hasOomKillDisable && asked.memoryBytes === 0) {
+  if (requested.oomKillDisable && facts.hasOomKillDisable && requested.memoryBytes === 0) {
     warnings.push(
       "OOM killer is disabled for the container, but no memory limit is set, this can result in the system running out of resources.",
     );
   }
-  drop((asked.pidsLimit ?? 0) > 0 && !facts.hasPids, "pids limit capabilities", "PIDs limit discarded.", {});
+  drop((requested.pidsLimit ?? 0) > 0 && !facts.hasPids, "pids limit capabilities", "PIDs limit discarded.", {});
   // Left out where the kernel has no pids cgroup: the runtime would write even "no limit" there, and fail.
   const pids = facts.hasPids ? {} : { pidsLimit: undefined };
-  checkCpu(asked, facts);
+  checkCpu(requested, facts);
   const cpu = {
-    ...drop(asked.cpuShares > 0 && !facts.hasCpuShares, "CPU shares", "Shares discarded.", { cpuShares: 0 }),
+    ...drop(requested.cpuShares > 0 && !facts.hasCpuShares, "CPU shares", "Shares discarded.", { cpuShares: 0 }),
     ...drop(
-      (asked.cpuPeriodUs !== 0 || asked.cpuQuotaUs !== 0) && !facts.hasCpuQuota,
+      (requested.cpuPeriodUs !== 0 || requested.cpuQuotaUs !== 0) && !facts.hasCpuQuota,
       "CPU cfs period/quota",
       "Period and quota discarded.",
       { cpuPeriodUs: 0, cpuQuotaUs: 0 },
     ),
-    ...drop((asked.cpusetCpus !== "" || asked.cpusetMems !== "") && !facts.hasCpuset, "cpuset", "Cpuset discarded.", {
-      cpusetCpus: "",
-      cpusetMems: "",
-    }),
+    ...drop(
+      (requested.cpusetCpus !== "" || requested.cpusetMems !== "") && !facts.hasCpuset,
+      "cpuset",
+      "Cpuset discarded.",
+      {
+        cpusetCpus: "",
+        cpusetMems: "",
+      },
+    ),
   };
-  checkBlkio(asked);
+  checkBlkio(requested);
   const discarded = (list: readonly unknown[], has: boolean) => list.length > 0 && !has;
   const blkio = {
-    ...drop(asked.blkioWeight > 0 && !facts.hasBlkioWeight, "Block I/O weight", "Weight discarded.", {
+    ...drop(requested.blkioWeight > 0 && !facts.hasBlkioWeight, "Block I/O weight", "Weight discarded.", {
       blkioWeight: 0,
     }),
     ...drop(
-      discarded(asked.blkioWeightDevices, facts.hasBlkioWeightDevice),
+      discarded(requested.blkioWeightDevices, facts.hasBlkioWeightDevice),
       "Block I/O weight_device",
       "Weight-device discarded.",
       { blkioWeightDevices: [] },
     ),
     ...drop(
-      discarded(asked.blkioReadBps, facts.hasBlkioThrottle),
+      discarded(requested.blkioReadBps, facts.hasBlkioThrottle),
       "BPS Block I/O read limit",
       "Block I/O BPS read limit discarded.",
       { blkioReadBps: [] },
     ),
     ...drop(
-      discarded(asked.blkioWriteBps, facts.hasBlkioThrottle),
+      discarded(requested.blkioWriteBps, facts.hasBlkioThrottle),
       "BPS Block I/O write limit",
       "Block I/O BPS write limit discarded.",
       { blkioWriteBps: [] },
     ),
     ...drop(
-      discarded(asked.blkioReadIops, facts.hasBlkioThrottle),
+      discarded(requested.blkioReadIops, facts.hasBlkioThrottle),
       "IOPS Block read limit",
       "Block I/O IOPS read limit discarded.",
       { blkioReadIops: [] },
     ),
     ...drop(
-      discarded(asked.blkioWriteIops, facts.hasBlkioThrottle),
+      discarded(requested.blkioWriteIops, facts.hasBlkioThrottle),
       "IOPS Block write limit",
       "Block I/O IOPS write limit discarded.",
       { blkioWriteIops: [] },
     ),
   };
-  return { resources: { ...asked, ...memory, ...pids, ...cpu, ...blkio }, warnings };
+  return { resources: { ...requested, ...memory, ...pids, ...cpu, ...blkio }, warnings };
 }
 
 function refuse(text: string): never {
   throw new EngineError("invalid", text);
 }
 
-function checkMemory(asked: Resources, isUpdate: boolean): void {
-  const { memoryBytes: memory, memorySwapBytes: swap, memoryReservationBytes: reservation, memorySwappiness } = asked;
+function checkMemory(requested: Resources, isUpdate: boolean): void {
+  const {
+    memoryBytes: memory,
+    memorySwapBytes: swap,
+    memoryReservationBytes: reservation,
+    memorySwappiness,
+  } = requested;
   if (memory !== 0 && memory < minimumMemoryBytes) refuse("Minimum memory limit allowed is 6MB");
   if (memory > 0 && swap > 0 && swap < memory) {
     refuse("Minimum memoryswap limit should be larger than memory limit, see usage");
@@ -133,8 +143,8 @@ function checkMemory(asked: Resources, isUpdate: boolean): void {
   }
 }
 
-function checkCpu(asked: Resources, facts: CgroupFacts): void {
-  const { nanoCpus, cpuPeriodUs, cpuQuotaUs, cpuRealtimePeriodUs, cpuRealtimeRuntimeUs } = asked;
+function checkCpu(requested: Resources, facts: CgroupFacts): void {
+  const { nanoCpus, cpuPeriodUs, cpuQuotaUs, cpuRealtimePeriodUs, cpuRealtimeRuntimeUs } = requested;
   if (nanoCpus > 0 && cpuPeriodUs > 0) refuse("Conflicting options: Nano CPUs and CPU Period cannot both be set");
   if (nanoCpus > 0 && cpuQuotaUs > 0) refuse("Conflicting options: Nano CPUs and CPU Quota cannot both be set");
   if (nanoCpus < 0 || nanoCpus > facts.cpuCount * 1e9) {
@@ -151,15 +161,16 @@ function checkCpu(asked: Resources, facts: CgroupFacts): void {
       refuse("cpu real-time runtime cannot be higher than cpu real-time period");
     }
   }
-  checkList(asked.cpusetCpus, facts.cpus, "cpuset cpus", "CPUs");
-  checkList(asked.cpusetMems, facts.memoryNodes, "cpuset mems", "memory nodes");
+  checkList(requested.cpusetCpus, facts.cpus, "cpuset cpus", "CPUs");
+  checkList(requested.cpusetMems, facts.memoryNodes, "cpuset mems", "memory nodes");
 }
 
-function checkList(asked: string, available: string, field: string, what: string): void {
-  const wanted = parseCpuList(asked) ?? refuse(`Invalid value ${asked} for ${field}: invalid format: ${asked}`);
+function checkList(requested: string, available: string, field: string, what: string): void {
+  const wanted =
+    parseCpuList(requested) ?? refuse(`Invalid value ${requested} for ${field}: invalid format: ${requested}`);
   const have = parseCpuList(available) ?? new Set();
   if ([...wanted].some((number) => !have.has(number))) {
-    refuse(`Requested ${what} are not available - requested ${asked}, available: ${available}`);
+    refuse(`Requested ${what} are not available - requested ${requested}, available: ${available}`);
   }
 }
 

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { DeviceLimit, Resources } from "./model.ts";
 
@@ -43,35 +44,34 @@ const periodUs = 100_000;
  * The limits of a new container. Pure except for `deviceOf`, which looks a device up.
  * @throws {EngineError} `invalid` for limits that no kernel accepts.
  */
-export function ociResources(asked: Resources, deviceOf: (path: string) => BlockDevice): OciLimits {
-  // compat:
-  if (asked.cpuShares < 0)
-    throw new EngineError("invalid", `invalid CPU shares (${asked.cpuShares}): value must be a positive integer`);
+export function ociResources(requested: Resources, deviceOf: (path: string) => BlockDevice): OciLimits {
+  if (requested.cpuShares < 0)
+    throw new EngineError("invalid", `invalid CPU shares (${requested.cpuShares}): value must be a positive integer`);
   const memory = {
-    ...(asked.memoryBytes > 0 ? { limit: asked.memoryBytes } : {}),
-    ...(asked.memorySwapBytes !== 0 ? { swap: asked.memorySwapBytes } : {}),
-    ...(asked.memoryReservationBytes > 0 ? { reservation: asked.memoryReservationBytes } : {}),
-    ...(asked.memorySwappiness !== undefined && asked.memorySwappiness >= 0
-      ? { swappiness: asked.memorySwappiness }
+    ...(requested.memoryBytes > 0 ? { limit: requested.memoryBytes } : {}),
+    ...(requested.memorySwapBytes !== 0 ? { swap: requested.memorySwapBytes } : {}),
+    ...(requested.memoryReservationBytes > 0 ? { reservation: requested.memoryReservationBytes } : {}),
+    ...(requested.memorySwappiness !== undefined && requested.memorySwappiness >= 0
+      ? { swappiness: requested.memorySwappiness }
       : {}),
-    ...(asked.oomKillDisable ? { disableOOMKiller: true } : {}),
+    ...(requested.oomKillDisable ? { disableOOMKiller: true } : {}),
   };
   const throttled = (list: readonly DeviceLimit[]) =>
     list.map(({ path, value }) => ({ ...deviceOf(path), rate: value }));
   const listed = <K extends string, T>(key: K, list: readonly T[]) =>
     list.length === 0 ? {} : ({ [key]: list } as Record<K, readonly T[]>);
   const blockIO = {
-    ...(asked.blkioWeight > 0 ? { weight: asked.blkioWeight } : {}),
+    ...(requested.blkioWeight > 0 ? { weight: requested.blkioWeight } : {}),
     ...listed(
       "weightDevice",
-      asked.blkioWeightDevices.map(({ path, value }) => ({ ...deviceOf(path), weight: value })),
+      requested.blkioWeightDevices.map(({ path, value }) => ({ ...deviceOf(path), weight: value })),
     ),
-    ...listed("throttleReadBpsDevice", throttled(asked.blkioReadBps)),
-    ...listed("throttleWriteBpsDevice", throttled(asked.blkioWriteBps)),
-    ...listed("throttleReadIOPSDevice", throttled(asked.blkioReadIops)),
-    ...listed("throttleWriteIOPSDevice", throttled(asked.blkioWriteIops)),
+    ...listed("throttleReadBpsDevice", throttled(requested.blkioReadBps)),
+    ...listed("throttleWriteBpsDevice", throttled(requested.blkioWriteBps)),
+    ...listed("throttleReadIOPSDevice", throttled(requested.blkioReadIops)),
+    ...listed("throttleWriteIOPSDevice", throttled(requested.blkioWriteIops)),
   };
-  return withoutEmpty({ memory, cpu: cpuOf(asked), blockIO, ...pidsOf(asked) });
+  return withoutEmpty({ memory, cpu: cpuOf(requested), blockIO, ...pidsOf(requested) });
 }
 
 /** The limits that `docker update` sends to the runtime: only those that can change while the container runs. */
@@ -90,17 +90,17 @@ const unchangeable = {
   blkioWriteIops: [],
 } as const;
 
-function cpuOf(asked: Resources): NonNullable<OciLimits["cpu"]> {
-  const { cpuPeriodUs: period, cpuQuotaUs: quota, cpuRealtimePeriodUs, cpuRealtimeRuntimeUs } = asked;
+function cpuOf(requested: Resources): NonNullable<OciLimits["cpu"]> {
+  const { cpuPeriodUs: period, cpuQuotaUs: quota, cpuRealtimePeriodUs, cpuRealtimeRuntimeUs } = requested;
   return {
-    ...(asked.cpuShares > 0 ? { shares: asked.cpuShares } : {}),
+    ...(requested.cpuShares > 0 ? { shares: requested.cpuShares } : {}),
     ...(period !== 0 ? { period } : {}),
     ...(quota !== 0 ? { quota } : {}),
-    ...(asked.nanoCpus > 0 ? { period: periodUs, quota: Math.trunc((asked.nanoCpus * periodUs) / 1e9) } : {}),
+    ...(requested.nanoCpus > 0 ? { period: periodUs, quota: Math.trunc((requested.nanoCpus * periodUs) / 1e9) } : {}),
     ...(cpuRealtimePeriodUs !== 0 ? { realtimePeriod: cpuRealtimePeriodUs } : {}),
     ...(cpuRealtimeRuntimeUs !== 0 ? { realtimeRuntime: cpuRealtimeRuntimeUs } : {}),
-    ...(asked.cpusetCpus !== "" ? { cpus: asked.cpusetCpus } : {}),
-    ...(asked.cpusetMems !== "" ? { mems: asked.cpusetMems } : {}),
+    ...(requested.cpusetCpus !== "" ? { cpus: requested.cpusetCpus } : {}),
+    ...(requested.cpusetMems !== "" ? { mems: requested.cpusetMems } : {}),
   };
 }
 

@@ -65,7 +65,7 @@ function clientsOver(
   const transport = createGrpcTransport({
     baseUrl: "http://containerd",
     sessionManager: session,
-    interceptors: [headers(namespace, leaseId), tellOf(taskCalls)],
+    interceptors: [headers(namespace, leaseId), reportError(taskCalls)],
   });
   return {
     namespace,
@@ -96,7 +96,7 @@ function headers(namespace: string, leaseId: string | undefined): Interceptor {
   };
 }
 
-function tellOf(taskCalls: Hub<string>): Interceptor {
+function reportError(taskCalls: Hub<string>): Interceptor {
   return (next) => (request) => {
     if (request.service.typeName === Tasks.typeName && !request.stream) {
       const { containerId } = request.message as { readonly containerId?: string };

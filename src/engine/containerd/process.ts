@@ -16,7 +16,7 @@ import { dirname, join } from "node:path";
 import type { Clock, Instant } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
-import { inTurn } from "../../base/priority.ts";
+import { atUsualPriority } from "../../base/priority.ts";
 import { Scope } from "../../base/scope.ts";
 import { openContainerd } from "./client.ts";
 import { containerdConfig } from "./config.ts";
@@ -47,7 +47,7 @@ const readyTimeoutMs = 90_000;
  * The time limit for each attempt to get an answer. When the socket exists, containerd has read its database and should
  * answer. If it answers none of these, it hangs.
  */
-const answerTimeoutsMs = [5000, 10_000, 20_000, 30_000];
+const responseTimeoutsMs = [5000, 10_000, 20_000, 30_000];
 /**
  * How long an earlier containerd's socket may refuse connections before that one counts as unreachable. A new one has until
  * `readyTimeoutMs`: on a busy host seconds pass between making the socket and listening.
@@ -190,12 +190,12 @@ class Supervisor implements ContainerdProcess {
     );
   }
 
-  /** The process of the pid file, if it is alive and `isItsWord` accepts a word of its command line. */
-  #pidOf(isItsWord: (word: string) => boolean): number | undefined {
+  /** The process of the pid file, if it is alive and `isFromContainerd` accepts a word of its command line. */
+  #pidOf(isFromContainerd: (word: string) => boolean): number | undefined {
     try {
       const pid = Number(readFileSync(this.#pidPath, "utf8"));
       const words = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
-      return words.some(isItsWord) && isAlive(pid) ? pid : undefined;
+      return words.some(isFromContainerd) && isAlive(pid) ? pid : undefined;
     } catch {
       return undefined;
     }
@@ -220,7 +220,7 @@ class Supervisor implements ContainerdProcess {
           'echo $$ > "$1"; shift; exec "$@"',
           "sh",
           this.#pidPath,
-          ...inTurn(),
+          ...atUsualPriority(),
           ...[this.#options.binary ?? "containerd", "--config", this.#configPath],
         ],
         { detached: true, stdio: ["ignore", log, log], cwd: "/" },
@@ -245,7 +245,7 @@ class Supervisor implements ContainerdProcess {
       // The client is only made when the socket exists: looking for a file is cheap, and a starting containerd needs
       // the processor.
       if (existsSync(this.socketPath)) {
-        const timeoutMs = answerTimeoutsMs[silences];
+        const timeoutMs = responseTimeoutsMs[silences];
         if (timeoutMs === undefined) return "hangs";
         const late = clock.timeout(timeoutMs);
         try {
@@ -287,9 +287,9 @@ function mainStackIn(log: string): string {
  */
 function refuseOtherRoot(pid: number, configPath: string, root: string): void {
   const found = rootIn(configPath) ?? root;
-  const isNamed = found === root || isSameFile(look(found), look(root));
+  const isNamed = found === root || isSameFile(check(found), check(root));
   const open = openDatabase(pid);
-  if (isNamed && (open === undefined || isSameFile(open, look(join(root, database))))) return;
+  if (isNamed && (open === undefined || isSameFile(open, check(join(root, database))))) return;
   const own = dirname(root);
   const owner = isNamed ? `what was at ${own} before another disk was mounted there` : dirname(found);
   throw new EngineError(
@@ -298,7 +298,7 @@ function refuseOtherRoot(pid: number, configPath: string, root: string): void {
   );
 }
 
-function look(path: string): Stats | undefined {
+function check(path: string): Stats | undefined {
   return statSync(path, { throwIfNoEntry: false });
 }
 

@@ -1,5 +1,5 @@
 import { Readable } from "node:stream";
-import type { Attached, AttachOptions, LogOptions } from "../container-doors.ts";
+import type { Attached, AttachOptions, LogOptions } from "../container-api.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import { readLog } from "../logs/reader.ts";
 import { attachedTo } from "../streams/attached.ts";

@@ -1,6 +1,6 @@
 import type { TcpConnection } from "../../kernel/mod.ts";
 import type { Endpoint } from "../../network/mod.ts";
-import type { ContainerConnection } from "../container-doors.ts";
+import type { ContainerConnection } from "../container-api.ts";
 
 /** A container's connections on its networks, except those to itself. Pure. */
 export function connectionsOf(

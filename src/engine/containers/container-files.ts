@@ -1,7 +1,7 @@
 import { closeSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { EngineError } from "../../base/errors.ts";
-import type { ContainerFiles } from "../container-doors.ts";
+import type { ContainerFiles } from "../container-api.ts";
 import { openOfProcess } from "../files/inside.ts";
 import type { FileChange, FilesTask, PathStat, View } from "../files/model.ts";
 import { type Helper, startHelper } from "../files/process.ts";

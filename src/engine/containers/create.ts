@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import * as z from "zod";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import { shortId } from "../../base/ids.ts";
@@ -7,9 +8,9 @@ import type { Collection, RecordCodec } from "../../store/mod.ts";
 import { cgroupFacts } from "../cgroups/mod.ts";
 import type { Images } from "../engine.ts";
 import { imageHealth, mergeHealth, shellOf } from "../health/model.ts";
+import type { ContainerCleanup } from "../lifecycle/cleanup.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import type { ContainerDirectory } from "../lifecycle/directory.ts";
-import type { Ending } from "../lifecycle/ending.ts";
 import { checkLinks, withLinkNames } from "../lifecycle/links.ts";
 import { mergeLabels, mergeProcess } from "../lifecycle/merge.ts";
 import {
@@ -27,8 +28,8 @@ import { containerSchema } from "../record-schemas.ts";
 import type { HostFacts } from "../runtime-spec/spec.ts";
 import { volumesAmong } from "../volumes/model.ts";
 import type { HostVolumes } from "../volumes/open.ts";
+import { effectiveConfig } from "./effective-config.ts";
 import { withNamesMarked } from "./network-changes.ts";
-import { shownConfig } from "./shown-config.ts";
 import { checkedForHost } from "./validate.ts";
 
 /**
@@ -51,7 +52,7 @@ export interface CreateContext {
   readonly volumes: HostVolumes;
   readonly directory: ContainerDirectory;
   readonly steps: StepRunner;
-  readonly ending: Pick<Ending, "abandonCreation">;
+  readonly ending: Pick<ContainerCleanup, "abandonCreation">;
   readonly intents: Collection<CreationIntent>;
   readonly host: () => HostFacts;
   /** The cgroup driver for a container with this parent cgroup; empty: the daemon's. */
@@ -71,16 +72,16 @@ export async function createContainer(
   const { id, name } = request;
   const idOf = (mode: string) => joinedMode(mode, context.directory);
   const options = request.spec.host;
-  const asked = {
+  const requested = {
     ...request.spec,
     networkMode: idOf(normaliseNetworkMode(request.spec.networkMode)),
     host: { ...options, pidMode: idOf(options.pidMode), ipcMode: idOf(options.ipcMode) },
   };
   const host = context.host();
   const nameOf = (term: string) => context.directory.lookUp(term)?.record.name;
-  const spec = checkedForHost(withLinkNames(asked, nameOf), {
+  const spec = checkedForHost(withLinkNames(requested, nameOf), {
     cgroups: cgroupFacts(),
-    cgroupDriver: context.cgroupDriverFor(asked.host.cgroupParent),
+    cgroupDriver: context.cgroupDriverFor(requested.host.cgroupParent),
   });
   checkJoined(spec, context.directory);
   checkLinks(spec, context.directory);
@@ -212,7 +213,6 @@ async function checkEndpoint(
     await networks.check({ mode, endpoints: [endpoint], publish: publishOf(spec) });
   } catch (error) {
     if (!(error instanceof EngineError) || !error.message.startsWith("invalid endpoint settings:")) throw error;
-    // compat:
     throw new EngineError(error.code, `invalid config for network ${endpoint.network}: ${error.message}`, {
       cause: error,
     });
@@ -224,7 +224,7 @@ function withImage(spec: ContainerSpec, image: ImageToRun): ContainerSpec {
   return {
     ...spec,
     labels: mergeLabels(spec, image.config),
-    rawConfig: shownConfig(spec, image.config),
+    rawConfig: effectiveConfig(spec, image.config),
     exposedPorts: [...new Set([...spec.exposedPorts, ...image.config.exposedPorts])],
     stopSignal: spec.stopSignal !== "" ? spec.stopSignal : image.config.stopSignal,
     ...withHealth(spec, image),

@@ -6,8 +6,8 @@ import type { LiveContainer } from "../lifecycle/container.ts";
 import { storeRecord } from "../lifecycle/context.ts";
 import { ContainerDirectory } from "../lifecycle/directory.ts";
 import type { ContainerRecord } from "../model.ts";
+import type { EngineComponents } from "./components.ts";
 import { EngineContainers } from "./host-containers.ts";
-import type { Parts } from "./parts.ts";
 
 const never = new AbortController().signal;
 
@@ -29,7 +29,7 @@ function memory() {
   const web = Object.defineProperty(live, "isRunning", { get: () => process.isRunning }) as unknown as LiveContainer;
   directory.add(web);
   stored.set(web.id, record);
-  const parts = {
+  const components = {
     directory,
     lifecycle: { exclusively: (one: LiveContainer, act: () => Promise<void>) => mutex.run(one.id, act) },
     links: { renamed: async () => {} },
@@ -37,7 +37,7 @@ function memory() {
     save: (one: LiveContainer, change: Parameters<typeof storeRecord>[2]) => storeRecord(context, one, change),
     emit: () => {},
   };
-  const containers = new EngineContainers(parts as unknown as Parts);
+  const containers = new EngineContainers(components as unknown as EngineComponents);
   const remove = () => {
     stored.delete(web.id);
     directory.remove(web);

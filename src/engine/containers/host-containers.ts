@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { withSignal } from "../../base/async.ts";
 import { cgroupParentOf, removeUnusedCgroups } from "../../base/cgroup.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -14,19 +15,19 @@ import type {
   LogOptions,
   StopOptions,
   TerminalSize,
-} from "../container-doors.ts";
+} from "../container-api.ts";
 import { isNotFound, rawMessage } from "../containerd/mod.ts";
 import type { EngineEvent } from "../engine.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import { updateRecord } from "../lifecycle/context.ts";
 import { readLog } from "../logs/reader.ts";
 import type { ContainerRecord, ContainerSpec, TaskIdentity } from "../model.ts";
-import { volumeRemarks } from "../volumes/model.ts";
+import { volumeWarnings } from "../volumes/model.ts";
 import { attachTo } from "./attach.ts";
+import type { EngineComponents } from "./components.ts";
 import { createContainer } from "./create.ts";
 import { generateName, nameConflict, parseContainerName } from "./names.ts";
 import { connectNetwork, disconnectNetwork } from "./network-changes.ts";
-import type { Parts } from "./parts.ts";
 
 /** The containers of this host. Disposing stops none of them. */
 export interface HostContainers extends Containers, AsyncDisposable {
@@ -36,30 +37,30 @@ export interface HostContainers extends Containers, AsyncDisposable {
 
 /** The containers of this host as the other rooms see them. */
 export class EngineContainers implements HostContainers {
-  readonly #parts: Parts;
+  readonly #components: EngineComponents;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(components: EngineComponents) {
+    this.#components = components;
   }
 
-  get execs(): Parts["execs"] {
-    return this.#parts.execs;
+  get execs(): EngineComponents["execs"] {
+    return this.#components.execs;
   }
 
-  get files(): Parts["files"] {
-    return this.#parts.files;
+  get files(): EngineComponents["files"] {
+    return this.#components.files;
   }
 
-  get usage(): Parts["usage"] {
-    return this.#parts.usage;
+  get usage(): EngineComponents["usage"] {
+    return this.#components.usage;
   }
 
   list(): readonly ContainerRecord[] {
-    return this.#parts.directory.all().map((container) => container.record);
+    return this.#components.directory.all().map((container) => container.record);
   }
 
   find(term: string): ContainerRecord {
-    return this.#parts.directory.find(term).record;
+    return this.#components.directory.find(term).record;
   }
 
   async create(
@@ -67,43 +68,44 @@ export class EngineContainers implements HostContainers {
     name: string | undefined,
     signal: AbortSignal,
   ): Promise<{ readonly id: string; readonly warnings: readonly string[] }> {
-    const id = newHexId(this.#parts.options.random);
-    const isTaken = (candidate: string) => this.#parts.directory.ownerOf(candidate) !== undefined;
-    const chosen = name === undefined ? generateName(this.#parts.options.random, isTaken) : parseContainerName(name);
-    const owner = this.#parts.directory.ownerOf(chosen);
+    const id = newHexId(this.#components.options.random);
+    const isTaken = (candidate: string) => this.#components.directory.ownerOf(candidate) !== undefined;
+    const chosen =
+      name === undefined ? generateName(this.#components.options.random, isTaken) : parseContainerName(name);
+    const owner = this.#components.directory.ownerOf(chosen);
     if (owner !== undefined) throw nameConflict(chosen, owner);
-    this.#parts.directory.reserve(chosen, id);
+    this.#components.directory.reserve(chosen, id);
     try {
-      const container = await timed(this.#parts.meter, "container.create", () =>
-        createContainer(this.#parts.creation, { id, name: chosen, spec }, signal),
+      const container = await timed(this.#components.meter, "container.create", () =>
+        createContainer(this.#components.creation, { id, name: chosen, spec }, signal),
       );
-      this.#parts.directory.add(container);
-      this.#parts.emit(container, "create");
+      this.#components.directory.add(container);
+      this.#components.emit(container, "create");
       const limits = checkResources(spec.host.resources, cgroupFacts()).warnings;
-      return { id, warnings: [...limits, ...volumeRemarks(container.record.mounts)] };
+      return { id, warnings: [...limits, ...volumeWarnings(container.record.mounts)] };
     } catch (error) {
-      this.#parts.directory.release(chosen, id);
+      this.#components.directory.release(chosen, id);
       throw error;
     }
   }
 
   start(id: string, signal: AbortSignal): Promise<void> {
-    const container = this.#parts.directory.find(id);
-    return timed(this.#parts.meter, "container.start", () => this.#parts.lifecycle.start(container, signal));
+    const container = this.#components.directory.find(id);
+    return timed(this.#components.meter, "container.start", () => this.#components.lifecycle.start(container, signal));
   }
 
   stop(id: string, options: StopOptions, signal: AbortSignal): Promise<void> {
-    return this.#parts.lifecycle.stop(this.#parts.directory.find(id), options, signal);
+    return this.#components.lifecycle.stop(this.#components.directory.find(id), options, signal);
   }
 
   async restart(id: string, options: StopOptions, signal: AbortSignal): Promise<void> {
-    const container = this.#parts.directory.find(id);
-    await this.#parts.lifecycle.restart(container, options, signal);
-    this.#parts.emit(container, "restart");
+    const container = this.#components.directory.find(id);
+    await this.#components.lifecycle.restart(container, options, signal);
+    this.#components.emit(container, "restart");
   }
 
   kill(id: string, signal: number): Promise<void> {
-    return this.#parts.lifecycle.kill(this.#parts.directory.find(id), signal);
+    return this.#components.lifecycle.kill(this.#components.directory.find(id), signal);
   }
 
   remove(
@@ -111,16 +113,18 @@ export class EngineContainers implements HostContainers {
     options: { readonly force: boolean; readonly volumes: boolean },
     signal: AbortSignal,
   ): Promise<void> {
-    const container = this.#parts.directory.find(id);
-    return timed(this.#parts.meter, "container.delete", () => this.#parts.lifecycle.remove(container, options, signal));
+    const container = this.#components.directory.find(id);
+    return timed(this.#components.meter, "container.delete", () =>
+      this.#components.lifecycle.remove(container, options, signal),
+    );
   }
 
   removeLink(parent: string, alias: string, signal: AbortSignal): Promise<void> {
-    return this.#parts.links.drop(parent, alias, signal);
+    return this.#components.links.drop(parent, alias, signal);
   }
 
   rename(id: string, name: string): Promise<void> {
-    const { directory, emit, links, options, save } = this.#parts;
+    const { directory, emit, links, options, save } = this.#components;
     return this.#exclusively(id, async (container) => {
       const oldName = container.record.name;
       const wanted = newNameOf(name, oldName, directory);
@@ -142,7 +146,7 @@ export class EngineContainers implements HostContainers {
 
   adopt(id: string, task: TaskIdentity): Promise<void> {
     return this.#exclusively(id, async (container) => {
-      const { records, directory, options, emit } = this.#parts;
+      const { records, directory, options, emit } = this.#components;
       const context = { records, directory, log: options.log };
       await updateRecord(context, container, ({ spec }) => ({ spec: { ...spec, task } }));
       emit(container, "update");
@@ -150,39 +154,38 @@ export class EngineContainers implements HostContainers {
   }
 
   async resize(id: string, size: TerminalSize): Promise<void> {
-    const container = this.#parts.directory.find(id);
+    const container = this.#components.directory.find(id);
     const consoleSize = { height: size.rows, width: size.columns };
     // A resize between create and start is valid too; the terminal then starts with this size.
     container.consoleSize = consoleSize;
     // compat: waits for a start in progress, which may have used the old size.
-    if (!container.isRunning) await this.#parts.lifecycle.exclusively(container, async () => {});
+    if (!container.isRunning) await this.#components.lifecycle.exclusively(container, async () => {});
     container.assertRunning();
     try {
-      await this.#parts.options.containerd.tasks.resizePty({ containerId: container.id, ...consoleSize });
+      await this.#components.options.containerd.tasks.resizePty({ containerId: container.id, ...consoleSize });
     } catch (error) {
       if (isNotFound(error)) container.assertRunning();
       throw new EngineError("internal", `cannot resize container ${container.id}: ${rawMessage(error)}`, {
         cause: error,
       });
     }
-    this.#parts.emit(container, "resize", { height: String(size.rows), width: String(size.columns) });
+    this.#components.emit(container, "resize", { height: String(size.rows), width: String(size.columns) });
   }
 
   wait(id: string, condition: "not-running" | "next-exit" | "removed", signal: AbortSignal): Promise<number> {
-    return withSignal(this.#parts.directory.find(id).wait(condition), signal);
+    return withSignal(this.#components.directory.find(id).wait(condition), signal);
   }
 
   async attach(id: string, options: AttachOptions): Promise<Attached> {
-    const container = this.#parts.directory.find(id);
+    const container = this.#components.directory.find(id);
     const attached = attachTo(container, options);
-    this.#parts.emit(container, "attach");
+    this.#components.emit(container, "attach");
     return attached;
   }
 
   logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<LogLine> {
-    const container = this.#parts.directory.find(id);
+    const container = this.#components.directory.find(id);
     if (!container.hasLog) {
-      // compat:
       throw new EngineError("unsupported", "configured logging driver does not support reading");
     }
     return readLog(container.logSource(options.follow ? "end" : "now"), options, signal);
@@ -191,70 +194,70 @@ export class EngineContainers implements HostContainers {
   connect(id: string, request: EndpointRequest, signal: AbortSignal): Promise<void> {
     return this.#exclusively(id, (container) => {
       const save = (change: Partial<ContainerSpec>) =>
-        this.#parts.save(container, (record) => ({ ...record, spec: { ...record.spec, ...change } }));
-      return connectNetwork({ networks: this.#parts.options.networks, save }, container.record, request, signal);
+        this.#components.save(container, (record) => ({ ...record, spec: { ...record.spec, ...change } }));
+      return connectNetwork({ networks: this.#components.options.networks, save }, container.record, request, signal);
     });
   }
 
   disconnect(id: string, network: string, force: boolean, signal: AbortSignal): Promise<void> {
     return this.#exclusively(id, (container) => {
       const save = (change: Partial<ContainerSpec>) =>
-        this.#parts.save(container, (record) => ({ ...record, spec: { ...record.spec, ...change } }));
-      const { networks } = this.#parts.options;
+        this.#components.save(container, (record) => ({ ...record, spec: { ...record.spec, ...change } }));
+      const { networks } = this.#components.options;
       return disconnectNetwork({ networks, save }, container.record, { network, force }, signal);
     });
   }
 
   pause(id: string): Promise<void> {
-    return this.#parts.lifecycle.pausing.pause(this.#parts.directory.find(id));
+    return this.#components.lifecycle.pausing.pause(this.#components.directory.find(id));
   }
 
   unpause(id: string): Promise<void> {
-    return this.#parts.lifecycle.pausing.unpause(this.#parts.directory.find(id));
+    return this.#components.lifecycle.pausing.unpause(this.#components.directory.find(id));
   }
 
   update(id: string, update: ContainerUpdate): Promise<readonly string[]> {
-    return this.#parts.lifecycle.update(this.#parts.directory.find(id), update);
+    return this.#components.lifecycle.update(this.#components.directory.find(id), update);
   }
 
   events(listener: (event: EngineEvent) => void): Disposable {
-    return this.#parts.events.listen(listener);
+    return this.#components.events.listen(listener);
   }
 
   crunFailure(): string | undefined {
-    return this.#parts.steps.tasks.crunFailure;
+    return this.#components.steps.tasks.crunFailure;
   }
 
   stopAll(isKept: (record: ContainerRecord) => boolean, signal: AbortSignal): Promise<void> {
-    return this.#parts.lifecycle.stopAll(isKept, signal);
+    return this.#components.lifecycle.stopAll(isKept, signal);
   }
 
   /** Runs `act` while the container is locked. @throws {EngineError} `not-found` if it was removed before. */
   async #exclusively(id: string, act: (container: LiveContainer) => Promise<void>): Promise<void> {
-    const { directory, lifecycle } = this.#parts;
+    const { directory, lifecycle } = this.#components;
     const container = directory.find(id);
     await lifecycle.exclusively(container, () => act(directory.find(container.id)));
   }
 
   /** Stops nothing: the processes continue, and their output waits in files. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#parts.lifecycle.letGo();
-    this.#parts.links[Symbol.dispose]();
-    await this.#parts.scope[Symbol.asyncDispose]();
-    for (const container of this.#parts.directory.all()) {
+    this.#components.lifecycle.letGo();
+    this.#components.links[Symbol.dispose]();
+    await this.#components.scope[Symbol.asyncDispose]();
+    for (const container of this.#components.directory.all()) {
       container.closeLog();
       await container.io.release();
       container.throttle.resume();
     }
-    await this.#parts.forwarders[Symbol.asyncDispose]();
-    this.#parts.watch[Symbol.dispose]();
-    this.#parts.taskCalls[Symbol.dispose]();
-    removeUnusedCgroups(cgroupParentOf(this.#parts.options.execRoot));
+    await this.#components.forwarders[Symbol.asyncDispose]();
+    this.#components.watch[Symbol.dispose]();
+    this.#components.taskCalls[Symbol.dispose]();
+    removeUnusedCgroups(cgroupParentOf(this.#components.options.execRoot));
   }
 }
 
 /** compat: the checks of a rename in dockerd's order, with its words. */
-function newNameOf(text: string, oldName: string, directory: Parts["directory"]): string {
+function newNameOf(text: string, oldName: string, directory: EngineComponents["directory"]): string {
   const name = text.replace(/^\//, "");
   if (name === oldName) {
     throw new EngineError("invalid", "Renaming a container with the same name as its current name");

@@ -1,6 +1,6 @@
 import { withSignal } from "../../base/async.ts";
 import { hasCode, messageOf } from "../../base/errors.ts";
-import type { ContainerList } from "../container-doors.ts";
+import type { ContainerList } from "../container-api.ts";
 import { type Containerd, isNotFound } from "../containerd/mod.ts";
 import type { Images, Volumes } from "../engine.ts";
 import { missingDirectory } from "../files/missing.ts";

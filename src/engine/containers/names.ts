@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 
@@ -28,7 +29,6 @@ const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/;
 export function parseContainerName(text: string): string {
   const name = text.startsWith("/") ? text.slice(1) : text;
   if (namePattern.test(name)) return name;
-  // compat:
   throw new EngineError("invalid", `Invalid container name (${text}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed`);
 }
 

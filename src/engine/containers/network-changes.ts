@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import {
   type ContainerNetworks,
@@ -35,7 +36,6 @@ export async function connectNetwork(
     return;
   }
   if (isMember) {
-    // compat:
     throw new EngineError(
       "forbidden",
       `endpoint with name ${container.name} already exists in network ${network?.spec.name ?? request.network}`,
@@ -115,15 +115,14 @@ export async function disconnectNetwork(
   signal: AbortSignal,
 ): Promise<void> {
   const before = endpointsOf(container.spec);
-  const asked = before.find(({ network }) => network === options.network);
+  const requested = before.find(({ network }) => network === options.network);
   // For a stopped container the network may be unknown here until it starts.
-  const network = asked
-    ? unlessIdPrefixMatch(asked, await tryFind(networks, asked.network))
+  const network = requested
+    ? unlessIdPrefixMatch(requested, await tryFind(networks, requested.network))
     : await networks.find(options.network);
   if (network !== undefined) refuseHost(container, network);
   const endpoints = await withoutNetwork(networks, before, network ?? options.network);
   if (network !== undefined && endpoints.length === before.length && !options.force) {
-    // compat:
     throw new EngineError("forbidden", `container ${container.id} is not connected to network ${network.spec.name}`);
   }
   // Without this, the network mode would still name the network that was just removed, and bring it back at the next

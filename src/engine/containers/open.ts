@@ -7,49 +7,57 @@ import type { ContainerRecord } from "../model.ts";
 import { FifoPool } from "../streams/fifos.ts";
 import { volumesAmong } from "../volumes/model.ts";
 import { unmountSubpaths } from "../volumes/subpath.ts";
+import { type ContainersOptions, type EngineComponents, openComponents } from "./components.ts";
 import { undoIntents } from "./create.ts";
 import { EngineContainers, type HostContainers } from "./host-containers.ts";
-import { type ContainersOptions, openParts, type Parts } from "./parts.ts";
 
 /**
  * Takes over what an earlier daemon left: follows running containers, and finishes or undoes incomplete work. Calls
  * `networks.recovered` with the containers that are still alive.
  */
 export async function openContainers(options: ContainersOptions, signal: AbortSignal): Promise<HostContainers> {
-  const places = { data: join(options.dataRoot, "containers"), exec: join(options.execRoot, "containers") };
-  await mkdir(places.data, { recursive: true, mode: 0o710 });
-  await mkdir(places.exec, { recursive: true, mode: 0o700 });
+  const paths = { data: join(options.dataRoot, "containers"), exec: join(options.execRoot, "containers") };
+  await mkdir(paths.data, { recursive: true, mode: 0o710 });
+  await mkdir(paths.exec, { recursive: true, mode: 0o700 });
   for (const name of ["files", "subpaths"]) await mkdir(join(options.execRoot, name), { recursive: true, mode: 0o700 });
   const fifos = new FifoPool(join(options.execRoot, "fifos"));
   await fifos.fill();
-  const parts = openParts(options, fifos, places);
-  await recoverAll(parts, signal);
-  return new EngineContainers(parts);
+  const components = openComponents(options, fifos, paths);
+  await recoverAll(components, signal);
+  return new EngineContainers(components);
 }
 
 /** Restores the state of all containers. Must run once, before anything else. */
-async function recoverAll(parts: Parts, signal: AbortSignal): Promise<void> {
-  const { directory, lifecycle, live, probes, options } = parts;
-  const records = (await parts.records.list()).map(({ value }) => value);
+async function recoverAll(components: EngineComponents, signal: AbortSignal): Promise<void> {
+  const { directory, lifecycle, live, probes, options } = components;
+  const records = (await components.records.list()).map(({ value }) => value);
   const isLeaving = (record: ContainerRecord) => record.state.kind === "removing";
   for (const { id, mounts } of records) options.volumes.claim(volumesAmong(mounts), id);
   // Containers that stay are added first, so that they get their names even if one that is being removed has the same.
   for (const record of records) if (!isLeaving(record)) directory.add(live(record));
   for (const record of records) if (isLeaving(record)) directory.add(live(record));
-  await undoIntents(parts.creation);
+  await undoIntents(components.creation);
   // These cgroups belong to containers that died together with their daemon.
   removeUnusedCgroups(cgroupParentOf(options.execRoot));
   const { clock, log } = options;
-  const context = { ...parts.stepContext, directory, lifecycle, steps: parts.steps, places: parts.places, clock, log };
+  const context = {
+    ...components.stepContext,
+    directory,
+    lifecycle,
+    steps: components.steps,
+    paths: components.paths,
+    clock,
+    log,
+  };
   const toStart = await recover(context, signal);
-  recoverVolumes(parts);
-  parts.forwarders.resume();
+  recoverVolumes(components);
+  components.forwarders.resume();
   lifecycle.startWithDaemon(toStart, options.listening ?? Promise.resolve());
   for (const container of directory.all()) if (container.isRunning) probes.follow(container, true);
 }
 
 /** Unmounts volumes, and subpaths of them, that a dead daemon had mounted for containers that no longer run. */
-function recoverVolumes({ directory, stepContext, options }: Parts): void {
+function recoverVolumes({ directory, stepContext, options }: EngineComponents): void {
   const users = new Map<string, Set<string>>();
   for (const container of directory.all()) {
     if (!container.isRunning) continue;

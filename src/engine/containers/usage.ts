@@ -1,6 +1,6 @@
 import type { ContainerNetworks } from "../../network/mod.ts";
 import { readInterfaces, readStatistics } from "../cgroups/mod.ts";
-import type { ContainerConnection, ContainerStatistics, ContainerTraffic, ContainerUsage } from "../container-doors.ts";
+import type { ContainerConnection, ContainerStatistics, ContainerTraffic, ContainerUsage } from "../container-api.ts";
 import type { Containerd } from "../containerd/mod.ts";
 import type { ContainerDirectory } from "../lifecycle/directory.ts";
 import type { ContainerRecord } from "../model.ts";

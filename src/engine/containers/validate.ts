@@ -23,7 +23,7 @@ export function checkedForHost(
 }
 
 /** compat: if only a memory limit is given, memory and swap together get twice as much. */
-function withDefaultSwap(asked: Resources): Resources {
-  if (asked.memoryBytes <= 0 || asked.memorySwapBytes !== 0) return asked;
-  return { ...asked, memorySwapBytes: asked.memoryBytes * 2 };
+function withDefaultSwap(requested: Resources): Resources {
+  if (requested.memoryBytes <= 0 || requested.memorySwapBytes !== 0) return requested;
+  return { ...requested, memorySwapBytes: requested.memoryBytes * 2 };
 }

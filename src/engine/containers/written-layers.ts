@@ -15,7 +15,7 @@ import {
   streamBlob,
   WorkLease,
 } from "../images/mod.ts";
-import { marksOf } from "../lifecycle/marks.ts";
+import { labelsOf } from "../lifecycle/labels.ts";
 import { layersOf, markRootfs } from "../runtime-spec/rootfs.ts";
 
 export interface WrittenLayersDeps {
@@ -81,7 +81,7 @@ export class WrittenLayers {
     await this.#lease.run(async (leased) => {
       const diff = await this.#store(leased, layer, signal);
       leased.leavesGarbage();
-      const labels = { ...marksOf(this.#deps.engineId, id), "containerd.io/gc.root": createdAt };
+      const labels = { ...labelsOf(this.#deps.engineId, id), "containerd.io/gc.root": createdAt };
       const { mounts } = await containerd.snapshots.prepare({ snapshotter, key: id, parent, labels }, { signal });
       try {
         await containerd.diff.apply({ diff, mounts }, { signal });
@@ -107,7 +107,7 @@ export class WrittenLayers {
     const { containerd, snapshotter } = this.#deps;
     const { id, parent, createdAt } = container;
     await this.remove(id);
-    const marks = { ...marksOf(this.#deps.engineId, id), "containerd.io/gc.root": createdAt };
+    const marks = { ...labelsOf(this.#deps.engineId, id), "containerd.io/gc.root": createdAt };
     const labels = { ...marks, [linkLabels.directory]: upper };
     const { mounts } = await containerd.snapshots.prepare({ snapshotter, key: id, parent, labels }, { signal });
     const [own = ""] = layersOf(mounts);

@@ -63,8 +63,8 @@ function readCopy(statement: Statement, written: Written): CopyInstruction {
   const all = jsonWords(rest, lines) ?? splitAtBlanks(rest);
   const destination = all.at(-1);
   if (destination === undefined || all.length < 2) {
-    const fault = "requires at least two arguments, but only one was provided. Destination could not be determined";
-    throw invalid(`${name} ${fault}`);
+    const problem = "requires at least two arguments, but only one was provided. Destination could not be determined";
+    throw invalid(`${name} ${problem}`);
   }
   const common = { chown: "text", chmod: "text", link: "switch", exclude: "list" } as const;
   const [copy, add] =

@@ -9,7 +9,7 @@ import { deferred } from "../../base/async.ts";
 import { systemClock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { seededRandom } from "../../base/random.ts";
-import type { ExecSpec } from "../container-doors.ts";
+import type { ExecSpec } from "../container-api.ts";
 import type { Containerd } from "../containerd/mod.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import { ExecGate } from "../lifecycle/exec-gate.ts";

@@ -1,10 +1,11 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { closeSync, mkdirSync } from "node:fs";
 import { type Deferred, deferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
-import type { Attached, ContainerExecs, ExecSpec, ExecState, TerminalSize } from "../container-doors.ts";
+import type { Attached, ContainerExecs, ExecSpec, ExecState, TerminalSize } from "../container-api.ts";
 import { type Containerd, isNotFound, rawMessage } from "../containerd/mod.ts";
 import { openOfProcess } from "../files/inside.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
@@ -69,7 +70,6 @@ export class Execs implements ContainerExecs {
     const container = this.#options.findContainer(containerId);
     container.assertRunning();
     if (container.isPaused) throw pausedConflict(container.id);
-    // compat:
     if (spec.command.length === 0) throw new EngineError("invalid", "No exec command specified");
     // compat: an unknown user is refused at once.
     this.#processOf(container, spec, undefined);
@@ -109,7 +109,6 @@ export class Execs implements ContainerExecs {
     const { id } = exec.state;
     const { container, state } = exec;
     const { spec } = state;
-    // compat:
     if (exec.started) {
       const what = state.running ? "is already running" : "has already run";
       throw new EngineError("conflict", `exec command ${id} ${what}`);
@@ -188,12 +187,10 @@ export class Execs implements ContainerExecs {
   async resize(id: string, size: TerminalSize): Promise<void> {
     const exec = this.#get(id);
     await withSignal(exec.begun.promise, this.#options.clock.timeout(resizeWaitMs)).catch(() => {
-      // compat:
       throw new EngineError("internal", "timeout waiting for exec session ready");
     });
     exec.container.assertRunning();
     if (exec.container.isPaused) throw pausedConflict(exec.container.id);
-    // compat:
     if (exec.state.pid === 0) throw new EngineError("invalid", "exec process is not started");
     try {
       await this.#options.containerd.tasks.resizePty({
@@ -203,7 +200,7 @@ export class Execs implements ContainerExecs {
         height: size.rows,
       });
     } catch (error) {
-      if (isNotFound(error)) throw new EngineError("not-found", `process does not exist ${id}: not found`); // compat:
+      if (isNotFound(error)) throw new EngineError("not-found", `process does not exist ${id}: not found`);
       throw new EngineError("conflict", `cannot resize exec ${id}: ${rawMessage(error)}`);
     }
   }
@@ -269,7 +266,6 @@ export class Execs implements ContainerExecs {
 
   #get(id: string): LiveExec {
     const exec = this.#execs.get(id);
-    // compat:
     if (exec === undefined) throw new EngineError("not-found", `No such exec instance: ${id}`);
     return exec;
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { isNotFound, rawMessage } from "../containerd/mod.ts";
 import { startFailure } from "../lifecycle/start-failure.ts";
@@ -15,6 +16,5 @@ export function failureOf(container: string, hasExited: boolean, error: unknown)
 }
 
 export function pausedConflict(container: string): EngineError {
-  // compat:
   return new EngineError("conflict", `Container ${container} is paused, unpause the container before exec`);
 }

@@ -42,7 +42,7 @@ export function fillFrom(destination: string, volume: number): void {
   changeDirectory(from);
   closeSync(from);
   copyInto(".", place, new Map());
-  takeOver(".", place);
+  adoptFile(".", place);
 }
 
 function copyInto(from: string, to: string, linked: Map<number, string>): void {
@@ -55,7 +55,7 @@ function copyInto(from: string, to: string, linked: Map<number, string>): void {
       if (existing === undefined) mkdirSync(target, { mode: 0o700 });
       else if (!existing.isDirectory()) continue;
       copyInto(source, target, linked);
-      takeOver(source, target);
+      adoptFile(source, target);
       continue;
     }
     if (existing !== undefined) {
@@ -72,14 +72,14 @@ function copyInto(from: string, to: string, linked: Map<number, string>): void {
     else if (stat.isSymbolicLink()) symlinkSync(readlinkSync(source), temporary);
     else if (stat.isSocket()) continue;
     else makeNode(temporary, stat.mode, stat.rdev);
-    takeOver(source, temporary);
+    adoptFile(source, temporary);
     renameSync(temporary, target);
     linked.set(stat.ino, target);
   }
 }
 
 /** Sets owner, mode, attributes and times. */
-function takeOver(from: string, to: string): void {
+function adoptFile(from: string, to: string): void {
   const stat = lstatSync(from);
   lchownSync(to, stat.uid, stat.gid);
   if (!stat.isSymbolicLink()) chmodSync(to, stat.mode & 0o7777);

@@ -1,5 +1,6 @@
 // The process that works on a container's files. It is started for one task, with the container's root as its own, and
 // a crash leaves nothing mounted. Archives use descriptors 0 and 1, replies 3; 4 is a running container's namespace.
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { readSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { getSystemErrorMessage } from "node:util";
@@ -92,9 +93,9 @@ function mountVolume({ type, source, flags, data, propagation }: MountCall, targ
 /** The requested path does not exist. Any other missing file is an ordinary error. */
 class Missing extends Error {}
 
-function orMissing<T>(look: () => T): T {
+function orMissing<T>(check: () => T): T {
   try {
-    return look();
+    return check();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") throw new Missing();
     throw error;
@@ -106,7 +107,6 @@ function extract(task: Extract<FilesTask, { kind: "extract" }>): void {
   const place = follow(wanted);
   const stat = orMissing(() => lstatSync(place));
   if (!stat.isDirectory()) {
-    // compat:
     throw new EngineError("invalid", "extraction point is not a directory");
   }
   refuseReadonly(realpathSync(place), task.guards);
@@ -128,10 +128,8 @@ function refuseReadonly(place: string, guards: Extract<FilesTask, { kind: "extra
   const around = guards.mounts
     .filter(({ destination }) => place === destination || place.startsWith(`${destination}/`))
     .sort((a, b) => b.destination.length - a.destination.length)[0];
-  // compat:
   if (around?.readonly === true) throw new EngineError("invalid", "mounted volume is marked read-only");
   if (around === undefined && guards.isReadonlyRootfs) {
-    // compat:
     throw new EngineError("invalid", "container rootfs is marked read-only");
   }
 }

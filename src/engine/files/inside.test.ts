@@ -82,8 +82,8 @@ test("a socket in the directory answers", async (t) => {
   await once(server, "listening");
   try {
     using directory = new InsideDirectory(fd, "/run/http");
-    const [answer] = await once(directory.connect("socket", never), "data");
-    assert.equal(String(answer), "hello");
+    const [response] = await once(directory.connect("socket", never), "data");
+    assert.equal(String(response), "hello");
   } finally {
     server.close();
   }

@@ -1,8 +1,9 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { closeSync, constants, fchmodSync, fchownSync, futimesSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { DecodeError, EngineError } from "../../base/errors.ts";
 import { makeNode, setXattr } from "../../kernel/files/mod.ts";
-import { checkRoom } from "../disk-room.ts";
+import { checkFreeSpace } from "../free-space.ts";
 import {
   chmodSync,
   chownSync,
@@ -72,7 +73,6 @@ function placeOf(name: string, shownAs: string): string {
   for (const part of name.split("/")) {
     if (part === "" || part === ".") continue;
     if (part === ".." && parts.length === 0) {
-      // compat:
       throw new EngineError("invalid", `${JSON.stringify(name)} is outside of ${JSON.stringify(shownAs)}`);
     }
     if (part === "..") parts.pop();
@@ -90,7 +90,6 @@ function place(entry: TarEntry, path: string, reader: TarReader, options: Unpack
     if (options.keepsKinds && was !== is) {
       const shown = path === "." ? options.shownAs : `${options.shownAs.replace(/\/$/, "")}/${path.slice(2)}`;
       const [left, right] = was ? ["directory", "non-directory"] : ["non-directory", "directory"];
-      // compat:
       throw new EngineError(
         "invalid",
         `cannot overwrite ${left} ${JSON.stringify(shown)} with ${right} ${JSON.stringify(options.shownAs)}`,
@@ -146,7 +145,7 @@ function makeFile(
   reader: TarReader,
   owner: { readonly uid: number; readonly gid: number },
 ): void {
-  if (entry.sizeBytes > unaskedBytes) checkRoom(".", entry.sizeBytes);
+  if (entry.sizeBytes > unaskedBytes) checkFreeSpace(".", entry.sizeBytes);
   const fd = openSync(path, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW, 0o600);
   try {
     reader.contents((bytes) => writeAll(fd, bytes));

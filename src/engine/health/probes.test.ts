@@ -19,7 +19,7 @@ test("a check that fails because a commit has frozen the container does not coun
   const record = { id: "c", state: { kind: "running", pid: 1, startedAt: "" }, spec: { healthcheck } };
   const parts = { record, execGate: new ExecGate(), run: { finished: deferred<number>() } };
   const container: LiveContainer = Object.assign(Object.create(LiveContainer.prototype), parts);
-  const [committed, told] = [deferred<void>(), deferred<HealthStatus>()];
+  const [committed, reported] = [deferred<void>(), deferred<HealthStatus>()];
   const commit = container.execGate.close(() => committed.promise);
   let checks = 0;
   const execs = {
@@ -34,10 +34,10 @@ test("a check that fails because a commit has frozen the container does not coun
   };
   const [clock, log] = [systemClock, silentLog];
   await using scope = new Scope({ clock, log });
-  const save: ProbesOptions["save"] = async (_, { status }) => told.resolve(status);
+  const save: ProbesOptions["save"] = async (_, { status }) => reported.resolve(status);
   const options = { execs, save, emit: () => {}, meter: noMeter, clock, scope, log };
   new Probes(options as unknown as ProbesOptions).follow(container, false);
-  assert.equal(await told.promise, "healthy");
+  assert.equal(await reported.promise, "healthy");
 });
 
 test("a check that ended while weftd was stalled has not timed out", async () => {

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { Clock, Instant } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { formatGoDuration } from "../../base/go-values.ts";
@@ -5,7 +6,7 @@ import type { Log } from "../../base/log.ts";
 import { type Meter, timed } from "../../base/meter.ts";
 import { afterRunningFor } from "../../base/running-time.ts";
 import type { Scope } from "../../base/scope.ts";
-import type { Attached, ContainerExecs, ExecSpec } from "../container-doors.ts";
+import type { Attached, ContainerExecs, ExecSpec } from "../container-api.ts";
 import type { LiveContainer, Run } from "../lifecycle/container.ts";
 import { beginHealth, maximumOutputBytes, probeDelayMs, probeTimeoutMs, stepHealth } from "./machine.ts";
 import { type Health, type HealthSpec, type ProbeResult, probeCommand } from "./model.ts";
@@ -123,7 +124,6 @@ export class Probes {
       );
       if ((await Promise.race([ended, timeout.promise])) === "late") {
         await execs.kill(id);
-        // compat:
         return result(-1, `Health check exceeded timeout (${formatGoDuration(timeoutMs)})${output.suffix()}`);
       }
       return result(execs.find(id).exitCode ?? -1, output.text());

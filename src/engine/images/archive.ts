@@ -14,7 +14,7 @@ const magics: readonly (readonly [Compression, readonly number[]])[] = [
   ["xz", [0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00]],
   ["bzip2", [0x42, 0x5a, 0x68]],
 ];
-const longestMagicBytes = 6;
+const maxMagicBytes = 6;
 const maxEntries = 1_000_000;
 
 /** Detects the compression by the first bytes, whatever the file's name says. Pure. */
@@ -29,7 +29,7 @@ export async function peek(
   const iterator = source[Symbol.asyncIterator]();
   let head: Uint8Array = new Uint8Array(0);
   let done = false;
-  while (head.length < longestMagicBytes && !done) {
+  while (head.length < maxMagicBytes && !done) {
     const next = await iterator.next();
     if (next.done === true) done = true;
     else head = head.length === 0 ? next.value : Buffer.concat([head, next.value]);

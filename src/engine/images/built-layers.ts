@@ -161,8 +161,8 @@ async function archiveOf(
   const { left, right } = await compared();
   const ref = `weft-build-${newHexId(random).slice(0, 16)}`;
   try {
-    const asked = { left: left.map(wired), right: right.map(wired), mediaType: mediaTypes.ociLayer, ref };
-    const { diff } = await leased.containerd.diff.diff(asked, { signal });
+    const requested = { left: left.map(wired), right: right.map(wired), mediaType: mediaTypes.ociLayer, ref };
+    const { diff } = await leased.containerd.diff.diff(requested, { signal });
     crashPoint("build.layer");
     if (diff === undefined) throw new EngineError("internal", "containerd answered without the layer's archive");
     return { digest: diff.digest, sizeBytes: Number(diff.size) };

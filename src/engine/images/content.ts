@@ -258,7 +258,7 @@ class WriteStream {
   readonly #ref: string;
   readonly #clock: Clock;
   readonly #abort = new AbortController();
-  readonly #answers: Promise<void>;
+  readonly #responses: Promise<void>;
   #pending: { message: WriteInit; taken: () => void } | undefined;
   #wake: (() => void) | undefined;
   #ended = false;
@@ -276,7 +276,7 @@ class WriteStream {
     this.opened.catch(() => {});
     this.committed.catch(() => {});
     const options = { signal: AbortSignal.any([signal, this.#abort.signal]) };
-    this.#answers = this.#read(containerd.content.write(this.#requests(), options), opened, committed);
+    this.#responses = this.#read(containerd.content.write(this.#requests(), options), opened, committed);
   }
 
   /** Resolves when the transport has taken the message. */
@@ -294,7 +294,7 @@ class WriteStream {
     this.#wake?.();
     // Ending the call properly releases containerd's lock at once. If the call hangs, it is cancelled.
     using _cut = this.#clock.after(closeTimeoutMs, () => this.#abort.abort(new Error("closed")));
-    await this.#answers;
+    await this.#responses;
   }
 
   async *#requests(): AsyncGenerator<WriteInit> {
@@ -319,15 +319,15 @@ class WriteStream {
   }
 
   async #read(
-    answers: AsyncIterable<WriteContentResponse>,
+    responses: AsyncIterable<WriteContentResponse>,
     opened: PromiseWithResolvers<WriteContentResponse>,
     committed: PromiseWithResolvers<WriteContentResponse>,
   ): Promise<void> {
     let error: unknown = new ConnectError("containerd ended the write", Code.Aborted);
     try {
-      for await (const answer of answers) {
-        opened.resolve(answer);
-        if (answer.action === WriteAction.COMMIT) committed.resolve(answer);
+      for await (const response of responses) {
+        opened.resolve(response);
+        if (response.action === WriteAction.COMMIT) committed.resolve(response);
       }
     } catch (caught) {
       error = caught;
@@ -369,7 +369,7 @@ export async function sourcesOf(
 }
 
 /** Remembers that a repository has this content, so that a later push can ask the registry to copy it. */
-export async function noteSource(
+export async function recordSource(
   containerd: Containerd,
   digest: string,
   repository: { readonly domain: string; readonly path: string },

@@ -5,7 +5,7 @@ import { EngineError } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { Containerd } from "../containerd/mod.ts";
-import { checkRoom, leaveRoom } from "../disk-room.ts";
+import { checkFreeSpace, reserveFreeSpace } from "../free-space.ts";
 import type {
   ContainerRecord,
   DistributionInfo,
@@ -163,7 +163,7 @@ class OpenImages implements Images, AsyncDisposable {
     return this.#catalog.ancestorsOf(id);
   }
 
-  noteParent(id: string, parent: string): Promise<void> {
+  recordParent(id: string, parent: string): Promise<void> {
     const catalog = this.#catalog;
     return catalog.exclusively(async () => await catalog.publish(await catalog.find(id), [], [parent]));
   }
@@ -230,7 +230,7 @@ class OpenImages implements Images, AsyncDisposable {
     const { dataRoot } = this.#deps;
     const deps = {
       ...this.#localDeps(),
-      expect: (fileBytes: number) => dataRoot !== undefined && checkRoom(dataRoot, fileBytes),
+      expect: (fileBytes: number) => dataRoot !== undefined && checkFreeSpace(dataRoot, fileBytes),
       ...(platform === undefined ? {} : { platform: parsePlatform(platform, this.#platform) }),
     };
     const { id, name } = await this.#work((all) => importImage(deps, archive, options, all), signal);
@@ -442,7 +442,7 @@ class OpenImages implements Images, AsyncDisposable {
   async #work<T>(act: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
     const { dataRoot: path, clock } = this.#deps;
     const all = AbortSignal.any([signal, this.#closed.signal]);
-    const running = path === undefined ? act(all) : leaveRoom({ path, clock }, act, all);
+    const running = path === undefined ? act(all) : reserveFreeSpace({ path, clock }, act, all);
     this.#running.add(running);
     try {
       return await running;

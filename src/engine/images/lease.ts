@@ -3,7 +3,7 @@ import { newHexId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { type Containerd, isNotFound } from "../containerd/mod.ts";
-import { engineLabel } from "../lifecycle/marks.ts";
+import { engineLabel } from "../lifecycle/labels.ts";
 
 const ownerLabel = "weft.lease";
 const ownerValue = "images";

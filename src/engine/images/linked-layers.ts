@@ -96,7 +96,7 @@ function labelsFor({ directory, record, sizeBytes }: LinkedLayer): Readonly<Reco
  * Notes new places of the files that linked snapshots led to. `placeOf` gives the new place of a directory, or undefined
  * for one that has stayed. Idempotent.
  */
-export async function noteMovedLinks(
+export async function recordMovedLinks(
   containerd: Containerd,
   placeOf: (directory: string) => string | undefined,
   signal: AbortSignal,

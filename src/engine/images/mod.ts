@@ -15,7 +15,7 @@ export {
   LinkedImages,
   type LinkedImagesDeps,
   type LinkedLayer,
-  noteMovedLinks,
+  recordMovedLinks,
 } from "./linked-layers.ts";
 export { linkLabels, linkTo } from "./links.ts";
 export { hostPlatform, type Platform, parsePlatform, platformString } from "./platform.ts";

@@ -15,7 +15,7 @@ import {
   mediaTypes,
   shortDigest,
 } from "./codec.ts";
-import { DigestMismatch, noteSource } from "./content.ts";
+import { DigestMismatch, recordSource } from "./content.ts";
 import { downloadDocument, downloadLayer } from "./download.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { isExactly, type Platform, platformString, selectPlatform } from "./platform.ts";
@@ -216,7 +216,7 @@ class Pull {
         progress: report,
       };
       await slots.run(() => downloadLayer(download, stop), stop);
-      await noteSource(containerd, blob.digest, this.#request.reference, stop);
+      await recordSource(containerd, blob.digest, this.#request.reference, stop);
       report({ status: "Download complete" });
     };
     await layers.run(blob.digest, start, progress, signal);

@@ -17,7 +17,7 @@ import {
   shortDigest,
 } from "./codec.ts";
 import { compressLayer } from "./compress.ts";
-import { findBlob, noteSource, readBlob, sourcesOf, streamBlob } from "./content.ts";
+import { findBlob, readBlob, recordSource, sourcesOf, streamBlob } from "./content.ts";
 import { isWorthAnother, waitToRetry } from "./download.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { ensureArchives } from "./linked-layers.ts";
@@ -299,7 +299,7 @@ class Push {
         say({ status: "Pushed" });
       }
     }
-    await noteSource(containerd, digest, this.#request.reference, signal);
+    await recordSource(containerd, digest, this.#request.reference, signal);
   }
 
   async #readDocument(target: Descriptor, signal: AbortSignal): Promise<Uint8Array> {

@@ -52,17 +52,17 @@ export function planRemoval(request: RemovalRequest): RemovalPlan {
   const names = untag.map(canonical);
   if (left.length > 0) return { untag: names, deleteImage: false };
   // The user asked to remove a name. If the image is in use, it stays without a name, and that is no error.
-  return { untag: names, deleteImage: obstacle(request, [], request.force) === undefined };
+  return { untag: names, deleteImage: blocker(request, [], request.force) === undefined };
 }
 
 function byId(request: RemovalRequest, all: readonly Reference[]): RemovalPlan {
   const remaining = isOneName(all) ? [] : all;
-  const found = obstacle(request, remaining, request.force);
+  const found = blocker(request, remaining, request.force);
   if (found !== undefined) throw found;
   return { untag: all.map(canonical), deleteImage: true };
 }
 
-function obstacle(request: RemovalRequest, names: readonly Reference[], force: boolean): EngineError | undefined {
+function blocker(request: RemovalRequest, names: readonly Reference[], force: boolean): EngineError | undefined {
   const id = shortDigest(request.imageId);
   const running = request.containers.find(({ state }) => state.kind === "running");
   if (running !== undefined) {

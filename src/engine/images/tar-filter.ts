@@ -151,6 +151,6 @@ function text(field: Uint8Array): string {
   return Buffer.from(end === -1 ? field : field.subarray(0, end)).toString("utf8");
 }
 
-function damaged(why: string): EngineError {
-  return new EngineError("internal", `cannot read the container's changes: the tar is damaged, ${why}`);
+function damaged(reason: string): EngineError {
+  return new EngineError("internal", `cannot read the container's changes: the tar is damaged, ${reason}`);
 }

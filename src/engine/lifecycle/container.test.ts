@@ -5,7 +5,7 @@ import { LiveContainer } from "./container.ts";
 
 function exited(willRestart: boolean): LiveContainer {
   const record = { id: "abc", spec: { host: {} }, state: { kind: "exited", willRestart } };
-  const given = { record, places: { data: "/nowhere", exec: "/nowhere" }, clock: systemClock };
+  const given = { record, paths: { data: "/nowhere", exec: "/nowhere" }, clock: systemClock };
   return new LiveContainer(given as unknown as ConstructorParameters<typeof LiveContainer>[0]);
 }
 

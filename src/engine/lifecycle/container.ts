@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { existsSync, rmSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -17,9 +18,9 @@ import { LogPosition } from "../logs/position.ts";
 import type { LogSource } from "../logs/reader.ts";
 import type { ContainerRecord } from "../model.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
+import { abandonedPipe } from "../streams/abandoned-pipe.ts";
 import { spoolOutputs } from "../streams/outputs.ts";
 import { ProcessIo } from "../streams/process-io.ts";
-import { abandonedPipe } from "../streams/takeover.ts";
 import { Throttle } from "../streams/throttle.ts";
 import { ExecGate } from "./exec-gate.ts";
 import { exitCodeOf } from "./record.ts";
@@ -38,7 +39,7 @@ export interface Run {
   isUnstored: boolean;
 }
 
-export interface ContainerPlaces {
+export interface ContainerPaths {
   /** `<data root>/containers`. */
   readonly data: string;
   /** `<exec root>/containers`, for pipes. */
@@ -91,7 +92,7 @@ export class LiveContainer {
 
   constructor(options: {
     readonly record: ContainerRecord;
-    readonly places: ContainerPlaces;
+    readonly paths: ContainerPaths;
     readonly clock: Clock;
     readonly watch: FileWatch;
     readonly forwarders: Forwarders;
@@ -105,8 +106,8 @@ export class LiveContainer {
     this.#clock = options.clock;
     this.#onLoss = options.onLoss;
     this.#onLogTrouble = options.onLogTrouble;
-    this.dataDirectory = join(options.places.data, options.record.id);
-    this.execDirectory = join(options.places.exec, options.record.id);
+    this.dataDirectory = join(options.paths.data, options.record.id);
+    this.execDirectory = join(options.paths.exec, options.record.id);
     const { logDriver } = options.record.spec.host;
     this.#forwarders = options.forwarders;
     this.#forwarder = isSender(logDriver) ? options.forwarders.add(this.#forwardedLog(logDriver)) : undefined;
@@ -173,7 +174,6 @@ export class LiveContainer {
     try {
       await this.#forwarder?.check();
     } catch (error) {
-      // compat:
       const text = `failed to create task for container: failed to initialize logging driver: ${messageOf(error)}`;
       throw new EngineError("internal", text, { cause: error });
     }
@@ -280,7 +280,6 @@ export class LiveContainer {
     if (this.nextStart !== undefined || (state.kind === "exited" && state.willRestart === true)) {
       throw new EngineError("conflict", `Container ${this.id} is restarting, wait until the container is running`);
     }
-    // compat:
     if (!this.isRunning) throw new EngineError("conflict", `container ${this.id} is not running`);
   }
 

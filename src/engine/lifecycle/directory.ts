@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { KeyedMutex } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { LiveContainer } from "./container.ts";
@@ -35,7 +36,6 @@ export class ContainerDirectory {
     if (exact !== undefined) return exact;
     const matches = /^[0-9a-f]+$/.test(term) ? this.all().filter(({ id }) => id.startsWith(term)) : [];
     const [only, another] = matches;
-    // compat:
     if (another !== undefined) throw new EngineError("invalid", `Multiple IDs found with provided prefix: ${term}`);
     if (only === undefined) throw new EngineError("not-found", `No such container: ${term}`);
     return only;

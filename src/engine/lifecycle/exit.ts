@@ -60,7 +60,7 @@ export async function awaitExit(
  * Writes down how a run ended before containerd forgets it, because the record only says so after the clean-up. The
  * file survives a killed daemon, but not a reboot.
  */
-export function noteExit(container: LiveContainer, exit: Exit): void {
+export function saveExit(container: LiveContainer, exit: Exit): void {
   const { state } = container.record;
   if (state.kind !== "running") return;
   // The directory is missing after a restart of the machine.
@@ -70,7 +70,7 @@ export function noteExit(container: LiveContainer, exit: Exit): void {
 }
 
 /** The noted end of a run, if the container's record still says that it runs. */
-export function notedExit(container: LiveContainer): Exit | undefined {
+export function savedExit(container: LiveContainer): Exit | undefined {
   const { state } = container.record;
   try {
     const { pid, startedAt, exit } = parseStored(exitFile, readFileSync(noteOf(container), "utf8"), "exit");

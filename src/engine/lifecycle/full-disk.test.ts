@@ -8,7 +8,7 @@ import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { systemRandom } from "../../base/random.ts";
 import { Scope } from "../../base/scope.ts";
-import { FullDisk } from "../disk-room.ts";
+import { FullDisk } from "../free-space.ts";
 import type { ContainerRecord, HostSpec } from "../model.ts";
 import { LiveContainer } from "./container.ts";
 import { ContainerDirectory } from "./directory.ts";
@@ -72,7 +72,7 @@ async function onFullDisk(
   const lifecycle = new Lifecycle(context as unknown as ConstructorParameters<typeof Lifecycle>[0]);
   const container = new LiveContainer({
     record: recordOf(host),
-    places: { data: join(root, "data"), exec: join(root, "exec") },
+    paths: { data: join(root, "data"), exec: join(root, "exec") },
     clock: systemClock,
   } as unknown as ConstructorParameters<typeof LiveContainer>[0]);
   directory.add(container);
@@ -133,8 +133,8 @@ test("a stop on a full disk is stored when there is room, so that the next daemo
 test("a start that a reboot would forget is not acknowledged, and is stored when there is room", () =>
   onFullDisk(always, async ({ lifecycle, container, fillAfterNextStart, makeRoom }) => {
     await fillAfterNextStart();
-    const told = /container writes runs, but its restart policy always may not start it .*the disk is full/;
-    for (let tries = 1; tries <= 2; tries++) await assert.rejects(lifecycle.start(container, never), told);
+    const reported = /container writes runs, but its restart policy always may not start it .*the disk is full/;
+    for (let tries = 1; tries <= 2; tries++) await assert.rejects(lifecycle.start(container, never), reported);
     assert.equal((await makeRoom()).state.kind, "running");
     await assert.rejects(lifecycle.start(container, never), { code: "not-modified" });
   }));

@@ -1,7 +1,7 @@
 import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
 import type { ContainerRecord } from "../model.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
-import { marksOf } from "./marks.ts";
+import { labelsOf } from "./labels.ts";
 
 interface Context {
   readonly containerd: Containerd;
@@ -24,7 +24,7 @@ export class ImageViews {
   async open(record: ContainerRecord, index: number): Promise<readonly SnapshotMount[]> {
     const { containerd, snapshotter, engineId } = this.#context;
     const key = keyOf(record.id, index);
-    const labels = { ...marksOf(engineId, record.id), "containerd.io/gc.root": record.createdAt };
+    const labels = { ...labelsOf(engineId, record.id), "containerd.io/gc.root": record.createdAt };
     try {
       const parent = record.mounts[index]?.layers ?? "";
       return (await containerd.snapshots.view({ snapshotter, key, parent, labels })).mounts;

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError } from "../../base/errors.ts";
@@ -51,9 +52,8 @@ export function joinedIpc(
   const { ipcMode } = record.spec.host;
   if (!ipcMode.startsWith(prefix)) return {};
   const other = directory.find(ipcMode.slice(prefix.length)).record;
-  // compat:
-  const refuse = (why: string) =>
-    new EngineError("conflict", `failed to join IPC namespace: container ${other.id}${why}`);
+  const refuse = (reason: string) =>
+    new EngineError("conflict", `failed to join IPC namespace: container ${other.id}${reason}`);
   if (other.state.kind !== "running") throw refuse(" is not running");
   if (other.spec.host.ipcMode !== "shareable") {
     throw refuse(": non-shareable IPC (hint: use IpcMode:shareable for the donor container)");

@@ -1,12 +1,13 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { KeyedMutex } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { ContainerRecord } from "../model.ts";
 import { sigkill, stopSignalOf } from "../signals.ts";
+import { ContainerCleanup } from "./cleanup.ts";
 import type { LiveContainer, Run } from "./container.ts";
 import { type LifecycleContext, storeRecord, updateRecord } from "./context.ts";
-import { Ending } from "./ending.ts";
 import { awaitExit, type Exit, lostExit, type PendingExit } from "./exit.ts";
 import { Pausing } from "./pausing.ts";
 import { planStart } from "./plan.ts";
@@ -25,7 +26,7 @@ interface StopOptions {
 
 /** Starts, follows, stops and removes containers. Only one operation at a time for each container. */
 export class Lifecycle {
-  readonly ending: Ending;
+  readonly ending: ContainerCleanup;
   readonly pausing: Pausing;
   readonly #context: LifecycleContext;
   readonly #mutex = new KeyedMutex();
@@ -33,7 +34,7 @@ export class Lifecycle {
 
   constructor(context: LifecycleContext) {
     this.#context = context;
-    this.ending = new Ending(context, {
+    this.ending = new ContainerCleanup(context, {
       exclusively: (container, act) => this.exclusively(container, act),
       closeUnusedSandbox: (ownerId) => this.closeUnusedSandbox(ownerId),
     });
@@ -52,7 +53,6 @@ export class Lifecycle {
   async start(container: LiveContainer, signal: AbortSignal): Promise<void> {
     await this.exclusively(container, async () => {
       const { state } = container.record;
-      // compat:
       if (container.isPaused) {
         throw new EngineError("conflict", "cannot start a paused container, try unpause instead");
       }
@@ -62,7 +62,6 @@ export class Lifecycle {
         throw new EngineError("not-modified", `container ${container.id} is already running`);
       }
       if (state.kind === "removing" || state.kind === "dead") {
-        // compat:
         throw new EngineError("conflict", "container is marked for removal and cannot be started");
       }
       const wasPending = this.#policyStarts.callOff(container);
@@ -86,7 +85,7 @@ export class Lifecycle {
         await this.#policyStarts.storeStop(container);
         throw new EngineError("not-modified", `container ${container.id} is not running`);
       }
-      return await this.#askToEnd(container, options.signal, this.#policyStarts.hasEnded ? "weftd" : "user");
+      return await this.#signalStop(container, options.signal, this.#policyStarts.hasEnded ? "weftd" : "user");
     });
     if (run !== undefined) await this.#awaitEnd(container, { ...options, run }, signal);
     await this.#policyStarts.storeStop(container);
@@ -102,10 +101,10 @@ export class Lifecycle {
     if (container.isRunning && run !== undefined) {
       run.isRestarted = true;
       try {
-        const asked = await this.exclusively(container, async () =>
-          container.isRunning ? await this.#askToEnd(container, options.signal, "weftd") : undefined,
+        const requested = await this.exclusively(container, async () =>
+          container.isRunning ? await this.#signalStop(container, options.signal, "weftd") : undefined,
         );
-        if (asked !== undefined) await this.#awaitEnd(container, { ...options, run: asked }, signal);
+        if (requested !== undefined) await this.#awaitEnd(container, { ...options, run: requested }, signal);
       } catch (error) {
         run.isRestarted = false;
         throw error;
@@ -121,7 +120,7 @@ export class Lifecycle {
    * Sends a running container a signal that should end it. If the user wants that, its restart policy is switched off
    * first, and on again if the signal cannot be sent. The caller holds its lock.
    */
-  async #askToEnd(
+  async #signalStop(
     container: LiveContainer,
     number: number | undefined,
     by: "user" | "weftd",
@@ -161,13 +160,12 @@ export class Lifecycle {
         return undefined;
       }
       if (!container.isRunning) {
-        // compat:
         throw new EngineError(
           "conflict",
           `cannot kill container: ${container.record.name}: container ${container.id} is not running`,
         );
       }
-      if (stops) return await this.#askToEnd(container, number, "user");
+      if (stops) return await this.#signalStop(container, number, "user");
       await signalTask(this.#context, container, number);
       return undefined;
     });
@@ -223,7 +221,6 @@ export class Lifecycle {
     if (this.#context.directory.get(container.id) === undefined) return undefined;
     if (!force && container.isRunning) throw runningConflict(container);
     if (!force && container.nextStart !== undefined) {
-      // compat:
       throw new EngineError(
         "conflict",
         `cannot remove container "${container.record.name}": container is restarting: stop the container before removing or force remove`,
@@ -236,7 +233,7 @@ export class Lifecycle {
     }
     // Output that still waits for the log need not be read, because the log is removed too.
     if (container.throttle.isBehind && !container.isLogSent) container.io.discard();
-    return await this.#askToEnd(container, sigkill, "user");
+    return await this.#signalStop(container, sigkill, "user");
   }
 
   /**
@@ -481,5 +478,5 @@ function runningConflict({ record, isPaused }: LiveContainer): EngineError {
   const reason = isPaused
     ? "container is paused and must be unpaused first"
     : "container is running: stop the container before removing or force remove";
-  return new EngineError("conflict", `cannot remove container "${record.name}": ${reason}`); // compat:
+  return new EngineError("conflict", `cannot remove container "${record.name}": ${reason}`);
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import type { ContainerNetworks, PortBinding, SandboxRequest } from "../../network/mod.ts";
@@ -26,7 +27,6 @@ export function checkLinks(spec: ContainerSpec, directory: Pick<ContainerDirecto
       throw new EngineError("invalid", `could not get container for ${term}: No such container: ${term}`);
     }
     if (other.spec.networkMode === "host") {
-      // compat:
       throw new EngineError(
         "invalid",
         "conflicting options: host type networking can't be used with links. This would result in undefined behavior",
@@ -47,10 +47,8 @@ export function refuseStoppedLinks(record: ContainerRecord, context: LinkContext
     const other = context.directory.linked(term)?.record;
     if (other === undefined || resolved.has(alias)) continue;
     if (other.state.kind === "running") {
-      // compat:
       throw new EngineError("invalid", `container ${other.id} not attached to default bridge network`);
     }
-    // compat:
     throw new EngineError(
       "invalid",
       `Cannot link to a non running container: /${other.name} AS /${record.name}/${alias}`,

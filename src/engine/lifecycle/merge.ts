@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { resolve } from "node:path";
 import { EngineError } from "../../base/errors.ts";
 import type { ContainerSpec, ImageConfig, ProcessConfig } from "../model.ts";
@@ -11,7 +12,6 @@ import { defaultPath } from "../runtime-spec/defaults.ts";
 export function mergeProcess(spec: ContainerSpec, image: ImageConfig, hostname: string): ProcessConfig {
   const { entrypoint = [], command = [] } = mergeCommand(spec, image);
   const [path, ...args] = [...entrypoint, ...command];
-  // compat:
   if (path === undefined || path === "") throw new EngineError("invalid", "no command specified");
   const workingDirectory = spec.workingDirectory !== "" ? spec.workingDirectory : image.workingDirectory;
   checkWorkingDirectory(workingDirectory);

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { mkdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
 import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint, MountSpec, Volume } from "../model.ts";
@@ -70,7 +71,6 @@ export function withDataRoot(spec: ContainerSpec, dataRoot: string): ContainerSp
 export function refusePrivateDataRoot(spec: ContainerSpec, dataRoot: string): void {
   for (const { type, source, propagation } of spec.host.mounts) {
     if (type !== "bind" || !isAround(source, dataRoot) || ["", "rslave", "rshared"].includes(propagation)) continue;
-    // compat:
     throw new EngineError(
       "invalid",
       `invalid mount config: must use either propagation mode "rslave" or "rshared" when mount source is within the daemon root, daemon root: ${JSON.stringify(dataRoot)}, bind mount source: ${JSON.stringify(source)}, propagation: ${JSON.stringify(propagation)}`,
@@ -170,7 +170,6 @@ const bareVolume = {
 export function ensureBindSource(mount: MountSpec): void {
   if (statSync(mount.source, { throwIfNoEntry: false }) !== undefined) return;
   if (!mount.createSource) {
-    // compat:
     throw new EngineError(
       "invalid",
       `invalid mount config for type "bind": bind source path does not exist: ${mount.source}`,
@@ -179,7 +178,6 @@ export function ensureBindSource(mount: MountSpec): void {
   try {
     mkdirSync(mount.source, { recursive: true, mode: 0o755 });
   } catch (cause) {
-    // compat:
     throw new EngineError("internal", `error while creating mount source path '${mount.source}': ${messageOf(cause)}`, {
       cause,
     });
@@ -203,7 +201,6 @@ export function checkSources(record: ContainerRecord, dataRoot: string): void {
 
 function checkMount(mount: MountSpec): void {
   const refuse = (text: string) => {
-    // compat:
     throw new EngineError("invalid", `invalid mount config for type "${mount.type}": ${text}`);
   };
   if (mount.target === "") refuse("field Target must not be empty");

@@ -32,7 +32,7 @@ export async function observeTask(
 ): Promise<ObservedTask> {
   const deadline = clock.now() + silenceMs;
   while (clock.now() < deadline) {
-    const known = await askForTask(containerd, id, signal).catch(() => undefined);
+    const known = await queryTask(containerd, id, signal).catch(() => undefined);
     if (known !== undefined) return known;
     await clock.sleep(pauseMs, signal);
   }
@@ -43,7 +43,7 @@ export async function observeTask(
 }
 
 /** Asks once for the task of a container. @throws if containerd or the task's shim does not answer. */
-export async function askForTask(containerd: Containerd, id: string, signal: AbortSignal): Promise<ObservedTask> {
+export async function queryTask(containerd: Containerd, id: string, signal: AbortSignal): Promise<ObservedTask> {
   try {
     const { process } = await containerd.tasks.get({ containerId: id }, { timeoutMs: silenceMs, signal });
     const known = process === undefined ? undefined : observedOf(process);

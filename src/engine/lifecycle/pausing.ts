@@ -1,10 +1,10 @@
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import { isNotFrozen, rawMessage } from "../containerd/mod.ts";
+import { retryInBackground } from "./background-retry.ts";
 import type { LiveContainer } from "./container.ts";
 import { type LifecycleContext, updateRecord } from "./context.ts";
-import { askForTask } from "./observed.ts";
-import { tryAgain } from "./try-again.ts";
+import { queryTask } from "./observed.ts";
 
 /** Runs `act` while the container is locked. */
 type Exclusively = (container: LiveContainer, act: () => Promise<void>) => Promise<void>;
@@ -27,7 +27,7 @@ export class Pausing {
       try {
         await this.#context.containerd.tasks.pause({ containerId: id });
       } catch (error) {
-        this.#lookLater(container);
+        this.#checkLater(container);
         throw new EngineError("internal", `Cannot pause container ${id}: ${rawMessage(error)}`, { cause: error });
       }
       crashPoint("task.pause");
@@ -71,16 +71,16 @@ export class Pausing {
       await this.#context.containerd.tasks.resume({ containerId: id });
     } catch (error) {
       if (isNotFrozen(error)) return;
-      this.#lookLater(container);
+      this.#checkLater(container);
       throw new EngineError("internal", `Cannot unpause container ${id}: ${rawMessage(error)}`, { cause: error });
     }
   }
 
   /** Asks containerd whether the container is paused, because a call that has failed may have had its effect. */
-  #lookLater(container: LiveContainer): void {
-    tryAgain(this.#context, container, "see whether a container is paused", (signal) =>
+  #checkLater(container: LiveContainer): void {
+    retryInBackground(this.#context, container, "see whether a container is paused", (signal) =>
       this.#withGateClosed(container, async () => {
-        const task = await askForTask(this.#context.containerd, container.id, signal);
+        const task = await queryTask(this.#context.containerd, container.id, signal);
         if (task.kind === "running" && task.isPaused !== container.isPaused)
           await this.#announce(container, task.isPaused);
       }),

@@ -1,13 +1,13 @@
 import { withSignal } from "../../base/async.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
-import { FullDisk } from "../disk-room.ts";
+import { FullDisk } from "../free-space.ts";
 import type { ContainerRecord } from "../model.ts";
+import { retryInBackground } from "./background-retry.ts";
 import type { LiveContainer } from "./container.ts";
 import { type LifecycleContext, storeRecord, updateRecord } from "./context.ts";
-import { neededBy, neededFirst } from "./needed.ts";
+import { dependenciesOf, inDependencyOrder } from "./dependencies.ts";
 import { nextRestartDelayMs, restartsAfterExit } from "./restart.ts";
 import { failureText } from "./start-failure.ts";
-import { tryAgain } from "./try-again.ts";
 
 /** The functions that are needed to start containers. */
 interface StartActions {
@@ -53,8 +53,8 @@ export class PolicyStarts {
   beginAll(containers: readonly LiveContainer[], ready: Promise<unknown>): void {
     const { scope, directory } = this.#context;
     const begun = new Map<LiveContainer, Promise<void>>();
-    for (const container of neededFirst(containers, directory)) {
-      const others = neededBy(container.record, directory).flatMap((other) => begun.get(other) ?? []);
+    for (const container of inDependencyOrder(containers, directory)) {
+      const others = dependenciesOf(container.record, directory).flatMap((other) => begun.get(other) ?? []);
       const next = { [Symbol.dispose]: () => {} };
       container.nextStart = next;
       const { promise, resolve } = Promise.withResolvers<void>();
@@ -130,7 +130,7 @@ export class PolicyStarts {
     try {
       await store();
     } catch (error) {
-      tryAgain(this.#context, container, "store a container's state", store);
+      retryInBackground(this.#context, container, "store a container's state", store);
       throw error;
     }
   }

@@ -7,7 +7,7 @@ import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { Status } from "../../wire/gen/github.com/containerd/containerd/api/types/task/task_pb.ts";
 import { ContainerDirectory } from "./directory.ts";
-import { marksOf } from "./marks.ts";
+import { labelsOf } from "./labels.ts";
 import { recover } from "./recovery.ts";
 
 test("recover() removes what this data root left half made, and nothing of another one", async () => {
@@ -16,15 +16,15 @@ test("recover() removes what this data root left half made, and nothing of anoth
   // Another program, such as dockerd, may have directories here too.
   const unknown = "d".repeat(64);
   const labels: Record<string, Record<string, string>> = {
-    [own]: marksOf("this", own),
-    [others]: marksOf("other", others),
+    [own]: labelsOf("this", own),
+    [others]: labelsOf("other", others),
     // Earlier releases did not label objects with their data root.
     [old]: { "weft/container": old },
   };
   const removed: string[] = [];
   const root = mkdtempSync(join(tmpdir(), "recovery-"));
-  const places = { data: join(root, "data"), exec: join(root, "exec") };
-  for (const place of Object.values(places)) {
+  const paths = { data: join(root, "data"), exec: join(root, "exec") };
+  for (const place of Object.values(paths)) {
     for (const id of [...ids, unknown]) mkdirSync(join(place, id), { recursive: true });
   }
   const context = {
@@ -43,13 +43,13 @@ test("recover() removes what this data root left half made, and nothing of anoth
     },
     networks: { recovered: async () => {} },
     directory: new ContainerDirectory(),
-    places,
+    paths,
     ...{ engineId: "this", clock: systemClock, log: silentLog },
   } as unknown as Parameters<typeof recover>[0];
   try {
     await recover(context, new AbortController().signal);
     assert.deepEqual(removed, ["task a", "files a"]);
-    for (const place of Object.values(places)) assert.deepEqual(readdirSync(place).sort(), [others, old, unknown]);
+    for (const place of Object.values(paths)) assert.deepEqual(readdirSync(place).sort(), [others, old, unknown]);
   } finally {
     rmSync(root, { recursive: true });
   }
@@ -80,7 +80,7 @@ test("a weftd that is stopped while it starts leaves the networks of running con
       recovered: () => assert.fail("nothing may be taken for dead"),
     },
     sandboxRequest: () => ({}),
-    places: {},
+    paths: {},
     log: { debug() {}, info() {}, error: (message: string) => assert.fail(message) },
   };
   await assert.rejects(recover(context as unknown as Parameters<typeof recover>[0], stop.signal), {

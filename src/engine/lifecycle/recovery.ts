@@ -4,12 +4,12 @@ import type { Log } from "../../base/log.ts";
 import type { ContainerNetworks } from "../../network/mod.ts";
 import { type Containerd, isNotFound } from "../containerd/mod.ts";
 import { releaseShim } from "../streams/throttle.ts";
-import type { ContainerPlaces, LiveContainer } from "./container.ts";
+import type { ContainerPaths, LiveContainer } from "./container.ts";
 import { removeDirectories } from "./data-directory.ts";
 import type { ContainerDirectory } from "./directory.ts";
-import { notedExit } from "./exit.ts";
+import { savedExit } from "./exit.ts";
+import { ownerOf } from "./labels.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import { ownerOf } from "./marks.ts";
 import { observeTask, observeTasks } from "./observed.ts";
 import { type ObservedTask, planRecovery } from "./plan.ts";
 import { restartsWithDaemon } from "./restart.ts";
@@ -24,7 +24,7 @@ interface RecoveryContext {
   readonly lifecycle: Lifecycle;
   readonly steps: StepRunner;
   readonly sandboxRequest: StepContext["sandboxRequest"];
-  readonly places: ContainerPlaces;
+  readonly paths: ContainerPaths;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -42,7 +42,7 @@ export async function recover(context: RecoveryContext, signal: AbortSignal): Pr
   await sweepUnfinished(context, tasks);
   const live = new Set<string>();
   const toStart: LiveContainer[] = [];
-  const recoverAndNote = async (container: LiveContainer) => {
+  const recoverAndRecord = async (container: LiveContainer) => {
     try {
       const task = tasks.get(container.id) ?? (await observeTask(context, container, signal));
       await recoverOne(context, container, task, signal);
@@ -55,8 +55,8 @@ export async function recover(context: RecoveryContext, signal: AbortSignal): Pr
   };
   // Owners of shared sandboxes and linked containers come before those that need them.
   const containers = context.directory.all();
-  await Promise.all(containers.filter((container) => !needsOthers(container)).map(recoverAndNote));
-  await Promise.all(containers.filter(needsOthers).map(recoverAndNote));
+  await Promise.all(containers.filter((container) => !needsOthers(container)).map(recoverAndRecord));
+  await Promise.all(containers.filter(needsOthers).map(recoverAndRecord));
   // If recovery was interrupted, some containers were not looked at, and must not be taken for dead.
   signal.throwIfAborted();
   for (const container of containers) await keepShared(context, container, live);
@@ -68,7 +68,7 @@ export async function recover(context: RecoveryContext, signal: AbortSignal): Pr
  * Opens the sandbox of a running container. This is not cancelled when weftd stops, because a sandbox that cannot be
  * opened is removed.
  */
-function takeOverSandbox({ networks, sandboxRequest }: RecoveryContext, container: LiveContainer): Promise<unknown> {
+function recoverSandbox({ networks, sandboxRequest }: RecoveryContext, container: LiveContainer): Promise<unknown> {
   return networks.openSandbox(sandboxRequest(container), new AbortController().signal);
 }
 
@@ -81,7 +81,7 @@ async function keepShared(
   const { id, record } = container;
   if (container.isRunning || record.sandboxId === undefined || record.sandboxOwner !== undefined) return;
   try {
-    if (live.has(record.sandboxId)) await takeOverSandbox(context, container);
+    if (live.has(record.sandboxId)) await recoverSandbox(context, container);
     else await context.lifecycle.closeUnusedSandbox(id);
   } catch (error) {
     context.log.error("cannot see to the network that a container left to others", { container: id, error });
@@ -115,7 +115,7 @@ async function recoverOne(
     case "exit":
       // The last output may not be in the log yet.
       lifecycle.adoptStreams(container, "ended");
-      await lifecycle.finishEarlier(container, decision.kind === "exit" ? decision : notedExit(container));
+      await lifecycle.finishEarlier(container, decision.kind === "exit" ? decision : savedExit(container));
       return;
     case "adopt": {
       lifecycle.adoptStreams(container, "runs");
@@ -123,7 +123,7 @@ async function recoverOne(
       await lifecycle.adopt(container, decision);
       if (container.record.sandboxOwner === undefined) {
         try {
-          await takeOverSandbox(context, container);
+          await recoverSandbox(context, container);
         } catch (error) {
           context.log.error("a container has lost its network until it restarts", { container: container.id, error });
         }
@@ -139,7 +139,7 @@ async function recoverOne(
  * leave them. A snapshot is removed last, because only its labels say that the container's directories are ours too.
  */
 async function sweepUnfinished(context: RecoveryContext, tasks: ReadonlyMap<string, ObservedTask>): Promise<void> {
-  const { containerd, directory, steps, places, log, engineId } = context;
+  const { containerd, directory, steps, paths, log, engineId } = context;
   /** The id of the container that left this object, if its record does not exist any more. */
   const leftBy = (labels: Readonly<Record<string, string>>) => {
     const owner = ownerOf(labels, engineId);
@@ -163,7 +163,7 @@ async function sweepUnfinished(context: RecoveryContext, tasks: ReadonlyMap<stri
     if (!isNotFound(error)) throw error;
   }
   for (const { key, owner } of left) {
-    removeDirectories({ dataDirectory: join(places.data, owner), execDirectory: join(places.exec, owner) });
+    removeDirectories({ dataDirectory: join(paths.data, owner), execDirectory: join(paths.exec, owner) });
     await steps.removeSnapshot(key);
   }
 }

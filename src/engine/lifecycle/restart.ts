@@ -2,7 +2,7 @@ import { EngineError } from "../../base/errors.ts";
 import type { ContainerRecord, HostSpec } from "../model.ts";
 
 const firstDelayMs = 100;
-const longestDelayMs = 60_000;
+const maxDelayMs = 60_000;
 /** After a run of this length the next delay is the first one again. */
 const settledAfterMs = 10_000;
 
@@ -11,8 +11,8 @@ const settledAfterMs = 10_000;
  * @throws {EngineError} `invalid` in Docker's words.
  */
 export function checkRestartPolicy({ name, maximumRetryCount: count }: HostSpec["restartPolicy"]): void {
-  const refuse = (why: string): never => {
-    throw new EngineError("invalid", `invalid restart policy: ${why}`);
+  const refuse = (reason: string): never => {
+    throw new EngineError("invalid", `invalid restart policy: ${reason}`);
   };
   if (name === "") return;
   if (!["no", "always", "on-failure", "unless-stopped"].includes(name)) {
@@ -60,5 +60,5 @@ function exitCodeIn(container: ContainerRecord): number {
 /** The delay before the next start. It doubles from 100 ms to a minute. */
 export function nextRestartDelayMs(previousMs: number, ranForMs: number): number {
   if (previousMs === 0 || ranForMs >= settledAfterMs) return firstDelayMs;
-  return Math.min(previousMs * 2, longestDelayMs);
+  return Math.min(previousMs * 2, maxDelayMs);
 }

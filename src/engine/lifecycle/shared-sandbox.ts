@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { ContainerRecord } from "../model.ts";
 import type { LiveContainer } from "./container.ts";
@@ -19,11 +20,9 @@ export function sandboxOwnerOf(record: ContainerRecord, directory: ContainerDire
   try {
     owner = directory.find(networkMode.slice("container:".length));
   } catch (error) {
-    // compat:
     throw new EngineError("not-found", `joining network namespace of container: ${messageOf(error)}`, { cause: error });
   }
   if (owner.id === record.id) {
-    // compat:
     throw new EngineError("invalid", "joining network namespace of container: cannot join own network namespace");
   }
   if (owner.isRunning) {
@@ -31,7 +30,6 @@ export function sandboxOwnerOf(record: ContainerRecord, directory: ContainerDire
     const { sandboxOwner } = owner.record;
     return (sandboxOwner === undefined ? undefined : directory.get(sandboxOwner)) ?? owner;
   }
-  // compat:
   throw new EngineError(
     "conflict",
     `cannot join network namespace of a non running container: container ${owner.record.name} is ${owner.record.state.kind}`,

@@ -24,7 +24,7 @@ test("a program that is missing or may not run has its exit code, and the words 
 });
 
 test("what crun says of a command is said as runc says it", () => {
-  const said = (text: string) =>
+  const output = (text: string) =>
     startFailure(new ConnectError(`OCI runtime exec failed: ${text}: unknown`, Code.Unknown), "exec");
   for (const [crun, exitCode, runc] of [
     [
@@ -49,7 +49,7 @@ test("what crun says of a command is said as runc says it", () => {
       'chdir to cwd ("/no") set in config.json failed: no such file or directory',
     ],
   ] as const) {
-    const { message, exitCode: code } = said(crun);
+    const { message, exitCode: code } = output(crun);
     const expected = `OCI runtime exec failed: exec failed: unable to start container process: ${runc}: unknown`;
     assert.deepEqual([message, code], [expected, exitCode]);
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { rawMessage } from "../containerd/mod.ts";
 
@@ -18,9 +19,8 @@ export class StartFailure extends EngineError {
  */
 export function startFailure(error: unknown, of: "container" | "exec"): StartFailure {
   if (error instanceof StartFailure) return error;
-  const text = inRuncsWords(error instanceof EngineError ? error.message : rawMessage(error), of);
+  const text = asRuncMessage(error instanceof EngineError ? error.message : rawMessage(error), of);
   const prefix = of === "exec" || error instanceof EngineError ? "" : "failed to create task for container: ";
-  // compat:
   const hint = /error mounting .*not a directory/s.test(text)
     ? ": Are you trying to mount a directory onto a file (or vice-versa)? Check if the specified host path exists and is the expected type"
     : "";
@@ -28,7 +28,7 @@ export function startFailure(error: unknown, of: "container" | "exec"): StartFai
 }
 
 /** crun's messages about a command, and runc's words for them. */
-const crunsWords = [
+const crunMessages = [
   [/executable file `(.*)` not found in \$PATH: .*?(?=: unknown|$)/, 'exec: "$1": executable file not found in $PATH'],
   [/executable file `(.*)` not found: (.*?)(?=: unknown|$)/, 'exec: "$1": stat $1: $2'],
   [
@@ -42,11 +42,11 @@ const crunsWords = [
  * Translates a message into runc's words, because the docker command and scripts look for them, and for the system's
  * errors as Go writes them.
  */
-function inRuncsWords(text: string, of: "container" | "exec"): string {
+function asRuncMessage(text: string, of: "container" | "exec"): string {
   const lower = text.replace(/No such file or directory|Permission denied|(?:Is|Not) a directory/g, (words) =>
     words.toLowerCase(),
   );
-  const [pattern, words] = crunsWords.find(([known]) => known.test(lower)) ?? [];
+  const [pattern, words] = crunMessages.find(([known]) => known.test(lower)) ?? [];
   if (pattern === undefined) return lower;
   const failed = of === "exec" ? "exec failed" : "crun create failed";
   return lower.replace(pattern, `${failed}: unable to start container process: ${words}`);

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { crashPoint } from "../../base/crash-point.ts";
@@ -22,8 +23,8 @@ import { ensureDataDirectory, removeDirectories } from "./data-directory.ts";
 import type { ContainerDirectory } from "./directory.ts";
 import type { ImageViews } from "./image-views.ts";
 import { ensureShm, joinedIpc, releaseShm } from "./ipc.ts";
+import { labelsOf } from "./labels.ts";
 import { linkedEnvironment, refuseStoppedLinks } from "./links.ts";
-import { marksOf } from "./marks.ts";
 import { mergeEnv } from "./merge.ts";
 import { checkSources, ensureBindSource, type ResolvedMounts } from "./mounts.ts";
 import type { Step, StepKind } from "./plan.ts";
@@ -188,7 +189,6 @@ export class StepRunner {
       await this.#context.networks.openSandbox(this.#context.sandboxRequest(container), signal);
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
-      // compat:
       const text = `failed to set up container networking: ${error.message}`;
       throw new EngineError(error.code, text, { cause: error });
     }
@@ -203,7 +203,7 @@ export class StepRunner {
         parent: parentSnapshot ?? "",
         // This label keeps containerd from deleting the snapshot, which nothing there refers to before the first start.
         labels: {
-          ...marksOf(this.#context.engineId, container.id),
+          ...labelsOf(this.#context.engineId, container.id),
           "containerd.io/gc.root": container.record.createdAt,
         },
       });
@@ -272,7 +272,7 @@ export class StepRunner {
     });
     await this.tasks.create(container, {
       wanted: {
-        labels: marksOf(this.#context.engineId, id),
+        labels: labelsOf(this.#context.engineId, id),
         spec: { typeUrl: specTypeUrl, value: encodeSpec(withDevices(spec, devices)) },
         snapshotter,
         snapshotKey: id,
@@ -293,7 +293,6 @@ export class StepRunner {
     const pidOwner = pidMode.startsWith("container:") ? this.#context.directory.find(pidMode.slice(10)) : undefined;
     const pidOwnerState = pidOwner?.record.state;
     if (pidOwner !== undefined && pidOwnerState?.kind !== "running") {
-      // compat:
       throw new EngineError("conflict", `failed to join PID namespace: container ${pidOwner.id} is not running`);
     }
     return {

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { Status } from "../../wire/gen/github.com/containerd/containerd/api/types/task/task_pb.ts";
 import { cgroupFacts, checkResources, mergeUpdate, type Resources, updatedLimits } from "../cgroups/mod.ts";
@@ -24,9 +25,7 @@ export function updatedRecord(
   const { host } = record.spec;
   if (update.restartPolicy !== undefined) checkRestartPolicy(update.restartPolicy);
   const checked = checkResources(update.resources, cgroupFacts(), true);
-  const refuse = (why: string) =>
-    // compat:
-    new EngineError("conflict", `Cannot update container ${record.id}: ${why}`);
+  const refuse = (reason: string) => new EngineError("conflict", `Cannot update container ${record.id}: ${reason}`);
   if (record.state.kind === "removing" || record.state.kind === "dead") {
     throw refuse('Container is marked for removal and cannot be "update".');
   }
@@ -65,7 +64,6 @@ export async function updateTask(containerd: Containerd, id: string, resources: 
   } catch (error) {
     // The process has ended. The next start uses the new limits.
     if (isNotFound(error) || (await hasEnded(containerd, id))) return;
-    // compat:
     throw new EngineError("internal", `Cannot update container ${id}: ${rawMessage(error)}`, { cause: error });
   }
 }

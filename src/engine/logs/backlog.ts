@@ -11,7 +11,7 @@ import type { NumberedFiles } from "./numbered.ts";
 /** The most that is read for one batch. The longest entry has less than half of it. */
 const batchBytes = 256 << 10;
 /** The file with the place is never shorter than this, so that one small write replaces its content. */
-const placeBytes = 256;
+const positionBytes = 256;
 
 /** The place in a log after an entry. */
 interface Place {
@@ -54,19 +54,19 @@ export function sentPath(logPath: string): string {
 export class Backlog implements Disposable {
   readonly #files: BacklogFiles;
   #number: number;
-  #place: Place;
+  #position: Place;
   #fd: number | undefined;
   /** If the file of the stored place is gone: entries before this millisecond were sent. */
   #sentUntil = "";
 
   constructor(files: BacklogFiles) {
     this.#files = files;
-    const stored = readPlace(sentPath(files.path));
+    const stored = readPosition(sentPath(files.path));
     const ages = Array.from({ length: files.maximumFiles }, (_, index) => files.maximumFiles - 1 - index);
     const plain = ages.filter((age) => existsSync(rotatedPath(files.path, age)));
-    const age = stored && plain.find((one) => hasPlace(rotatedPath(files.path, one), stored));
+    const age = stored && plain.find((one) => hasPosition(rotatedPath(files.path, one), stored));
     this.#number = files.rotations() - (age ?? plain[0] ?? 0);
-    this.#place = stored && age !== undefined ? stored : { offset: 0, time: "", parts: {} };
+    this.#position = stored && age !== undefined ? stored : { offset: 0, time: "", parts: {} };
     if (age === undefined) this.#sentUntil = stored?.time.slice(0, 23) ?? "";
   }
 
@@ -81,7 +81,7 @@ export class Backlog implements Disposable {
       const age = this.#files.rotations() - this.#number;
       const path = rotatedPath(this.#files.path, age);
       if (this.#fd === undefined && existsSync(path)) this.#fd = openSync(path, "r");
-      const { offset } = this.#place;
+      const { offset } = this.#position;
       const left = this.#fd === undefined ? 0 : fstatSync(this.#fd).size - offset;
       const bytes = this.#fd === undefined ? Buffer.alloc(0) : readAt(this.#fd, offset, Math.min(left, batchBytes));
       const whole = bytes.subarray(0, bytes.lastIndexOf(10) + 1);
@@ -89,7 +89,7 @@ export class Backlog implements Disposable {
       if (whole.length > 0 || left > batchBytes) {
         const batch = { ...this.#parse(whole), isFull: left > batchBytes || age > 0 };
         if (batch.messages.length === 0)
-          this.#place = { ...this.#place, offset: offset + (whole.length || batchBytes) };
+          this.#position = { ...this.#position, offset: offset + (whole.length || batchBytes) };
         return batch;
       }
       if (age === 0) return undefined;
@@ -97,17 +97,17 @@ export class Backlog implements Disposable {
       else if (age >= this.#files.maximumFiles) this.#files.onLoss();
       this[Symbol.dispose]();
       this.#number = Math.max(this.#number + 1, this.#files.rotations() - this.#files.maximumFiles + 1);
-      this.#place = { ...this.#place, offset: 0 };
+      this.#position = { ...this.#position, offset: 0 };
     }
   }
 
   /** Notes that everything before this place was sent. */
-  advance(place: Place): void {
-    this.#place = place;
+  advance(position: Place): void {
+    this.#position = position;
     this.#sentUntil = "";
     const fd = openSync(sentPath(this.#files.path), constants.O_WRONLY | constants.O_CREAT, 0o600);
     try {
-      writeSync(fd, JSON.stringify(place).padEnd(placeBytes), 0);
+      writeSync(fd, JSON.stringify(position).padEnd(positionBytes), 0);
     } finally {
       closeSync(fd);
     }
@@ -121,7 +121,7 @@ export class Backlog implements Disposable {
 
   #parse(lines: Buffer): Omit<Batch, "isFull"> {
     const [messages, places]: [Message[], Place[]] = [[], []];
-    let { parts } = this.#place;
+    let { parts } = this.#position;
     for (let start = 0; start < lines.length; ) {
       const end = lines.indexOf(10, start) + 1;
       const entry = parseEntry(lines.toString("utf8", start, end));
@@ -138,7 +138,7 @@ export class Backlog implements Disposable {
         messages.push({ text, stream, time, part: { id, ordinal, isLast } });
         parts = { ...parts, [stream]: isLast ? undefined : [time, ordinal] };
       }
-      places.push({ offset: this.#place.offset + end, time, parts });
+      places.push({ offset: this.#position.offset + end, time, parts });
     }
     return { messages, places };
   }
@@ -149,7 +149,7 @@ function readAt(fd: number, offset: number, length: number): Buffer {
   return bytes.subarray(0, readSync(fd, bytes, 0, bytes.length, offset));
 }
 
-function readPlace(path: string): Place | undefined {
+function readPosition(path: string): Place | undefined {
   try {
     return parseStored(placeSchema, readFileSync(path, "utf8"), path);
   } catch {
@@ -158,7 +158,7 @@ function readPlace(path: string): Place | undefined {
   }
 }
 
-function hasPlace(path: string, { offset, time }: Place): boolean {
+function hasPosition(path: string, { offset, time }: Place): boolean {
   const end = `${time}"}\n`;
   const fd = openSync(path, "r");
   try {

@@ -1,13 +1,13 @@
 import { anySignal } from "../../base/async.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
+import { rateLimitedWarn } from "../../base/rate-limited-warn.ts";
 import type { Scope } from "../../base/scope.ts";
-import { seldom } from "../../base/seldom.ts";
 import { Backlog, type BacklogFiles, type Batch } from "./backlog.ts";
 import type { Destination, Sink, SinkContext } from "./drivers/sink.ts";
 
 const firstRetryMs = 250;
-const longestRetryMs = 15_000;
+const maxRetryMs = 15_000;
 /** A batch that takes longer counts as failed. */
 const sendMs = 60_000;
 /** When a batch takes longer, the server counts as down, and the container does not wait for it. */
@@ -56,7 +56,7 @@ export class Forwarder {
   constructor(log: ForwardedLog, context: ForwarderContext) {
     this.log = log;
     this.#context = context;
-    this.#warn = seldom(context.log.child({ container: log.id }), context.clock);
+    this.#warn = rateLimitedWarn(context.log.child({ container: log.id }), context.clock);
   }
 
   /** Whether the log is closed and all of it was sent. */
@@ -71,7 +71,7 @@ export class Forwarder {
 
   /** Called when the log has grown or was closed. */
   wake(): void {
-    this.#tellPace();
+    this.#reportPace();
     if (this.#work !== undefined || this.#cancel.signal.aborted) return;
     this.#isDone = false;
     // The caller may be in the middle of a write.
@@ -100,7 +100,7 @@ export class Forwarder {
     while (!signal.aborted) {
       try {
         const step = this.#next();
-        this.#tellPace();
+        this.#reportPace();
         if (step === undefined) {
           // There is no `await` since the log was read, so no call of `wake` was missed.
           this.#work = undefined;
@@ -118,10 +118,10 @@ export class Forwarder {
         if (signal.aborted || closing.aborted) break;
         // With the longest pause this is once in a quarter of an hour.
         if (failures % 60 === 0) {
-          this.#warn("a log driver cannot send: the output waits on disk", { why: whyOf(error) });
+          this.#warn("a log driver cannot send: the output waits on disk", { why: reasonOf(error) });
         }
         this.log.onFailure?.();
-        await pause(Math.min(firstRetryMs * 2 ** failures, longestRetryMs));
+        await pause(Math.min(firstRetryMs * 2 ** failures, maxRetryMs));
         failures += 1;
       }
     }
@@ -153,9 +153,9 @@ export class Forwarder {
     const ready = sink.take?.(messages, false) ?? messages.length;
     const mayWait = !isFull && !this.#hasWaited && this.log.isOpen();
     const count = ready > 0 || mayWait ? ready : (sink.take?.(messages, true) ?? 0);
-    const place = places[count - 1];
-    this.#hasWaited = place === undefined;
-    if (place === undefined) return sink.pauseMs ?? 0;
+    const position = places[count - 1];
+    this.#hasWaited = position === undefined;
+    if (position === undefined) return sink.pauseMs ?? 0;
     this.#cancel.signal.throwIfAborted();
     const attempt = new AbortController();
     this.#attempt = attempt;
@@ -163,7 +163,7 @@ export class Forwarder {
     using _end = this.#context.clock.after(sendMs, () => attempt.abort(new Error("the server does not answer")));
     await sink.send(messages.slice(0, count), attempt.signal);
     try {
-      backlog.advance(place);
+      backlog.advance(position);
     } catch (error) {
       this.#warn("cannot note how much of a log was sent: a restart repeats lines", { error });
     }
@@ -172,16 +172,17 @@ export class Forwarder {
 
   #markDown(): void {
     this.#isDown = true;
-    this.#tellPace();
+    this.#reportPace();
   }
 
-  #tellPace(): void {
+  #reportPace(): void {
     this.log.hold?.(!this.#isDown && this.#backlog?.isAtLimit === true);
   }
 
   async #openSink(): Promise<Sink> {
     const { openSink } = await import("./drivers/open.ts");
-    const onRefusal = (why: string) => this.#warn("a log driver's server refuses output: it is left out", { why });
+    const onRefusal = (reason: string) =>
+      this.#warn("a log driver's server refuses output: it is left out", { why: reason });
     return openSink(this.log.destination(), { ...this.#context, onRefusal });
   }
 
@@ -200,7 +201,7 @@ export class Forwarder {
 }
 
 /** Node has no message of its own for a time-out, or for a name whose addresses all refuse. */
-function whyOf(error: unknown): string {
+function reasonOf(error: unknown): string {
   if (error instanceof AggregateError) return error.errors.map(messageOf).join("; ");
   return messageOf(error instanceof Error && error.name === "AbortError" ? error.cause : error);
 }

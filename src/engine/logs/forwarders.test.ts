@@ -28,12 +28,12 @@ function openLog(t: TestContext, maximumFiles: number) {
 }
 
 /** Sends up to `most` messages with a backlog of its own, as a daemon does between two kills. */
-function sendSome(files: ConstructorParameters<typeof Backlog>[0], most: number): readonly Message[] {
+function sendSome(files: ConstructorParameters<typeof Backlog>[0], max: number): readonly Message[] {
   using backlog = new Backlog(files);
   const { messages = [], places = [] } = backlog.read() ?? {};
-  const place = places.slice(0, most).at(-1);
-  if (place !== undefined) backlog.advance(place);
-  return messages.slice(0, most);
+  const position = places.slice(0, max).at(-1);
+  if (position !== undefined) backlog.advance(position);
+  return messages.slice(0, max);
 }
 
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => String(index));

@@ -193,9 +193,9 @@ export class JsonFileLog implements Disposable {
   /** An entry that tells readers of `docker logs` where output is missing. */
   #lossNotice(): string {
     if (this.#lost === undefined) return "";
-    const { bytes, why } = this.#lost;
+    const { bytes, why: reason } = this.#lost;
     return this.#formatter("stderr")(
-      `[weftd: ${bytes} bytes of output are missing here, because they could not be logged: ${why}]\n`,
+      `[weftd: ${bytes} bytes of output are missing here, because they could not be logged: ${reason}]\n`,
     );
   }
 

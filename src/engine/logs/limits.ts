@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { EngineError } from "../../base/errors.ts";
 import { notGoBool, parseGoBool, parseGoSize } from "../../base/go-values.ts";
@@ -48,14 +49,10 @@ export function parseLogLimits(driverName: string, options: Readonly<Record<stri
   if (driverName === "" || driverName === "none") return { maximumBytes: undefined, maximumFiles: 1, compress: false };
   const driver = Object.hasOwn(drivers, driverName) ? drivers[driverName] : undefined;
   if (driver === undefined) {
-    throw new EngineError(
-      "invalid",
-      `error looking up logging plugin ${driverName}: plugin "${driverName}" not found`, // compat:
-    );
+    throw new EngineError("invalid", `error looking up logging plugin ${driverName}: plugin "${driverName}" not found`);
   }
   checkMode(options);
   for (const name of Object.keys(options)) {
-    // compat:
     if (!driver.options.includes(name) && !common.includes(name)) {
       throw new EngineError("invalid", driver.unknown(name));
     }
@@ -64,19 +61,18 @@ export function parseLogLimits(driverName: string, options: Readonly<Record<stri
   const prefix = isSender(driverName) ? "cache-" : "";
   const disabled = options["cache-disabled"];
   if (prefix !== "" && disabled && parseGoBool(disabled) === undefined) {
-    throw new EngineError("invalid", `invalid value for option cache-disabled: ${disabled}`); // compat:
+    throw new EngineError("invalid", `invalid value for option cache-disabled: ${disabled}`);
   }
   const size = options[`${prefix}max-size`];
   const files = options[`${prefix}max-file`];
   const compress = options[`${prefix}compress`];
   const maximumBytes = size === undefined ? driver.limits.maximumBytes : parseSize(size);
   const maximumFiles = files === undefined ? driver.limits.maximumFiles : parseCount(files);
-  const isAsked = compress !== undefined && parseFlag(compress);
+  const isRequested = compress !== undefined && parseFlag(compress);
   const canCompress = maximumFiles > 1 && maximumBytes !== undefined;
-  if (isAsked && !canCompress) {
+  if (isRequested && !canCompress) {
     throw new EngineError(
       "invalid",
-      // compat:
       driverName !== "json-file"
         ? "compression cannot be enabled when max file count is 1"
         : "compress cannot be true when max-file is less than 2 or max-size is not set",
@@ -85,7 +81,7 @@ export function parseLogLimits(driverName: string, options: Readonly<Record<stri
   return {
     maximumBytes,
     maximumFiles,
-    compress: canCompress && (compress === undefined ? driver.limits.compress : isAsked),
+    compress: canCompress && (compress === undefined ? driver.limits.compress : isRequested),
   };
 }
 
@@ -129,11 +125,9 @@ function parseSize(text: string): number | undefined {
 
 function parseCount(text: string): number {
   const count = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN;
-  // compat:
   if (Number.isNaN(count)) {
     throw new EngineError("invalid", `strconv.Atoi: parsing ${JSON.stringify(text)}: invalid syntax`);
   }
-  // compat:
   if (count < 1) throw new EngineError("invalid", "max-file cannot be less than 1");
   return count;
 }

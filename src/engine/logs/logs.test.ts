@@ -7,13 +7,13 @@ import { afterEach, beforeEach, test } from "node:test";
 import fc from "fast-check";
 import { deferred } from "../../base/async.ts";
 import { systemClock } from "../../base/clock.ts";
-import type { LogOptions } from "../container-doors.ts";
+import type { LogOptions } from "../container-api.ts";
 import { detailsText, logAttributes } from "./attributes.ts";
 import { LogCompressor } from "./compress.ts";
-import { FilesAhead } from "./files-ahead.ts";
 import { JsonFileLog } from "./json-file.ts";
 import { type LogLimits, parseLogLimits } from "./limits.ts";
 import { type LogSource, readLog } from "./reader.ts";
+import { UnreadFiles } from "./unread-files.ts";
 
 let directory = "";
 let path = "";
@@ -183,8 +183,8 @@ test("files are put aside at their size, and read in order with what is kept", a
 
 test("a log that cannot be rotated grows until it can be", () => {
   // A directory stands in the way of the next file, or of an old one.
-  for (const obstacle of [`${path}.next`, `${path}.1`]) {
-    mkdirSync(obstacle);
+  for (const blocker of [`${path}.next`, `${path}.1`]) {
+    mkdirSync(blocker);
     const troubles: unknown[] = [];
     let files = 1;
     using log = new JsonFileLog({
@@ -200,7 +200,7 @@ test("a log that cannot be rotated grows until it can be", () => {
     for (let i = 0; i < 50; i++) log.write("stdout", Buffer.from(`${i}\n`));
     assert.equal(readFileSync(path, "utf8").trimEnd().split("\n").length, 50);
     assert.equal(troubles.length, 1);
-    rmSync(obstacle, { recursive: true });
+    rmSync(blocker, { recursive: true });
     log.write("stdout", Buffer.from("last\n"));
     assert.equal(files, 2);
     assert.match(readFileSync(path, "utf8"), /^\{"log":"last/);
@@ -227,7 +227,7 @@ test("a disk that refuses everything takes output away, and nothing else", () =>
 });
 
 test("a follower that cannot keep the next file does not stop the log", () => {
-  using _ahead = new FilesAhead(source());
+  using _ahead = new UnreadFiles(source());
   assert.equal(rotated.size, 1);
   // This must not throw, although there is no file to open.
   for (const listener of rotated) listener();
@@ -300,8 +300,8 @@ test("who follows more slowly than files are rotated misses nothing, or is told 
     Array.from({ length: some.last + 1 }, (_, i) => `${i}\n`),
   );
   const many = await follow(200);
-  const told = many.lines.findIndex((line) => line.startsWith("[weftd: "));
-  assert.match(many.lines[told] ?? "", /^\[weftd: 136 files of this log were rotated before they were read/);
+  const reported = many.lines.findIndex((line) => line.startsWith("[weftd: "));
+  assert.match(many.lines[reported] ?? "", /^\[weftd: 136 files of this log were rotated before they were read/);
   assert.equal(many.lines.at(-1), `${many.last}\n`);
 });
 

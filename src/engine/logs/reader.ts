@@ -1,11 +1,11 @@
 import type { FileHandle } from "node:fs/promises";
-import type { LogLine, LogOptions } from "../container-doors.ts";
+import type { LogLine, LogOptions } from "../container-api.ts";
 import { decompressed } from "./compress.ts";
 import { type Entry, parseEntry } from "./entry.ts";
-import { FilesAhead } from "./files-ahead.ts";
 import type { LogStream } from "./json-file.ts";
 import { type NumberedFiles, openNumbered } from "./numbered.ts";
 import { TailCounter } from "./tail.ts";
+import { UnreadFiles } from "./unread-files.ts";
 
 const blockBytes = 64 << 10;
 const newline = 10;
@@ -34,7 +34,7 @@ interface LogFile extends AsyncDisposable {
 /** Reads a json-file log from the oldest line; with `follow` until the run has ended. */
 export async function* readLog(source: LogSource, options: LogOptions, signal: AbortSignal): AsyncGenerator<LogLine> {
   await using stack = new AsyncDisposableStack();
-  const ahead = options.follow ? stack.use(new FilesAhead(source)) : undefined;
+  const ahead = options.follow ? stack.use(new UnreadFiles(source)) : undefined;
   const files = await openFiles(source);
   for (const file of files) stack.use(file);
   const start = await startOf(files, source, options);
@@ -100,7 +100,11 @@ async function openFiles(source: LogSource): Promise<LogFile[]> {
 }
 
 /** The file with this number, or the next one that still exists. */
-async function openNext(source: LogSource, ahead: FilesAhead | undefined, first: number): Promise<LogFile | undefined> {
+async function openNext(
+  source: LogSource,
+  ahead: UnreadFiles | undefined,
+  first: number,
+): Promise<LogFile | undefined> {
   for (let number = first; number <= source.rotations(); number++) {
     const kept = await ahead?.take(number);
     if (kept !== undefined) return { number, handle: async () => kept, [Symbol.asyncDispose]: () => kept.close() };

@@ -1,5 +1,5 @@
 import type { FileHandle } from "node:fs/promises";
-import type { LogOptions } from "../container-doors.ts";
+import type { LogOptions } from "../container-api.ts";
 import { parseEntry } from "./entry.ts";
 
 const blockBytes = 64 << 10;

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { EngineError } from "../../base/errors.ts";
@@ -132,7 +133,6 @@ async function load(text: string): Promise<void> {
     child.on("close", (status) => resolve(status ?? 1));
   });
   if (code === 0) return;
-  // compat:
   const what = `AppArmor enabled on system but the ${profileName} profile could not be loaded`;
   throw new EngineError("internal", `${what}: ${problem.trim()} (error: exit status ${code})`);
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError } from "../../base/errors.ts";
@@ -16,9 +17,11 @@ const knownUlimits = new Set(
  */
 export function lookUpDevices(mapping: DeviceMapping): readonly MappedDevice[] {
   const { hostPath, containerPath, permissions } = mapping;
-  const failure = (why: string) =>
-    // compat:
-    new EngineError("invalid", `error gathering device information while adding custom device "${hostPath}": ${why}`);
+  const failure = (reason: string) =>
+    new EngineError(
+      "invalid",
+      `error gathering device information while adding custom device "${hostPath}": ${reason}`,
+    );
   // compat: the path is only followed if it is itself a link.
   const stat = lstatSync(hostPath, { throwIfNoEntry: false });
   if (stat === undefined) throw failure("no such file or directory");
@@ -64,7 +67,6 @@ function lookUpInDirectory(mapping: DeviceMapping): readonly MappedDevice[] {
 /** @throws {EngineError} `invalid` if it is not a block device. */
 export function blockDeviceOf(path: string): { readonly major: number; readonly minor: number } {
   const stat = statSync(path, { throwIfNoEntry: false });
-  // compat:
   if (stat === undefined) throw new EngineError("invalid", `stat ${path}: no such file or directory`);
   return deviceNumbers(stat.rdev);
 }
@@ -75,7 +77,6 @@ export function blockDeviceOf(path: string): { readonly major: number; readonly 
  */
 export function deviceRuleOf(text: string): OciDeviceRule {
   const match = /^([acb]) ([0-9]+|\*):([0-9]+|\*) ([rwm]{1,3})$/.exec(text);
-  // compat:
   if (match === null) throw new EngineError("invalid", `invalid device cgroup rule format: '${text}'`);
   const [, type = "", major = "", minor = "", access = ""] = match;
   return {
@@ -90,7 +91,6 @@ export function deviceRuleOf(text: string): OciDeviceRule {
 /** @throws {EngineError} `invalid` for an unknown name or a soft limit above the hard one. */
 export function rlimitsOf(ulimits: readonly Ulimit[]) {
   return ulimits.map(({ name, soft, hard }) => {
-    // compat:
     if (!knownUlimits.has(name)) throw new EngineError("invalid", `invalid ulimit type: ${name}`);
     const asUnsigned = (value: number) => (value < 0 ? Number.POSITIVE_INFINITY : value);
     if (asUnsigned(soft) > asUnsigned(hard)) {

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { parseGoBool } from "../../base/go-values.ts";
 import type { SeccompProfile } from "../seccomp/profile.ts";
@@ -34,7 +35,6 @@ export function parseSecurityOptions(options: readonly string[]): SecurityOption
     const at = option.indexOf("=") >= 0 ? option.indexOf("=") : option.indexOf(":");
     const key = at < 0 ? option : option.slice(0, at);
     const value = at < 0 ? "" : option.slice(at + 1);
-    // compat:
     if (at < 0) throw new EngineError("invalid", `invalid --security-opt 1: "${option}"`);
     switch (key) {
       case "no-new-privileges":
@@ -56,7 +56,6 @@ export function parseSecurityOptions(options: readonly string[]): SecurityOption
       case "label":
         break;
       default:
-        // compat:
         throw new EngineError("invalid", `invalid --security-opt 2: "${option}"`);
     }
   }
@@ -65,7 +64,6 @@ export function parseSecurityOptions(options: readonly string[]): SecurityOption
 
 function parseFlag(text: string, option: string): boolean {
   const value = parseGoBool(text);
-  // compat:
   if (value === undefined) throw new EngineError("invalid", `invalid --security-opt 2: "${option}"`);
   return value;
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, toBinary } from "@bufbuild/protobuf";
 import { EngineError } from "../../base/errors.ts";
 import { OptionsSchema } from "../../wire/gen/github.com/containerd/containerd/runtime/v2/runc/options/oci_pb.ts";
@@ -75,7 +76,6 @@ export function runtimesOf(
   const shim = configured === undefined && name !== undefined && isShimName(name) ? name : runcShim;
   if (!isRuncShim(shim)) return [{ name: shim }];
   const program = name === undefined || shim === name ? "" : configured;
-  // compat:
   if (program === undefined) throw new EngineError("invalid", `unknown or invalid runtime name: ${name}`);
   const quick = name === undefined ? crun() : undefined;
   return (quick === undefined ? [program] : [quick, program]).map((binaryName) => {

@@ -173,9 +173,10 @@ function usesInit(input: SpecInput): boolean {
 
 function seccompFor(input: SpecInput, security: SecurityOptions, bounding: readonly string[]): OciSeccomp | undefined {
   const { host, container } = input;
-  const asked = security.seccomp === "default" ? (input.seccompProfile ?? "builtin") : security.seccomp;
-  if (asked === "unconfined" || (container.spec.host.privileged && security.seccomp === "default")) return undefined;
-  return resolveSeccomp(asked === "builtin" ? defaultProfile : asked, {
+  const requested = security.seccomp === "default" ? (input.seccompProfile ?? "builtin") : security.seccomp;
+  if (requested === "unconfined" || (container.spec.host.privileged && security.seccomp === "default"))
+    return undefined;
+  return resolveSeccomp(requested === "builtin" ? defaultProfile : requested, {
     architecture: host.architecture,
     kernelRelease: host.kernelRelease,
     capabilities: new Set(bounding),
@@ -200,12 +201,12 @@ function namespacesOf(input: SpecInput): OciSpec["linux"]["namespaces"] {
 
 function sysctlsOf(input: SpecInput): Readonly<Record<string, string>> {
   const { spec } = input.container;
-  const asked = spec.host.sysctls;
+  const requested = spec.host.sysctls;
   const isPrivate = input.netnsPath !== undefined && !spec.networkMode.startsWith("container:");
   // Settings of interfaces need interfaces, so `network/` writes the user's `net.*` settings when they exist. It does
   // this while the runtime writes the defaults, so both must not write the same settings.
-  const own = Object.entries(asked).filter(([name]) => !isPrivate || !name.startsWith("net."));
-  const defaults = Object.entries(privateNetworkSysctls).filter(([name]) => isPrivate && !(name in asked));
+  const own = Object.entries(requested).filter(([name]) => !isPrivate || !name.startsWith("net."));
+  const defaults = Object.entries(privateNetworkSysctls).filter(([name]) => isPrivate && !(name in requested));
   return {
     ...Object.fromEntries(defaults),
     ...(spec.domainname === "" || spec.host.utsMode === "host" ? {} : { "kernel.domainname": spec.domainname }),

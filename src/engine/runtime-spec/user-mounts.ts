@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { MountPoint } from "../model.ts";
 import type { OciMount } from "./oci.ts";
@@ -10,7 +11,6 @@ export function userMount(mount: MountPoint, canLockRecursively: boolean): OciMo
   if (mount.type === "tmpfs") return tmpfsMount(mount.destination, mount.tmpfsOptions ?? (mount.readonly ? "ro" : ""));
   const isDeep = mount.readonlyDepth !== "top" && mount.nonRecursive !== true;
   if (mount.readonly && mount.readonlyDepth === "all" && !canLockRecursively) {
-    // compat:
     throw new EngineError(
       "invalid",
       "rro mount not supported: this kernel has no mount_setattr, expected 5.12 or newer",
@@ -53,7 +53,6 @@ function checkTmpfsOptions(text: string): void {
     const at = option.indexOf("=");
     if (at > 0 && tmpfsKeys.has(option.slice(0, at))) continue;
     const parts = at < 0 ? [option] : [option.slice(0, at), option.slice(at + 1)];
-    // compat:
     throw new EngineError("invalid", `invalid tmpfs option [${parts.map((part) => JSON.stringify(part)).join(" ")}]`);
   }
 }
@@ -90,7 +89,6 @@ export function checkPropagation(mountInfo: string, source: string, propagation:
   }
   if (around === undefined || around.isShared || (kind === "slave" && around.isSlave)) return;
   const wanted = kind === "shared" ? "shared" : "shared or slave";
-  // compat:
   throw new EngineError("internal", `path ${source} is mounted on ${around.place} but it is not a ${wanted} mount`);
 }
 

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 
 /** The user and groups of a process. */
@@ -63,7 +64,6 @@ function findAccount(
   const uid = parseId(text);
   if (uid === undefined) {
     refuseHuge(text);
-    // compat:
     throw new EngineError("invalid", `unable to find user ${text}: no matching entries in passwd file`);
   }
   const byUid = passwd.find((entry) => entry.uid === uid);
@@ -74,14 +74,12 @@ function findGroup(text: string, groups: readonly GroupEntry[]): number {
   const found = groups.find((entry) => entry.name === text)?.gid ?? parseId(text);
   if (found === undefined) {
     refuseHuge(text);
-    // compat:
     throw new EngineError("invalid", `unable to find group ${text}: no matching entries in group file`);
   }
   return found;
 }
 
 function refuseHuge(text: string): void {
-  // compat:
   if (/^\d+$/.test(text)) throw new EngineError("invalid", `uids and gids must be in range 0-${highestId}`);
 }
 

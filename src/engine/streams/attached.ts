@@ -1,5 +1,5 @@
 import type { Readable, Writable } from "node:stream";
-import type { Attached } from "../container-doors.ts";
+import type { Attached } from "../container-api.ts";
 
 /** A client's streams of a process. Closing them detaches the client. */
 export function attachedTo(

@@ -23,7 +23,7 @@ export class OutputHub {
   readonly #full = new Set<Readable>();
   readonly #onData: (chunk: Buffer) => void;
   #source: OutputSource | undefined;
-  #patient = true;
+  #blockingReaders = true;
   #isHeld = false;
 
   constructor(onData: (chunk: Buffer) => void) {
@@ -33,7 +33,7 @@ export class OutputHub {
   /** Begins to read; resolves when the source has ended. */
   pump(source: OutputSource): Promise<void> {
     this.#source = source;
-    this.#patient = true;
+    this.#blockingReaders = true;
     return new Promise((resolve) => {
       source.on("data", (chunk) => this.#deliver(chunk));
       // EIO or EPIPE come when the other side has disappeared. `close` follows, so this is the end.
@@ -66,13 +66,13 @@ export class OutputHub {
   hold(isHeld: boolean): void {
     if (isHeld === this.#isHeld) return;
     this.#isHeld = isHeld;
-    if (isHeld && this.#patient) this.#source?.pause();
+    if (isHeld && this.#blockingReaders) this.#source?.pause();
     else if (this.#full.size === 0) this.#source?.resume();
   }
 
   /** Stops waiting for slow clients, because the process has ended and little is left in the pipe. */
   hurry(): void {
-    this.#patient = false;
+    this.#blockingReaders = false;
     this.#full.clear();
     this.#source?.resume();
     this.#source?.expectEnd?.();
@@ -104,9 +104,9 @@ export class OutputHub {
   #deliver(chunk: Buffer): void {
     this.#onData(chunk);
     for (const readable of this.#readers) {
-      if (!readable.push(chunk) && this.#patient) this.#full.add(readable);
+      if (!readable.push(chunk) && this.#blockingReaders) this.#full.add(readable);
     }
-    if (this.#full.size > 0 || (this.#isHeld && this.#patient)) this.#source?.pause();
+    if (this.#full.size > 0 || (this.#isHeld && this.#blockingReaders)) this.#source?.pause();
   }
 
   #drained(readable: Readable): void {

@@ -43,7 +43,7 @@ export function spoolOutputs(options: {
 }): Outputs {
   const pathOf = (stream: LogStream) => `${options.prefix}${stream}.spool`;
   const sources = new Map<LogStream, SpoolSource>();
-  const takeOver = (stream: LogStream) => {
+  const adoptFile = (stream: LogStream) => {
     const pipe = options.abandoned(stream);
     if (pipe === undefined) return undefined;
     // After `exec 2>&1` the shim closes a file because its stream has ended, and the pipe is that of the other stream.
@@ -63,7 +63,7 @@ export function spoolOutputs(options: {
         offset: options.offsets()[stream],
         committed: () => options.offsets()[stream],
         onBacklog: (bytes) => options.onBacklog(stream, bytes),
-        takeOver: () => takeOver(stream),
+        adopt: () => adoptFile(stream),
       });
       sources.set(stream, source);
       return source;

@@ -23,7 +23,7 @@ export class SpoolSource implements OutputSource {
   readonly #watch: Disposable;
   readonly #committed: () => number;
   readonly #onBacklog: (bytes: number) => void;
-  readonly #takeOver: () => OutputSource | undefined;
+  readonly #adopt: () => OutputSource | undefined;
   readonly #listeners: Listeners = { data: undefined, close: undefined };
   /** A descriptor for writing, which is needed to free space. It is only opened for that. */
   #writableFd: number | undefined;
@@ -49,7 +49,7 @@ export class SpoolSource implements OutputSource {
     /** Called with the number of unread bytes when it may be large. */
     readonly onBacklog: (bytes: number) => void;
     /** Called when the shim has stopped writing although the process runs. Returns another way to its output. */
-    readonly takeOver: () => OutputSource | undefined;
+    readonly adopt: () => OutputSource | undefined;
   }) {
     this.#path = options.path;
     this.#fd = openSync(options.path, "r");
@@ -57,7 +57,7 @@ export class SpoolSource implements OutputSource {
     this.#freedTo = options.offset - (options.offset % freeBytes);
     this.#committed = options.committed;
     this.#onBacklog = options.onBacklog;
-    this.#takeOver = options.takeOver;
+    this.#adopt = options.adopt;
     try {
       this.#watch = options.watch.watch(options.path, (change) => {
         if (change === "closed") this.#writerMayBeGone();
@@ -132,12 +132,12 @@ export class SpoolSource implements OutputSource {
     this.#scheduled = true;
     setImmediate(() => {
       this.#scheduled = false;
-      this.#look();
+      this.#check();
     });
   }
 
   /** Reads one slice, and then lets other work run. */
-  #look(): void {
+  #check(): void {
     if (this.#closed || this.#rest !== undefined) return;
     if (this.#paused) {
       this.#onBacklog(fstatSync(this.#fd).size - this.#offset);
@@ -168,7 +168,7 @@ export class SpoolSource implements OutputSource {
 
   #readRest(): void {
     this.#isAbandoned = false;
-    this.#rest = this.#takeOver();
+    this.#rest = this.#adopt();
     this.#rest?.on("data", (chunk) => this.#listeners.data?.(chunk));
     this.#rest?.on("error", () => {});
     this.#rest?.once("close", () => this.destroy());

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { parseGoSize } from "../../base/go-values.ts";
 import { mountFlags } from "../../kernel/files/mod.ts";
@@ -17,20 +18,17 @@ const needs: readonly (readonly [option: string, needed: readonly string[]])[] =
  * @throws {EngineError} `invalid` in Docker's words.
  */
 export function checkDriverOptions(name: string, options: Options): void {
-  const refuse = (why: string) => new EngineError("invalid", `create ${name}: ${why}`);
+  const refuse = (reason: string) => new EngineError("invalid", `create ${name}: ${reason}`);
   for (const key of Object.keys(options)) {
-    // compat:
     if (!accepted.includes(key)) throw refuse(`invalid option: ${JSON.stringify(key)}`);
   }
   for (const [option, needed] of needs) {
     if (options[option] === undefined) continue;
     const missing = needed.find((other) => options[other] === undefined);
-    // compat:
     if (missing !== undefined) throw refuse(`missing required option: ${JSON.stringify(missing)}`);
   }
   const { size } = options;
   if (size === undefined) return;
-  // compat:
   if (parseGoSize(size, 1024) === undefined) throw refuse(`invalid size: '${size}'`);
   // compat: dockerd says this for every file system except xfs with project quotas. The size of a tmpfs belongs into
   // `o`.

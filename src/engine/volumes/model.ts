@@ -24,7 +24,7 @@ export function isOtherwiseMade(volume: Pick<Volume, "options">, options: Volume
  * Messages for the user about volumes that exist with other options than requested. Options may contain passwords, so
  * they are not shown.
  */
-export function volumeRemarks(mounts: readonly MountPoint[]): readonly string[] {
+export function volumeWarnings(mounts: readonly MountPoint[]): readonly string[] {
   const names = new Set(mounts.flatMap((mount) => (mount.isOtherwiseMade === true ? [mount.name] : [])));
   return [...names].map(
     (name) => `volume "${name}" has other driver options than requested, and keeps them until it is removed`,
@@ -39,9 +39,9 @@ const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/;
  */
 export function checkVolumeName(name: string): void {
   if (name === "" || namePattern.test(name)) return;
-  const why =
+  const reason =
     name.length === 1
       ? "volume name is too short, names should be at least two alphanumeric characters"
       : `"${name}" includes invalid characters for a local volume name, only "[a-zA-Z0-9][a-zA-Z0-9_.-]" are allowed. If you intended to pass a host directory, use absolute path`;
-  throw new EngineError("invalid", `create ${name}: ${why}`);
+  throw new EngineError("invalid", `create ${name}: ${reason}`);
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { lookup } from "node:dns/promises";
 import { readFileSync, realpathSync } from "node:fs";
 import { KeyedMutex } from "../../base/async.ts";
@@ -70,18 +71,16 @@ export class MountedVolumes {
 async function mount(volume: Volume): Promise<void> {
   let { options } = volume;
   const name = hostToResolve(options);
-  const fail = (why: string, cause?: unknown) =>
-    // compat:
+  const fail = (reason: string, cause?: unknown) =>
     new EngineError(
       "internal",
-      `error while mounting volume '${volume.mountpoint}': failed to mount local volume: ${why}`,
+      `error while mounting volume '${volume.mountpoint}': failed to mount local volume: ${reason}`,
       { cause },
     );
   if (name !== undefined) {
     try {
       options = withAddress(options, (await lookup(name)).address);
     } catch (cause) {
-      // compat:
       throw fail(`error resolving passed in network volume address: ${messageOf(cause)}`, cause);
     }
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { execFile } from "node:child_process";
 import { mkdir, readdir, rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -109,7 +110,6 @@ class LocalVolumes implements HostVolumes {
 
   async find(name: string): Promise<Volume> {
     const volume = this.#volumes.get(name);
-    // compat:
     if (volume === undefined) throw new EngineError("not-found", `get ${name}: no such volume`);
     return volume;
   }
@@ -221,12 +221,10 @@ class LocalVolumes implements HostVolumes {
     await this.#mutex.run(name, async () => {
       if (!this.#volumes.has(name)) {
         if (force) return;
-        // compat:
         throw new EngineError("not-found", `get ${name}: no such volume`);
       }
       const users = this.#users.get(name);
       if (users !== undefined) {
-        // compat:
         throw new EngineError("conflict", `remove ${name}: volume is in use - [${[...users].join(", ")}]`);
       }
       await this.#delete(name);
@@ -299,7 +297,6 @@ const anonymousLabel = "com.docker.volume.anonymous";
 
 function checkDriver(name: string, driver: string): void {
   if (driver === "" || driver === "local") return;
-  // compat:
   throw new EngineError(
     "not-found",
     `create ${name}: error looking up volume plugin ${driver}: plugin "${driver}" not found`,

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import {
   closeSync,
   constants,
@@ -31,7 +32,6 @@ export function mountSubpath(volumePath: string, subpath: string, place: string)
       code === "EXDEV" || code === "ELOOP"
         ? `path ${JSON.stringify(shown)} leads out of the volume`
         : `cannot access path ${JSON.stringify(shown)}: ${code === "ENOENT" ? "no such file or directory" : code}`;
-    // compat:
     throw new EngineError("invalid", text, { cause: error });
   } finally {
     closeSync(base);

@@ -13,7 +13,7 @@ import { planForget } from "../lifecycle/plan.ts";
 import { upgradeContainer } from "../lifecycle/record.ts";
 import { type StepContext, StepRunner } from "../lifecycle/steps.ts";
 import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint } from "../model.ts";
-import { volumeCodec, volumeRemarks } from "./model.ts";
+import { volumeCodec, volumeWarnings } from "./model.ts";
 import { type HostVolumes, openVolumes } from "./open.ts";
 
 const never = new AbortController().signal;
@@ -65,19 +65,19 @@ async function removeWithVolumes(volumes: HostVolumes, id: string, mounts: reado
 }
 
 test("a volume keeps the options it was made with, which the log says to who asks for others", async () => {
-  const told: unknown[] = [];
-  const log = { ...silentLog, warn: (_: string, facts?: object) => void told.push(facts) };
+  const reported: unknown[] = [];
+  const log = { ...silentLog, warn: (_: string, facts?: object) => void reported.push(facts) };
   await withVolumes(async (volumes) => {
-    const ask = (name: string, options: Readonly<Record<string, string>>) =>
+    const request = (name: string, options: Readonly<Record<string, string>>) =>
       volumes.create({ ...unnamed, name, options });
     const options = { type: "tmpfs", device: "tmpfs" };
-    await ask("plain", {});
-    await ask("mounted", options);
-    for (const again of [{ ...options }, {}]) assert.deepEqual((await ask("mounted", again)).options, options);
-    assert.equal(told.length, 0);
-    using _listener = volumes.events(({ action, id }) => void told.push(`${action} ${id}`));
-    assert.deepEqual((await ask("plain", options)).options, {});
-    assert.deepEqual(told, [{ volume: "plain" }, "options_ignored plain"]);
+    await request("plain", {});
+    await request("mounted", options);
+    for (const again of [{ ...options }, {}]) assert.deepEqual((await request("mounted", again)).options, options);
+    assert.equal(reported.length, 0);
+    using _listener = volumes.events(({ action, id }) => void reported.push(`${action} ${id}`));
+    assert.deepEqual((await request("plain", options)).options, {});
+    assert.deepEqual(reported, [{ volume: "plain" }, "options_ignored plain"]);
   }, log);
 });
 
@@ -94,7 +94,7 @@ test("a container's mounts tell which volumes have other options than it asks fo
     const wanted = { mounts, inherited: [], anonymous: [] } as unknown as Parameters<typeof resolveMounts>[0];
     const resolved = await resolveMounts(wanted, volumes, noImages);
     const remark = 'volume "plain" has other driver options than requested, and keeps them until it is removed';
-    assert.deepEqual(volumeRemarks(resolved.mounts), [remark]);
+    assert.deepEqual(volumeWarnings(resolved.mounts), [remark]);
   });
 });
 
@@ -177,10 +177,10 @@ test("an earlier release did not mark volumes: those that may have been mounted 
     };
     return upgradeContainer(stored, 2).mounts.flatMap((mount) => (mount.anonymous ? [mount.destination] : []));
   };
-  const asked = [
+  const requested = [
     { type: "volume", source: "v", target: "/data" },
     { type: "volume", source: "", target: "/own" },
   ];
-  assert.deepEqual(marked(asked), ["/own", "/image"]);
-  assert.deepEqual(marked(asked, ["other"]), []);
+  assert.deepEqual(marked(requested), ["/own", "/image"]);
+  assert.deepEqual(marked(requested, ["other"]), []);
 });

@@ -184,7 +184,7 @@ test("an entry does not keep the bulk sync in memory that has brought it", () =>
 });
 
 test("a newcomer is asked for its entries a little later, but not when it has synced with us meanwhile", () => {
-  const isAsked = (outputs: readonly DbOutput[]) =>
+  const isRequested = (outputs: readonly DbOutput[]) =>
     sentTo(outputs, "b").some((message) => message.kind === "bulk-sync" && message.isRequest);
   const askedAfter = (networkIds: readonly string[] | undefined) => {
     const db = newDb();
@@ -198,9 +198,9 @@ test("a newcomer is asked for its entries a little later, but not when it has sy
         networkIds,
         messages: [],
       });
-      assert.equal(isAsked(outputs), false);
+      assert.equal(isRequested(outputs), false);
     }
-    return isAsked(step(db, { kind: "tick" }, 1_300));
+    return isRequested(step(db, { kind: "tick" }, 1_300));
   };
   assert.equal(askedAfter(undefined), true);
   assert.equal(askedAfter(["other"]), true, "it synced another network only");

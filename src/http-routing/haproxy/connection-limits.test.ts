@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { request } from "node:http";
 import { test } from "node:test";
-import { withCrowd } from "../../base/testing-crowd.ts";
+import { withHeldConnections } from "../../base/testing-connections.ts";
 import { hasNoHaproxy, startTestProxy } from "./testing.ts";
 import { servedBy, startTestTask } from "./testing-tasks.ts";
 
@@ -27,7 +27,7 @@ test("of a crowd's connections those beyond the limit are closed at once, and ot
   const limits = { crowd: 300, fromOneAddress: 200 };
   await proxy.open({}, limits).serve(servedBy({ "a.example": [task] }), new AbortController().signal);
   const served = async () => assert.equal(await askFrom("127.0.0.3", proxy.port), 200);
-  const { held } = await withCrowd(proxy.port, "", served, { count: 2000 });
+  const { held } = await withHeldConnections(proxy.port, "", served, { count: 2000 });
   t.diagnostic(`${held} held`);
   assert.ok(held > 300 && held < 520, `${held} connections are held`);
   await assert.rejects(askFrom("127.0.0.1", proxy.port), { code: "ECONNRESET" });

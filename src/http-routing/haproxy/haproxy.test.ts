@@ -172,7 +172,7 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
 
   test("tells tasks who asks, whatever the client claims", async () => {
     const routes = served({ "a.example/": ["one"] });
-    const told = async (headers: Readonly<Record<string, string>>) => {
+    const reported = async (headers: Readonly<Record<string, string>>) => {
       const { seen } = await get("a.example", "/", { headers });
       return Object.fromEntries(Object.entries(seen.headers).filter(([name]) => /^x-/.test(name)));
     };
@@ -195,7 +195,7 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
       "x-real-ip": "1.2.3.4",
     };
     await haproxy.serve(routes, never);
-    assert.deepEqual(await told({ ...claims, "x-own": "1" }), { ...own, "x-own": "1" });
+    assert.deepEqual(await reported({ ...claims, "x-own": "1" }), { ...own, "x-own": "1" });
 
     // The headers of a trusted proxy in front are believed, and ours adds what it leaves out.
     const behind = await startTestProxy();

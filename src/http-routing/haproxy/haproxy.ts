@@ -76,7 +76,7 @@ export class Haproxy {
   constructor(options: HaproxyOptions) {
     this.#options = options;
     this.#folder = options.folder;
-    this.#draining = new DrainingServers(options.clock, (command, signal) => this.#ask(command, signal));
+    this.#draining = new DrainingServers(options.clock, (command, signal) => this.#request(command, signal));
     this.#processes = new Processes(this.#folder, () => {
       this.forget();
       options.onLost();
@@ -116,10 +116,10 @@ export class Haproxy {
 
   /** HAProxy's answer to `show info`. */
   info(signal: AbortSignal): Promise<string> {
-    return this.#ask("show info", signal);
+    return this.#request("show info", signal);
   }
 
-  #ask(command: string, signal: AbortSignal): Promise<string> {
+  #request(command: string, signal: AbortSignal): Promise<string> {
     return runCommand({ folder: this.#folder, socket: adminSocket(String(this.#generation)) }, command, signal);
   }
 
@@ -299,7 +299,7 @@ export class Haproxy {
 
   /** @param expected what one of the commands answers; the others answer nothing when they succeed. */
   async #command(command: string, expected: string, signal: AbortSignal): Promise<void> {
-    const answer = (await this.#ask(command, signal)).trim();
+    const answer = (await this.#request(command, signal)).trim();
     const isExpected = expected === "" || answer.includes(expected);
     const others = answer
       .split("\n")

@@ -150,43 +150,43 @@ test("what HAProxy itself refuses is left out by name, and the rest goes on", { 
   const task = stack.use(await startTestTask("one", "127.0.0.2"));
   const reported: unknown[] = [];
   const log = { ...silentLog, error: (_: string, fields: object = {}) => void reported.push(...Object.values(fields)) };
-  const heard = new ReceivedRoutes(log);
+  const received = new ReceivedRoutes(log);
   const haproxy = proxy.open();
-  const tell = (id: string, options: EntryOptions = {}) => {
+  const report = (id: string, options: EntryOptions = {}) => {
     const entries = [{ hosts: [`${id}.example`], path: "/", network: "net", port: 80, options }];
-    heard.receive("service", id, Buffer.from(JSON.stringify({ id, name: id, createdMs: 0, entries })));
+    received.receive("service", id, Buffer.from(JSON.stringify({ id, name: id, createdMs: 0, entries })));
   };
   const serve = () => {
-    const [table, certificates] = [routeTable(heard.services()), heard.certificates()];
+    const [table, certificates] = [routeTable(received.services()), received.certificates()];
     const served = { table, certificates, tasksOf: () => [task.server], nameOf: () => "-", hasAllCertificates: false };
     return haproxy.serve(served, never);
   };
-  tell("good");
+  report("good");
   await serve();
-  tell("new");
+  report("new");
   // A manager of an earlier version may still tell nodes of such values.
-  tell("quoted", { sticky: { kind: "application-cookie", name: "a'b" } });
+  report("quoted", { sticky: { kind: "application-cookie", name: "a'b" } });
   assert.match(String(reported.splice(0)), /a'b" of the service quoted/);
-  tell("timed", { outage: { failures: 1, withinMs: 2 ** 40 } });
+  report("timed", { outage: { failures: 1, withinMs: 2 ** 40 } });
   for (const [id, bits] of [
     ["weak", 1024],
     ["strong", 2048],
   ] as const) {
-    heard.receive("certificate", id, selfSigned(proxy.directory, `${id}.example`, bits));
+    received.receive("certificate", id, selfSigned(proxy.directory, `${id}.example`, bits));
   }
   await assert.rejects(serve(), (error) => {
     assert.ok(error instanceof Refusal);
     assert.deepEqual([[...error.services.keys()], [...error.certificates.keys()]], [["timed"], ["weak"]]);
-    heard.leaveOut(error);
+    received.leaveOut(error);
     return true;
   });
   assert.equal((await httpRequest(proxy.port, "good.example")).task, "one");
   assert.match(String(reported), /^timed,.*timer overflow.*,weak,/);
   // A service that is told again unchanged is not tried again.
-  tell("timed", { outage: { failures: 1, withinMs: 2 ** 40 } });
+  report("timed", { outage: { failures: 1, withinMs: 2 ** 40 } });
   await serve();
   for (const name of ["good", "new"]) assert.equal((await httpRequest(proxy.port, `${name}.example`)).task, "one");
-  tell("timed", { outage: { failures: 1, withinMs: 1000 } });
+  report("timed", { outage: { failures: 1, withinMs: 1000 } });
   await serve();
   assert.equal((await httpRequest(proxy.port, "timed.example")).task, "one");
 });

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { readDockerLb } from "./docker-lb.ts";
-import { readOwn } from "./own.ts";
 import type { ServiceFacts } from "./target.ts";
+import { readWeftLabels } from "./weft.ts";
 
 const front = { id: "net1", name: "front" };
 
@@ -68,7 +68,7 @@ test("a label that does not exist keeps the route from being served, and the rig
   const meant = "com.docker.lb.ssl_backedn: no such label; meant com.docker.lb.ssl_backend?";
   assert.equal(reasonOf({ ssl_backedn: "true" }), meant);
   assert.equal(reasonOf({ quite_another: "1" }), "com.docker.lb.quite_another: no such label");
-  assert.throws(() => readOwn({ "weft.http.stick": "cookie" }), /no such label; meant weft\.http\.sticky\?/);
+  assert.throws(() => readWeftLabels({ "weft.http.stick": "cookie" }), /no such label; meant weft\.http\.sticky\?/);
 });
 
 test("redirects lead whole addresses of the service elsewhere", () => {

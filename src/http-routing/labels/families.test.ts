@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { defaultSettings, type ProxySettings } from "../haproxy/settings.ts";
 import { routeTable } from "../table.ts";
 import { readHrm } from "./hrm.ts";
-import { drainMsOf, readDrainMs, readOwn } from "./own.ts";
 import type { ServiceFacts } from "./target.ts";
 import { readTraefik } from "./traefik.ts";
 import { SharedNames, traefikLinks } from "./traefik-names.ts";
+import { drainMsOf, readDrainMs, readWeftLabels } from "./weft.ts";
 
 const facts = (labels: Readonly<Record<string, string>>): ServiceFacts => ({
   labels,
@@ -360,13 +360,13 @@ test("a router that may be closed takes the open ones under it with it", () => {
 });
 
 test("Weft's own labels", () => {
-  assert.deepEqual(readOwn({}), {});
-  const sticky = (text: string) => readOwn({ "weft.http.sticky": text }).sticky;
+  assert.deepEqual(readWeftLabels({}), {});
+  const sticky = (text: string) => readWeftLabels({ "weft.http.sticky": text }).sticky;
   assert.deepEqual(sticky("cookie"), { kind: "cookie" });
   assert.deepEqual(sticky("address"), { kind: "address" });
   assert.deepEqual(sticky("cookie:sid"), { kind: "application-cookie", name: "sid" });
   assert.deepEqual(sticky("header:X-User"), { kind: "header", name: "X-User" });
-  assert.deepEqual(readOwn({ "weft.http.protocol": "h2c" }), { protocol: "h2c" });
+  assert.deepEqual(readWeftLabels({ "weft.http.protocol": "h2c" }), { protocol: "h2c" });
   assert.equal(readDrainMs({ "weft.http.drain": "5m" }), 300_000);
   for (const text of ["", "0", "25h", "soon"]) {
     assert.throws(() => readDrainMs({ "weft.http.drain": text }), /weft\.http\.drain/);

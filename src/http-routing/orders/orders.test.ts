@@ -113,7 +113,7 @@ function leader(names: readonly string[], stored: StoredCertificate[]) {
       remove(earlier);
       stored.push({ id: all.join(), data: new TextEncoder().encode(pem), isOrdered: true });
     },
-    noteFailure: async (name, failure) => {
+    recordFailure: async (name, failure) => {
       failures.set(name, failure);
     },
     forget: async (name, certificates) => {

@@ -30,7 +30,7 @@ export interface OrdersSwarm {
   failures(): Promise<ReadonlyMap<string, Failure>>;
   /** Stores a certificate in place of earlier ordered ones, and forgets the names' failures. */
   store(names: readonly string[], pem: string, earlier: readonly string[]): Promise<void>;
-  noteFailure(name: string, failure: Failure): Promise<void>;
+  recordFailure(name: string, failure: Failure): Promise<void>;
   /** Removes certificates, and the failure of the name. */
   forget(name: string, certificates: readonly string[]): Promise<void>;
   /** Calls the listener when services, secrets or nodes have changed. */
@@ -110,7 +110,7 @@ async function orderNext(options: OrdersOptions, closedSince: Map<string, number
   if (next.atMs > nowMs) return next.atMs - nowMs;
   const fail = async (name: string, reason: string, count: number) => {
     log.warn("cannot get a certificate", { name, reason });
-    await swarm.noteFailure(name, { count, atMs: clock.wall().getTime(), reason: reason.slice(0, 300) });
+    await swarm.recordFailure(name, { count, atMs: clock.wall().getTime(), reason: reason.slice(0, 300) });
   };
   for (const all of namesByOrder(due.flatMap(({ name, atMs }) => (atMs > nowMs ? [] : name)))) {
     const { open, shut } = await openNames(all, { ...options, account, closedSince }, signal);

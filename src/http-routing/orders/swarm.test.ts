@@ -50,7 +50,7 @@ test("certificates and failures are kept in the swarm's secrets until they are f
     await swarm.store(["a.example", "b.example"], "PEM", []);
     const [certificate, ...others] = await swarm.certificates();
     assert.deepEqual([certificate?.isOrdered, certificate?.isTrial, others], [true, name === "staging", []]);
-    await swarm.noteFailure("a.example", { count: 1, atMs: 0, reason: "" });
+    await swarm.recordFailure("a.example", { count: 1, atMs: 0, reason: "" });
     assert.equal((await swarm.failures()).size, 1);
     await swarm.forget("a.example", [certificate?.id ?? ""]);
     assert.deepEqual([await swarm.certificates(), (await swarm.failures()).size], [[], 0]);

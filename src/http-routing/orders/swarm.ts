@@ -53,7 +53,7 @@ export function ordersSwarm(deps: OrdersSwarmDeps): OrdersSwarm {
       throw error;
     }
   };
-  const noteFailure: OrdersSwarm["noteFailure"] = async (name, failure) => note(name, failure);
+  const recordFailure: OrdersSwarm["recordFailure"] = async (name, failure) => note(name, failure);
   const note = async (name: string, failure: Parameters<typeof withFailure>[2]) => {
     const account = await findAccount();
     if (account === undefined) return;
@@ -110,7 +110,7 @@ export function ordersSwarm(deps: OrdersSwarmDeps): OrdersSwarm {
       for (const id of earlier) await control().removeSecret(id);
       for (const name of names) await note(name, undefined);
     },
-    noteFailure,
+    recordFailure,
     forget: async (name, certificates) => {
       for (const id of certificates) await control().removeSecret(id);
       await note(name, undefined);

@@ -176,10 +176,10 @@ test("notifications of security associations and policies are read as the kernel
   const ofPolicy = { kind: "security-policy", ...about, policy: { source, destination, portHostOrder: 4789 } };
   assert.deepEqual(rename(putPolicy(policy.policy), 0x1b), [ofPolicy]);
   for (const type of [0x13, 0x19]) {
-    const told = rename(putPolicy(policy.policy), type);
-    assert.deepEqual(told, [{ ...ofPolicy, now: decodePolicy(only(putPolicy(policy.policy))) }]);
+    const reported = rename(putPolicy(policy.policy), type);
+    assert.deepEqual(reported, [{ ...ofPolicy, now: decodePolicy(only(putPolicy(policy.policy))) }]);
     // A policy that is as wanted, or that exists beside ours, makes nothing doubtful. One in the place of ours does.
-    assert.deepEqual(doubted(told), []);
+    assert.deepEqual(doubted(reported), []);
     assert.deepEqual(doubted(rename(putPolicy({ ...policy.policy, mark: 4 }), type)), []);
     assert.equal(doubted(rename(putPolicy({ ...policy.policy, spi: 8 }), type)).length, 1);
     assert.equal(doubted(rename(putPolicy({ ...policy.policy, reqid: 8 }), type)).length, 1);

@@ -27,7 +27,7 @@ export function cardCounters(link: string): ReadonlyMap<string, number> {
   ioctl ??= declare();
   const call = ioctl;
   const socket = openSocketFd("read a card's counters", AF_INET, SOCK_DGRAM, 0);
-  const ask = (minBytes: number, fill: (view: DataView) => void): DataView | undefined => {
+  const request = (minBytes: number, fill: (view: DataView) => void): DataView | undefined => {
     const bytes = minBytes + spareBytes;
     const [request, command] = [koffi.alloc("uint8_t", 40), koffi.alloc("uint8_t", bytes)];
     try {
@@ -46,17 +46,17 @@ export function cardCounters(link: string): ReadonlyMap<string, number> {
     }
   };
   try {
-    const info = ask(20, (view) => {
+    const info = request(20, (view) => {
       view.setUint32(0, ETHTOOL_GSSET_INFO, true);
       view.setBigUint64(8, 1n << BigInt(ETH_SS_STATS), true);
     });
     const count = info?.getUint32(16, true) ?? 0;
-    const names = ask(12 + count * nameBytes, (view) => {
+    const names = request(12 + count * nameBytes, (view) => {
       view.setUint32(0, ETHTOOL_GSTRINGS, true);
       view.setUint32(4, ETH_SS_STATS, true);
       view.setUint32(8, count, true);
     });
-    const values = ask(8 + count * 8, (view) => {
+    const values = request(8 + count * 8, (view) => {
       view.setUint32(0, ETHTOOL_GSTATS, true);
       view.setUint32(4, count, true);
     });

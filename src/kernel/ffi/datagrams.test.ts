@@ -74,15 +74,15 @@ test("the largest datagram is answered with another, and those that are too larg
 });
 
 test("a closed server has given its port back, and drops late answers", async () => {
-  const asked = Promise.withResolvers<void>();
+  const requested = Promise.withResolvers<void>();
   const answer = Promise.withResolvers<Uint8Array>();
   const server = serve("127.0.0.1", () => {
-    asked.resolve();
+    requested.resolve();
     return answer.promise;
   });
   const client = createSocket("udp4");
   client.send("question", server.port, "127.0.0.1");
-  await asked.promise;
+  await requested.promise;
   server[Symbol.dispose]();
   server[Symbol.dispose]();
   const again = openBoundSocket({ type: "udp", address: parseIp("127.0.0.1"), portHostOrder: server.port });

@@ -76,8 +76,11 @@ test("a state is named by destination, SPI and protocol", () => {
   const id = `c0000202${zeros(12)}0a0b0c0d02003200`;
   const gone = messageOf(deleteState(state));
   assert.deepEqual([gone.type, gone.flags, hex(gone.payload)], [0x11, 5, id]);
-  const asked = messageOf(getState({ ...state, mark: { value: 1, mask: 3 } }));
-  assert.deepEqual([asked.type, asked.flags, hex(asked.payload)], [0x12, 1, `${id}0c0015000100000003000000`]);
+  const requested = messageOf(getState({ ...state, mark: { value: 1, mask: 3 } }));
+  assert.deepEqual(
+    [requested.type, requested.flags, hex(requested.payload)],
+    [0x12, 1, `${id}0c0015000100000003000000`],
+  );
 });
 
 test("a policy is laid out byte by byte", () => {
@@ -104,8 +107,8 @@ test("a policy is named by selector, direction and mark, or by index", () => {
   const mark = "0c001500e3c4d000ffffffff";
   const gone = messageOf(deletePolicy(policy));
   assert.deepEqual([gone.type, hex(gone.payload)], [0x14, `${policySelectorHex}${zeros(4)}01000000${mark}`]);
-  const asked = messageOf(getPolicy(policy));
-  assert.deepEqual([asked.type, asked.flags, hex(asked.payload)], [0x15, 1, hex(gone.payload)]);
+  const requested = messageOf(getPolicy(policy));
+  assert.deepEqual([requested.type, requested.flags, hex(requested.payload)], [0x15, 1, hex(gone.payload)]);
   const record = { ...decodePolicy(messageOf(putPolicy(policy))), index: 0x99, direction: 2 };
   const byIndex = messageOf(deletePolicyByIndex(record as Parameters<typeof deletePolicyByIndex>[0]));
   assert.equal(hex(byIndex.payload), `${zeros(56)}9900000002000000${mark}`);
@@ -162,8 +165,14 @@ test("what is written of a policy is read again", () => {
     fc.property(anyPolicy, (one) => {
       const { mark, ...rest } = one;
       const record = decodePolicy(messageOf(putPolicy(one)));
-      const told = { mark: { value: mark, mask: 0xffffffff }, index: 0, direction: 1, isInPlace: true, isPlain: true };
-      assert.deepEqual(record, { ...rest, ...told });
+      const reported = {
+        mark: { value: mark, mask: 0xffffffff },
+        index: 0,
+        direction: 1,
+        isInPlace: true,
+        isPlain: true,
+      };
+      assert.deepEqual(record, { ...rest, ...reported });
       const { source, destination, portHostOrder } = one;
       for (const builder of [putPolicy(one), deletePolicy(one)]) {
         assert.deepEqual(decodePolicyEnds(messageOf(builder)), { source, destination, portHostOrder });
@@ -231,8 +240,8 @@ test("a key of another length is refused", () => {
 test("a policy that was deleted by its index is known by the copy that comes with the news", () => {
   const info = messageOf(putPolicy(policy)).payload.subarray(0, 168);
   const { source, destination, portHostOrder } = policy;
-  const told = new MessageBuilder(0x14, 0).raw(new Uint8Array(64)).bytes(7, info);
-  assert.deepEqual(decodePolicyEnds(messageOf(told)), { source, destination, portHostOrder });
+  const reported = new MessageBuilder(0x14, 0).raw(new Uint8Array(64)).bytes(7, info);
+  assert.deepEqual(decodePolicyEnds(messageOf(reported)), { source, destination, portHostOrder });
   assert.equal(decodePolicyEnds(messageOf(new MessageBuilder(0x14, 0).raw(new Uint8Array(64)))), undefined);
   const short = new MessageBuilder(0x14, 0).raw(new Uint8Array(64)).bytes(7, info.subarray(0, 8));
   assert.throws(() => decodePolicyEnds(messageOf(short)), DecodeError);

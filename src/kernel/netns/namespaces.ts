@@ -46,14 +46,14 @@ export class Namespaces implements AsyncDisposable {
   readonly #closing = new Set<Promise<void>>();
   /** Paths where our namespaces should be. */
   readonly #ours = new Set<string>();
-  readonly #notes: string | undefined;
+  readonly #records: string | undefined;
 
   /**
    * @param notes a directory that gets an empty file, with the namespace's name, for each namespace that is made here.
    * Needed where others keep their namespaces beside ours.
    */
   constructor(notes?: string) {
-    this.#notes = notes;
+    this.#records = notes;
   }
 
   /** @throws {KernelError} ENOENT when there is none at the path. */
@@ -79,12 +79,12 @@ export class Namespaces implements AsyncDisposable {
 
   /** Whether a namespace was made here, by this process or an earlier one. Without notes, all count as ours. */
   isOwn(path: string): boolean {
-    return this.#notes === undefined || existsSync(join(this.#notes, basename(path)));
+    return this.#records === undefined || existsSync(join(this.#records, basename(path)));
   }
 
   /** Creates the namespace unless there is one. Returns whether it did. */
   ensure(path: string): boolean {
-    if (!this.#ours.has(path)) this.#note(path);
+    if (!this.#ours.has(path)) this.#record(path);
     if (isNamespaceFile(path)) {
       this.#ours.add(path);
       return false;
@@ -113,14 +113,14 @@ export class Namespaces implements AsyncDisposable {
     this.#ours.delete(path);
     this.#forget(path);
     removeNamespaceFile(path);
-    if (this.#notes !== undefined) rmSync(join(this.#notes, basename(path)), { force: true });
+    if (this.#records !== undefined) rmSync(join(this.#records, basename(path)), { force: true });
   }
 
   /** Notes a namespace before it is made, so that one that was made just before a kill is known. */
-  #note(path: string): void {
-    if (this.#notes === undefined) return;
-    mkdirSync(this.#notes, { recursive: true, mode: 0o700 });
-    writeFileSync(join(this.#notes, basename(path)), "");
+  #record(path: string): void {
+    if (this.#records === undefined) return;
+    mkdirSync(this.#records, { recursive: true, mode: 0o700 });
+    writeFileSync(join(this.#records, basename(path)), "");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

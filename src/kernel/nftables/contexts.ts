@@ -67,7 +67,7 @@ export class NftContexts implements AsyncDisposable {
 
   /** Opens a context that the caller closes. */
   open(ns: Netns): NftContext {
-    const context = new NftContext(this.#namespaces.get(ns).fd, this.#low, () => this.#noteClosed(context));
+    const context = new NftContext(this.#namespaces.get(ns).fd, this.#low, () => this.#recordClosed(context));
     this.#open.add(context);
     return context;
   }
@@ -119,7 +119,7 @@ export class NftContexts implements AsyncDisposable {
     }
   }
 
-  #noteClosed(context: NftContext): void {
+  #recordClosed(context: NftContext): void {
     this.#open.delete(context);
     this.#closedPorts.delete(context.port);
     this.#closedPorts.add(context.port);

@@ -1,3 +1,4 @@
+import { isFeatureDisabled } from "../disabled-features.ts";
 import { errno } from "../ffi/errno.ts";
 import { isExists, isNotFound, KernelError } from "../kernel.ts";
 import { type KernelObject, objectKey } from "../model.ts";
@@ -6,7 +7,6 @@ import { deletePolicy, putPolicy } from "../netlink/xfrm-policy.ts";
 import { decodeState, deleteState, getState, isSameState, newState, type StateRecord } from "../netlink/xfrm-state.ts";
 import type { Namespaces } from "../netns/namespaces.ts";
 import { type Appliers, describeStep, type StepContext, type StepOf } from "../ops.ts";
-import { isWithout } from "../without.ts";
 
 /** How often to try, because a packet without a state can make the kernel create a temporary one at that moment. */
 const maxAttempts = 5;
@@ -17,7 +17,7 @@ export function securityAppliers(
 ): Pick<Appliers, "xfrm-state.ensure" | "xfrm-state.remove" | "xfrm-policy.ensure" | "xfrm-policy.remove"> {
   return {
     "xfrm-state.ensure": (step, context) => {
-      if (isWithout("esp")) throw new KernelError(describeStep(step), errno.EPROTONOSUPPORT, "there is no ESP");
+      if (isFeatureDisabled("esp")) throw new KernelError(describeStep(step), errno.EPROTONOSUPPORT, "there is no ESP");
       ensureState(namespaces.get(step.object.ns).xfrm(), step, context);
       return undefined;
     },

@@ -1,6 +1,7 @@
 import { randomInt } from "node:crypto";
 import { type IpAddress, type IpFamily, parseIp } from "../../base/ip.ts";
 import { Secret } from "../../base/secret.ts";
+import { isFeatureDisabled } from "../disabled-features.ts";
 import { errno } from "../ffi/errno.ts";
 import { isNotFound, KernelError } from "../kernel.ts";
 import type { XfrmPolicy, XfrmState } from "../model.ts";
@@ -8,7 +9,6 @@ import type { MessageBuilder } from "../netlink/codec.ts";
 import type { NetlinkSocket } from "../netlink/socket.ts";
 import { deletePolicy, putPolicy } from "../netlink/xfrm-policy.ts";
 import { cipherName, deleteState, newNullState, newState } from "../netlink/xfrm-state.ts";
-import { isWithout } from "../without.ts";
 
 /** The parts of the kernel to try. */
 export interface SecurityProbe {
@@ -24,7 +24,7 @@ const maxAttempts = 3;
 
 /** Why the kernel cannot encrypt, in words for users; undefined if it can. Leaves nothing behind. */
 export function findSecurityProblem({ open, check, family }: SecurityProbe): string | undefined {
-  if (isWithout("esp"))
+  if (isFeatureDisabled("esp"))
     return explainKernelRefusal({ tried: "state", family, errno: errno.EPROTONOSUPPORT, text: "WEFT_WITHOUT" });
   const [source, destination] = trialAddresses[family];
   let socket: NetlinkSocket;

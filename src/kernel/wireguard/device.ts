@@ -1,8 +1,8 @@
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { findProgram } from "../../base/programs.ts";
+import { isFeatureDisabled } from "../disabled-features.ts";
 import type { Kernel } from "../kernel.ts";
-import { isWithout } from "../without.ts";
 import { controlInKernel, isInKernel } from "./in-kernel.ts";
 import { controlInProgram, isProgramRunning, type ProgramLocation, startProgram } from "./in-program.ts";
 import { type DeviceControl, type DeviceState, planDevice } from "./model.ts";
@@ -70,7 +70,7 @@ function deviceOf(runsIn: WireGuard["runsIn"], control: DeviceControl): WireGuar
  * @throws {EngineError} `unsupported` if there is neither; the message says what to install.
  */
 export function checkWireGuard(): string | undefined {
-  if (!isWithout("wireguard")) {
+  if (!isFeatureDisabled("wireguard")) {
     if (isInKernel()) return undefined;
     const program = findProgram("wireguard-go");
     if (program !== undefined) return program;

@@ -56,8 +56,8 @@ function familyIn(socket: NetlinkSocket): number {
 }
 
 /** struct genlmsghdr: u8 command, u8 version, u16 reserved. */
-function generic(family: number, extraFlags: number, asked: number): MessageBuilder {
-  return new MessageBuilder(family, flags.request | extraFlags).raw(Uint8Array.of(asked, 1, 0, 0));
+function generic(family: number, extraFlags: number, requested: number): MessageBuilder {
+  return new MessageBuilder(family, flags.request | extraFlags).raw(Uint8Array.of(requested, 1, 0, 0));
 }
 
 function attributesOf(message: NetlinkMessage): Attributes {

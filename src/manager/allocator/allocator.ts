@@ -54,9 +54,9 @@ export class Allocator implements Disposable {
     const { objects, log } = this.#options;
     for (const claim of auditAddresses(objects)) log.error("two objects have the same address", { claim });
     for (const { id } of objects.list("service")) this.#services.add(id);
-    for (const { id } of objects.list("node")) this.#noteNode(id, networksOn(objects, id));
+    for (const { id } of objects.list("node")) this.#recordNode(id, networksOn(objects, id));
     for (const task of objects.list("task")) if (isUnallocated(task)) this.#tasks.add(task.id);
-    this.#listening = objects.changes.listen((changes) => this.#note(changes));
+    this.#listening = objects.changes.listen((changes) => this.#record(changes));
     this.#rounds.trigger();
   }
 
@@ -65,9 +65,9 @@ export class Allocator implements Disposable {
     this.#rounds[Symbol.dispose]();
   }
 
-  #note(changes: readonly ObjectChange[]): void {
+  #record(changes: readonly ObjectChange[]): void {
     const { objects } = this.#options;
-    for (const [id, networks] of nodesTouched(objects, changes)) this.#noteNode(id, networks);
+    for (const [id, networks] of nodesTouched(objects, changes)) this.#recordNode(id, networks);
     let isReleased = changes.some(isFreeing);
     for (const change of changes) {
       for (const id of successorsIn(change, objects, this.#waiting.tasks)) this.#successors.add(id);
@@ -85,10 +85,10 @@ export class Allocator implements Disposable {
     const { services, tasks, nodes } = this.#waiting;
     for (const id of services.keys()) this.#services.add(id);
     for (const id of tasks) this.#tasks.add(id);
-    for (const id of nodes) this.#noteNode(id, networksOn(this.#options.objects, id));
+    for (const id of nodes) this.#recordNode(id, networksOn(this.#options.objects, id));
   }
 
-  #noteNode(id: string, networks: ReadonlyMap<string, Network>): void {
+  #recordNode(id: string, networks: ReadonlyMap<string, Network>): void {
     const known = this.#nodes.get(id);
     if (known === undefined) this.#nodes.set(id, new Map(networks));
     else for (const [networkId, network] of networks) known.set(networkId, network);
@@ -114,7 +114,7 @@ export class Allocator implements Disposable {
       // Nothing was written, so everything must be looked at again.
       for (const id of services) this.#services.add(id);
       for (const id of tasks) this.#tasks.add(id);
-      for (const [id, networks] of nodes) this.#noteNode(id, networks);
+      for (const [id, networks] of nodes) this.#recordNode(id, networks);
       throw error;
     }
     if (this.#services.size + this.#tasks.size > 0) this.#rounds.trigger();

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { type Cidr, formatCidr } from "../../base/ip.ts";
@@ -31,7 +32,7 @@ export function attachTask(
 ): Task["networks"] {
   return configs.map((config) => {
     const network = draft.get("network", config.target);
-    if (network === undefined) throw new EngineError("not-found", `network ${config.target} not found`); // compat:
+    if (network === undefined) throw new EngineError("not-found", `network ${config.target} not found`);
     if (!isAllocated(network)) throw new EngineError("unavailable", `network ${config.target} is not allocated yet`);
     // Refuses an address that is not available instead of choosing another.
     const wanted = config.addresses.find((address) => address.includes(":")) ?? config.addresses[0] ?? "";

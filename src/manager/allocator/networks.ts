@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../../base/errors.ts";
 import {
@@ -114,7 +115,7 @@ function chooseSubnet(wanted: IPAMConfig, taken: readonly Cidr[], { pools, avoid
   }
   const subnet = networkOf(requested);
   if (taken.some((other) => overlaps(other, subnet))) {
-    throw new EngineError("forbidden", "invalid pool request: Pool overlaps with other one on this address space"); // compat:
+    throw new EngineError("forbidden", "invalid pool request: Pool overlaps with other one on this address space");
   }
   return subnet;
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../../base/errors.ts";
 import { type Claim, hostPortClaim, ingressPortClaim } from "../../swarm/state/claims.ts";
@@ -65,7 +66,7 @@ export function portConflict(view: ClaimsView, spec: EndpointSpec | undefined, s
       const other = view.holdersOf(claim).find(({ id }) => id !== serviceId);
       if (other === undefined) continue;
       const name = view.get("service", other.id)?.spec?.annotations?.name ?? "";
-      return `port '${publishedPort}' is already in use by service '${name}' (${other.id}) as ${what}`; // compat:
+      return `port '${publishedPort}' is already in use by service '${name}' (${other.id}) as ${what}`;
     }
   }
   return undefined;

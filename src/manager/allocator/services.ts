@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, equals } from "@bufbuild/protobuf";
 import { EngineError } from "../../base/errors.ts";
 import { formatCidr, tryParseCidr } from "../../base/ip.ts";
@@ -92,7 +93,7 @@ function networksWithVip(view: ClaimsView, service: Service): readonly Network[]
   if (needsIngress(service.spec?.endpoint)) networks.push(ingressOrThrow(view));
   for (const { target } of networksOfService(service)) {
     const network = view.get("network", target);
-    if (network === undefined) throw new EngineError("not-found", `network ${target} not found`); // compat:
+    if (network === undefined) throw new EngineError("not-found", `network ${target} not found`);
     if (!isAllocated(network)) throw new EngineError("unavailable", `network ${target} is not allocated yet`);
     // Networks of the node itself, such as `host`, have no virtual IPs.
     if (isOverlay(network) && !networks.includes(network)) networks.push(network);
@@ -103,7 +104,7 @@ function networksWithVip(view: ClaimsView, service: Service): readonly Network[]
 /** @throws {EngineError} `unavailable` if the swarm has none. */
 export function ingressOrThrow(view: ClaimsView): Network {
   const ingress = ingressOf(view);
-  if (ingress === undefined) throw new EngineError("unavailable", "ingress network is missing"); // compat:
+  if (ingress === undefined) throw new EngineError("unavailable", "ingress network is missing");
   return ingress;
 }
 

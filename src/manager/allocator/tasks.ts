@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../base/errors.ts";
@@ -37,7 +38,7 @@ export function allocateTask(draft: Draft, task: Task, pointers: AddressPointers
   const configs = attachmentsWanted(draft, task, service);
   const status = create(TaskStatusSchema, {
     state: TaskState.PENDING,
-    message: "pending task scheduling", // compat:
+    message: "pending task scheduling",
     timestamp: timestampFromDate(now),
   });
   const allocated = {

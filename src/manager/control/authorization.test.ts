@@ -105,18 +105,21 @@ describe("authorize()", () => {
 
 describe("a call that another manager passes on", () => {
   // This is what release 0.1.0 (b2e9cb2) says.
-  const told = Buffer.from('{"identity":{"nodeId":"n","role":"worker","clusterId":"us"},"address":"10.0.0.5"}');
+  const reported = Buffer.from('{"identity":{"nodeId":"n","role":"worker","clusterId":"us"},"address":"10.0.0.5"}');
 
   it("is that of the node which the manager names", () => {
     const { identity } = caller("worker");
     const named = { identity, address: "10.0.0.5" };
-    assert.deepEqual(callerOf(caller("manager"), told.toString("base64url"), records), named);
-    assert.deepEqual(JSON.parse(Buffer.from(encodeCaller(named), "base64url").toString()), JSON.parse(told.toString()));
+    assert.deepEqual(callerOf(caller("manager"), reported.toString("base64url"), records), named);
+    assert.deepEqual(
+      JSON.parse(Buffer.from(encodeCaller(named), "base64url").toString()),
+      JSON.parse(reported.toString()),
+    );
     const nobody = { identity: undefined, address: "10.0.0.6" };
     assert.equal(callerOf(caller("manager"), encodeCaller(nobody), records).identity, undefined);
   });
 
   it("is its own if it is no manager", () => {
-    assert.equal(callerOf(caller("worker"), told.toString("base64url"), records).address, "");
+    assert.equal(callerOf(caller("worker"), reported.toString("base64url"), records).address, "");
   });
 });

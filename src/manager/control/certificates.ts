@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -209,7 +210,7 @@ function roleByToken(token: string, { rootCa }: Cluster): NodeRole {
   const tokens = rootCa?.joinTokens;
   if (tokens !== undefined && isSameToken(token, tokens.manager)) return NodeRole.MANAGER;
   if (tokens !== undefined && isSameToken(token, tokens.worker)) return NodeRole.WORKER;
-  throw new ConnectError("A valid join token is necessary to join this cluster", Code.InvalidArgument); // compat:
+  throw new ConnectError("A valid join token is necessary to join this cluster", Code.InvalidArgument);
 }
 
 /** The refusal of a dockerd as a manager: it would look for raft here, not find it, and stop its node. */

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -75,9 +76,9 @@ export class Control {
     const named = nodes.filter((node) => nameOf(node) === term);
     const found = named.length > 0 ? named : nodes.filter(({ id }) => term !== "" && id.startsWith(term));
     const [first, second] = found;
-    if (first === undefined) throw new EngineError("not-found", `node ${term} not found`); // compat:
+    if (first === undefined) throw new EngineError("not-found", `node ${term} not found`);
     if (second !== undefined) {
-      throw new EngineError("invalid", `node ${term} is ambiguous (${found.length} matches found)`); // compat:
+      throw new EngineError("invalid", `node ${term} is ambiguous (${found.length} matches found)`);
     }
     return first;
   }
@@ -133,10 +134,10 @@ export class Control {
       if (node.role === NodeRole.MANAGER || node.spec?.desiredRole === NodeRole.MANAGER) {
         const reason =
           "is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal";
-        throw new ConnectError(`node ${id} ${reason}`, Code.FailedPrecondition); // compat:
+        throw new ConnectError(`node ${id} ${reason}`, Code.FailedPrecondition);
       }
       if (!force && node.status?.state === NodeStatus_State.READY) {
-        throw new ConnectError(`node ${id} is not down and can't be removed`, Code.FailedPrecondition); // compat:
+        throw new ConnectError(`node ${id} is not down and can't be removed`, Code.FailedPrecondition);
       }
       const tasks = draft.tasksOf("node", id);
       // The node's tasks end in the same write, because nobody would report their end.
@@ -222,7 +223,7 @@ export class Control {
       if (network === undefined) throw new ConnectError(`network ${id} not found`, Code.NotFound);
       if (isPredefined(network)) {
         const name = network.spec?.annotations?.name ?? "";
-        const text = `network ${id} (${name}) is a swarm predefined network and cannot be removed`; // compat:
+        const text = `network ${id} (${name}) is a swarm predefined network and cannot be removed`;
         throw new ConnectError(text, Code.FailedPrecondition);
       }
       refuseUsed(draft, network);
@@ -234,13 +235,13 @@ export class Control {
   #checkDemotion(node: Node, draft: Draft): void {
     const managers = draft.list("node").filter(({ spec }) => spec?.desiredRole === NodeRole.MANAGER);
     if (managers.length < 2) {
-      throw new ConnectError("attempting to demote the last manager of the swarm", Code.FailedPrecondition); // compat:
+      throw new ConnectError("attempting to demote the last manager of the swarm", Code.FailedPrecondition);
     }
     const left = managers.filter(({ id }) => id !== node.id);
     const { REACHABLE } = RaftMemberStatus_Reachability;
     const reachable = left.filter((manager) => this.#manager.statusOf(manager)?.reachability === REACHABLE);
     if (reachable.length * 2 > left.length) return;
-    const text = "can't remove member from the raft: this would result in a loss of quorum"; // compat:
+    const text = "can't remove member from the raft: this would result in a loss of quorum";
     throw new ConnectError(text, Code.FailedPrecondition);
   }
 
@@ -274,18 +275,18 @@ function refuseUsed(draft: Draft, network: Network): void {
     const service = draft.list("service").find(({ spec }) => needsIngress(spec?.endpoint));
     // Tasks on it belong to services without published ports or to removed ones.
     if (service === undefined) return;
-    const text = `ingress network cannot be removed because service ${service.id} depends on it`; // compat:
+    const text = `ingress network cannot be removed because service ${service.id} depends on it`;
     throw new ConnectError(text, Code.FailedPrecondition);
   }
   const service = draft.holdersOf(networkClaim(id)).find(({ kind }) => kind === "service");
   if (service !== undefined) {
-    throw new ConnectError(`network ${id} is in use by service ${service.id}`, Code.FailedPrecondition); // compat:
+    throw new ConnectError(`network ${id} is in use by service ${service.id}`, Code.FailedPrecondition);
   }
   const task = draft
     .tasksOf("network", id)
     .find((user) => isLive(user) && user.desiredState <= TaskState.COMPLETE && !isProxyAttachment(user));
   if (task !== undefined) {
-    throw new ConnectError(`network ${id} is in use by task ${task.id}`, Code.FailedPrecondition); // compat:
+    throw new ConnectError(`network ${id} is in use by task ${task.id}`, Code.FailedPrecondition);
   }
 }
 
@@ -314,13 +315,13 @@ function nameOf(node: Node): string {
 function checkNetwork(spec: NetworkSpec, networks: readonly Network[]): void {
   const name = spec.annotations?.name ?? "";
   if (networks.some((network) => network.spec?.annotations?.name === name)) {
-    throw new EngineError("conflict", `network with name ${name} already exists`); // compat:
+    throw new EngineError("conflict", `network with name ${name} already exists`);
   }
   if (spec.ingress) {
-    if (spec.attachable) throw new ConnectError("ingress network cannot be attachable", Code.InvalidArgument); // compat:
+    if (spec.attachable) throw new ConnectError("ingress network cannot be attachable", Code.InvalidArgument);
     const ingress = networks.find(isIngress);
     if (ingress !== undefined) {
-      throw new ConnectError(`ingress network (${ingress.id}) is already present`, Code.AlreadyExists); // compat:
+      throw new ConnectError(`ingress network (${ingress.id}) is already present`, Code.AlreadyExists);
     }
     if (driverOf(create(NetworkSchema, { spec })) !== "overlay") {
       throw new ConnectError("ingress network can only be of driver overlay", Code.InvalidArgument);
@@ -330,7 +331,7 @@ function checkNetwork(spec: NetworkSpec, networks: readonly Network[]): void {
 }
 
 function checkPool(config: IPAMConfig): void {
-  const refuse = (what: string) => new ConnectError(`ipam configuration: ${what}`, Code.InvalidArgument); // compat:
+  const refuse = (what: string) => new ConnectError(`ipam configuration: ${what}`, Code.InvalidArgument);
   if (config.subnet === "") {
     if (config.range !== "" || config.gateway !== "") throw refuse("invalid subnet ");
     return;

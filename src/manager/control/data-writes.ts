@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { checkVersion, type Draft } from "../../swarm/state/objects.ts";
@@ -34,7 +35,7 @@ export interface DataUpdate<Spec> {
 
 export function updateSecret(draft: Draft, { id, version, spec }: DataUpdate<SecretSpec>): void {
   const secret = draft.get("secret", id);
-  if (secret?.spec === undefined) throw new ConnectError(`secret ${id} not found`, Code.NotFound); // compat:
+  if (secret?.spec === undefined) throw new ConnectError(`secret ${id} not found`, Code.NotFound);
   const annotations = relabelled(secret.spec, spec);
   checkVersion(secret, version);
   draft.put("secret", { ...secret, spec: { ...secret.spec, annotations } });
@@ -42,7 +43,7 @@ export function updateSecret(draft: Draft, { id, version, spec }: DataUpdate<Sec
 
 export function updateConfig(draft: Draft, { id, version, spec }: DataUpdate<ConfigSpec>): void {
   const config = draft.get("config", id);
-  if (config?.spec === undefined) throw new ConnectError(`config ${id} not found`, Code.NotFound); // compat:
+  if (config?.spec === undefined) throw new ConnectError(`config ${id} not found`, Code.NotFound);
   const annotations = relabelled(config.spec, spec);
   checkVersion(config, version);
   draft.put("config", { ...config, spec: { ...config.spec, annotations } });
@@ -50,7 +51,7 @@ export function updateConfig(draft: Draft, { id, version, spec }: DataUpdate<Con
 
 export function removeData(draft: Draft, kind: DataKind, id: string): void {
   const object = draft.get(kind, id);
-  if (object === undefined) throw new ConnectError(`${kind} ${id} not found`, Code.NotFound); // compat:
+  if (object === undefined) throw new ConnectError(`${kind} ${id} not found`, Code.NotFound);
   const users = draft
     .list("service")
     .filter(({ spec }) => referencesOfService(spec, kind).some((reference) => reference.id === id))
@@ -59,7 +60,7 @@ export function removeData(draft: Draft, kind: DataKind, id: string): void {
   if (users.length > 0) {
     const name = object.spec?.annotations?.name ?? "";
     const services = `${users.length > 1 ? "services" : "service"}: ${users.join(", ")}`;
-    throw invalid(`${kind} '${name}' is in use by the following ${services}`); // compat:
+    throw invalid(`${kind} '${name}' is in use by the following ${services}`);
   }
   draft.delete(kind, id);
 }
@@ -70,16 +71,16 @@ export function withoutData(secret: Secret): Secret {
 }
 
 export function checkName(name: string): void {
-  if (name === "") throw invalid("name must be provided"); // compat:
+  if (name === "") throw invalid("name must be provided");
   if (name.length <= maxNameLength && /^[a-zA-Z0-9]+(?:[a-zA-Z0-9\-_.]*[a-zA-Z0-9])?$/.test(name)) return;
   const rule = "only 64 [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]";
-  throw invalid(`invalid name, ${rule}`); // compat:
+  throw invalid(`invalid name, ${rule}`);
 }
 
 export function checkSize(kind: DataKind, { length }: Uint8Array): void {
   const limit = sizeLimitBytes[kind];
   if (length > 0 && length < limit) return;
-  throw invalid(`${kind} data must be larger than 0 and less than ${limit} bytes`); // compat:
+  throw invalid(`${kind} data must be larger than 0 and less than ${limit} bytes`);
 }
 
 function checkData(draft: Draft, kind: DataKind, spec: SecretSpec | ConfigSpec): void {
@@ -90,20 +91,20 @@ function checkData(draft: Draft, kind: DataKind, spec: SecretSpec | ConfigSpec):
   }
   const name = spec.annotations?.name ?? "";
   if (isNameTaken(draft, kind, name)) {
-    throw new ConnectError(`${kind} ${name} already exists`, Code.AlreadyExists); // compat:
+    throw new ConnectError(`${kind} ${name} already exists`, Code.AlreadyExists);
   }
 }
 
 function refuseDriver({ name }: Driver): ConnectError {
-  if (name === "") return invalid("secret driver must have a name"); // compat:
-  return new ConnectError(`plugin ${JSON.stringify(name)} not found`, Code.Unknown); // compat:
+  if (name === "") return invalid("secret driver must have a name");
+  return new ConnectError(`plugin ${JSON.stringify(name)} not found`, Code.Unknown);
 }
 
 /** An update may only change the labels. */
 function relabelled(stored: SecretSpec | ConfigSpec, wanted: SecretSpec | ConfigSpec): Annotations {
   const isOther = wanted.data.length > 0 && !Buffer.from(wanted.data).equals(stored.data);
   if (isOther || stored.annotations?.name !== wanted.annotations?.name) {
-    throw invalid("only updates to Labels are allowed"); // compat:
+    throw invalid("only updates to Labels are allowed");
   }
   const { name = "", indices = [] } = stored.annotations ?? {};
   return create(AnnotationsSchema, { name, indices, labels: wanted.annotations?.labels ?? {} });

@@ -57,10 +57,10 @@ async function setUp() {
   /** Starts another manager's rotation on the same store. */
   const open = async () => {
     const loaded = await ObjectStore.load(stored);
-    const told = new KeyDelivery();
-    told.set(loaded.cluster().networkBootstrapKeys);
-    loaded.changes.listen(() => told.set(loaded.cluster().networkBootstrapKeys));
-    const rotation = new KeyRotation({ objects: loaded, keyDelivery: told, clock, random, log: silentLog });
+    const reported = new KeyDelivery();
+    reported.set(loaded.cluster().networkBootstrapKeys);
+    loaded.changes.listen(() => reported.set(loaded.cluster().networkBootstrapKeys));
+    const rotation = new KeyRotation({ objects: loaded, keyDelivery: reported, clock, random, log: silentLog });
     rotation.start();
     const times = () => loaded.cluster().networkBootstrapKeys.map(({ lamportTime }) => lamportTime - lamport);
     const node = (id: string, state: NodeStatus_State) =>
@@ -68,8 +68,8 @@ async function setUp() {
         const description = { hostname: `host-${id}` };
         draft.put("node", create(NodeSchema, { id, status: { state }, description }));
       });
-    const tell = (id: string) => told.markSent(id, loaded.cluster().networkBootstrapKeys);
-    return { rotation, times, node, tell, objects: loaded };
+    const report = (id: string) => reported.markSent(id, loaded.cluster().networkBootstrapKeys);
+    return { rotation, times, node, report, objects: loaded };
   };
   const sleep = (ms: number) => {
     asleepMs += ms;
@@ -120,16 +120,16 @@ describe("KeyRotation", () => {
 
   it("on demand: one after another, each when all nodes that are up have been told the last", async () => {
     const { open, advance } = await setUp();
-    const { rotation, times, node, tell } = await open();
+    const { rotation, times, node, report: deliver } = await open();
     await node("n1", NodeStatus_State.READY);
     await node("n2", NodeStatus_State.READY);
     await node("n3", NodeStatus_State.DOWN);
-    for (const id of ["n1", "n2"]) tell(id);
+    for (const id of ["n1", "n2"]) deliver(id);
     const one = rotation.rotate();
     const two = rotation.rotate();
     await advance(1000);
     assert.deepEqual(times(), second);
-    for (const id of ["n1", "n2"]) tell(id);
+    for (const id of ["n1", "n2"]) deliver(id);
     const report = await one;
     assert.deepEqual(report.told, ["host-n1", "host-n2"]);
     assert.deepEqual(report.away, ["host-n3"]);
@@ -140,7 +140,7 @@ describe("KeyRotation", () => {
     assert.deepEqual(times(), second, "what is on its way is let arrive");
     await advance(200);
     assert.deepEqual(times(), third);
-    tell("n1");
+    deliver("n1");
     await advance(5000);
     assert.deepEqual((await two).away, ["host-n2", "host-n3"]);
   });

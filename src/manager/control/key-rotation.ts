@@ -131,11 +131,11 @@ export class KeyRotation implements Disposable {
     const { objects, keyDelivery, clock } = this.#options;
     if (this.#untold().length === 0) return [];
     const done = Promise.withResolvers<void>();
-    const look = () => {
+    const check = () => {
       if (this.#untold().length === 0) done.resolve();
     };
-    using _told = keyDelivery.changed.listen(look);
-    using _nodes = objects.changes.listen(look);
+    using _told = keyDelivery.changed.listen(check);
+    using _nodes = objects.changes.listen(check);
     using _timer = clock.after(waitMs, () => done.resolve());
     const onClose = () => done.reject(this.#closed.signal.reason);
     this.#closed.signal.addEventListener("abort", onClose, { once: true });

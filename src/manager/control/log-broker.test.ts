@@ -264,17 +264,17 @@ describe("encodeLogOptions()", () => {
     assert.deepEqual([agents[0].requested[0]?.id, late.requested[0]?.selector?.serviceIds], [id, [trafficId]]);
 
     const rows = [{ owner: "web", network: "net", received: 5, sent: 0 }];
-    const tell = (nodeId: string, data: Uint8Array) =>
+    const report = (nodeId: string, data: Uint8Array) =>
       create(PublishLogsMessageSchema, { subscriptionId: id, messages: [{ context: { nodeId }, data }] });
     const odd = new TextEncoder().encode('[["web","net",-5]]');
-    await broker.publish("b", sending(tell("b", odd), tell("b", encodeTraffic(rows))));
+    await broker.publish("b", sending(report("b", odd), report("b", encodeTraffic(rows))));
     assert.deepEqual((await first).value, { nodeId: "b", rows });
 
     stop.abort();
     assert.equal((await reader.next()).done, true);
     await sleepMs(1);
     assert.equal(agents[0].requested.at(-1)?.close, true);
-    await assert.rejects(broker.publish("a", sending(tell("a", encodeTraffic(rows)))), /not found/);
+    await assert.rejects(broker.publish("a", sending(report("a", encodeTraffic(rows)))), /not found/);
     for (const agent of [...agents, late]) agent.stop();
   });
 });

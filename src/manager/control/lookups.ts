@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { Kind, Objects, View } from "../../swarm/state/objects.ts";
 import { taskName } from "../../swarm/state/tasks.ts";
@@ -17,9 +18,9 @@ export function findObject<K extends NamedKind>(view: View, kind: K, term: strin
   const named = all.filter((object) => nameOf(object) === term);
   const found = named.length > 0 ? named : all.filter(({ id }) => term !== "" && id.startsWith(term));
   const [first, second] = found;
-  if (first === undefined) throw new EngineError("not-found", `${kind} ${term} not found`); // compat:
+  if (first === undefined) throw new EngineError("not-found", `${kind} ${term} not found`);
   if (second !== undefined) {
-    throw new EngineError("invalid", `${kind} ${term} is ambiguous (${found.length} matches found)`); // compat:
+    throw new EngineError("invalid", `${kind} ${term} is ambiguous (${found.length} matches found)`);
   }
   return first;
 }

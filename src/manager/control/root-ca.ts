@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { hasCode, messageOf } from "../../base/errors.ts";
@@ -46,7 +47,7 @@ export async function planRootCa(
     config.signingCaKey.length === 0 ? undefined : new Secret(new TextDecoder().decode(config.signingCaKey));
   const hasCert = config.signingCaCert.length > 0;
   if (keyPem !== undefined && !hasCert) {
-    throw invalid("if a signing CA key is provided, the signing CA cert must also be provided"); // compat:
+    throw invalid("if a signing CA key is provided, the signing CA cert must also be provided");
   }
   const wantedPem = normalizePem(config.signingCaCert);
   const change = { caKey: config.signingCaKey, lastForcedRotation: config.forceRotate };
@@ -83,7 +84,7 @@ export async function planRootCa(
   if (keyPem === undefined) await requireExternal(wantedPem, "desired");
   if (isCurrent) return withoutRotation({ ...current, ...change });
   if (keyPem !== undefined && isKeyOfRoot(current.caCert, keyPem)) {
-    throw invalid("Cannot update to a cert with an identical key"); // compat:
+    throw invalid("Cannot update to a cert with an identical key");
   }
   if (rootRotation !== undefined && isSamePem(rootRotation.caCert, wantedPem)) {
     const { lastForcedRotation } = change;
@@ -116,7 +117,7 @@ async function rotateTo(
     throw invalid("the current root CA allows no intermediate certificates (path length 0), which its rotation needs");
   }
   if (current.caKey.length === 0 && keyPem === undefined) {
-    throw invalid("rotating from one external CA to a different external CA is not supported"); // compat:
+    throw invalid("rotating from one external CA to a different external CA is not supported");
   }
   let crossSignedCaCert: Uint8Array;
   try {
@@ -182,7 +183,7 @@ async function requireReachable(
       means.log.warn("an external CA cannot be used", { url: shownUrl(url), error });
     }
   }
-  const text = `there must be at least one valid, reachable external CA corresponding to the ${wanted.which} CA certificate`; // compat:
+  const text = `there must be at least one valid, reachable external CA corresponding to the ${wanted.which} CA certificate`;
   throw invalid(`${text}: ${reason}`);
 }
 

@@ -53,7 +53,7 @@ export class RootRotation implements Disposable {
 
   start(): void {
     const { objects } = this.#options;
-    this.#listening = objects.changes.listen((changes) => this.#note(changes));
+    this.#listening = objects.changes.listen((changes) => this.#record(changes));
     this.#setRoot(objects.cluster());
   }
 
@@ -63,7 +63,7 @@ export class RootRotation implements Disposable {
     this.#listening = undefined;
   }
 
-  #note(changes: readonly ObjectChange[]): void {
+  #record(changes: readonly ObjectChange[]): void {
     for (const change of changes) {
       if (change.kind === "cluster" && change.after !== undefined) this.#setRoot(change.after);
       if (change.kind !== "node") continue;

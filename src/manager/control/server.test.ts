@@ -87,9 +87,9 @@ it("speaks HTTP/2 with a node that names no protocol in its handshake, and with 
   });
   assert.equal(await statusOf(session), "7", "it is heard: a worker may not ask for this");
   session.destroy();
-  const stranger = connectTls(common);
-  stranger.on("error", () => {});
-  await once(stranger, "close");
+  const unknownClient = connectTls(common);
+  unknownClient.on("error", () => {});
+  await once(unknownClient, "close");
 });
 
 it("ends a connection at its first call after the certificate has ended", async () => {
@@ -222,13 +222,13 @@ it("ends a call whose request does not end within a minute, but no streams", { t
     return stream.resume();
   };
   const empty = Buffer.alloc(5);
-  const [endless, heard, logs] = [
+  const [endless, received, logs] = [
     open("Dispatcher/Heartbeat"),
     open("Dispatcher/Session"),
     open("LogBroker/PublishLogs"),
   ];
   endless.write(Buffer.from("00000fffff00", "hex"));
-  heard.end(empty);
+  received.end(empty);
   logs.write(empty);
   while (started.length < 2) await nextTurn();
   assert.equal(await statusOf(session), "7", "the first one is there as well");
@@ -236,6 +236,6 @@ it("ends a call whose request does not end within a minute, but no streams", { t
   time.moveTo(61_000);
   await ended;
   assert.equal(await statusOf(session), "7");
-  assert.deepEqual([heard.closed, logs.closed], [false, false]);
+  assert.deepEqual([received.closed, logs.closed], [false, false]);
   session.destroy();
 });

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { predefinedNames } from "../../network/mod.ts";
 import type { View } from "../../swarm/state/objects.ts";
@@ -35,7 +36,7 @@ function networkIdOf(view: View, term: string, local: LocalNetwork): string {
   const network = findNetwork(view, term, local);
   if (isIngress(network)) {
     const name = network.spec?.annotations?.name ?? "";
-    throw invalid(`Service cannot be explicitly attached to the ingress network ${JSON.stringify(name)}`); // compat:
+    throw invalid(`Service cannot be explicitly attached to the ingress network ${JSON.stringify(name)}`);
   }
   return network.id;
 }
@@ -54,11 +55,11 @@ function findNetwork(view: View, term: string, local: LocalNetwork) {
     if (predefined !== undefined) return predefined;
     if (own !== undefined && predefinedNames.has(own)) {
       const reason = `network ${own} not found`;
-      throw new EngineError("not-found", `could not find the corresponding predefined swarm network: ${reason}`); // compat:
+      throw new EngineError("not-found", `could not find the corresponding predefined swarm network: ${reason}`);
     }
     if (own !== undefined) {
       const which = "Only networks scoped to the swarm can be used, such as those created with the overlay driver.";
-      throw new EngineError("forbidden", `The network ${own} cannot be used with services. ${which}`); // compat:
+      throw new EngineError("forbidden", `The network ${own} cannot be used with services. ${which}`);
     }
     // compat: not a client error, unlike other missing objects.
     if (error instanceof EngineError) throw new EngineError("internal", error.message, { cause: error });
@@ -72,5 +73,5 @@ function findNetwork(view: View, term: string, local: LocalNetwork) {
  */
 export function checkIngressIsThere(view: View, spec: ServiceSpec): void {
   if (!needsIngress(spec.endpoint) || view.list("network").some(isIngress)) return;
-  throw preconditionFailed("service needs ingress network, but no ingress network is present"); // compat:
+  throw preconditionFailed("service needs ingress network, but no ingress network is present");
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -47,7 +48,7 @@ export function createService(draft: Draft, { id, local, now, ...request }: Serv
   checkLabels(spec);
   const name = spec.annotations?.name ?? "";
   if (isNameTaken(draft, "service", name)) {
-    const text = `name conflicts with an existing object: service ${name} already exists`; // compat:
+    const text = `name conflicts with an existing object: service ${name} already exists`;
     throw new ConnectError(text, Code.AlreadyExists);
   }
   const service = create(ServiceSchema, { id, spec, specVersion: create(VersionSchema) });
@@ -69,14 +70,14 @@ interface ServiceUpdate {
  */
 export function updateService(draft: Draft, update: ServiceUpdate): void {
   const service = draft.get("service", update.id);
-  if (service === undefined) throw new ConnectError(`service ${update.id} not found`, Code.NotFound); // compat:
+  if (service === undefined) throw new ConnectError(`service ${update.id} not found`, Code.NotFound);
   const spec = resolveNetworks(draft, update.spec, update.local);
   checkServiceSpec(spec);
   if (service.spec?.mode.case !== update.spec.mode.case) {
-    throw new ConnectError("service mode change is not allowed", Code.Unimplemented); // compat:
+    throw new ConnectError("service mode change is not allowed", Code.Unimplemented);
   }
   if (service.spec?.annotations?.name !== update.spec.annotations?.name) {
-    throw new ConnectError("renaming services is not supported", Code.Unimplemented); // compat:
+    throw new ConnectError("renaming services is not supported", Code.Unimplemented);
   }
   const next =
     update.rollback === "previous" ? rolledBack(service, update.now) : withSpec(service, { ...update, spec });
@@ -137,7 +138,7 @@ export function withSpec(service: Service, update: Pick<ServiceUpdate, "spec" | 
 function rolledBack(service: Service, now: Date): Service {
   const { spec, previousSpec, specVersion, previousSpecVersion } = service;
   if (previousSpec === undefined) {
-    throw new ConnectError(`service ${service.id} does not have a previous spec`, Code.FailedPrecondition); // compat:
+    throw new ConnectError(`service ${service.id} does not have a previous spec`, Code.FailedPrecondition);
   }
   return {
     ...service,
@@ -147,7 +148,7 @@ function rolledBack(service: Service, now: Date): Service {
     previousSpecVersion: specVersion ?? create(VersionSchema),
     updateStatus: create(UpdateStatusSchema, {
       state: UpdateStatus_UpdateState.ROLLBACK_STARTED,
-      message: "manually requested rollback", // compat:
+      message: "manually requested rollback",
       startedAt: timestampFromDate(now),
     }),
   };
@@ -155,7 +156,7 @@ function rolledBack(service: Service, now: Date): Service {
 
 /** @throws {ConnectError} */
 export function removeService(draft: Draft, id: string): void {
-  if (draft.get("service", id) === undefined) throw new ConnectError(`service ${id} not found`, Code.NotFound); // compat:
+  if (draft.get("service", id) === undefined) throw new ConnectError(`service ${id} not found`, Code.NotFound);
   draft.delete("service", id);
 }
 
@@ -164,7 +165,7 @@ export function withCredentials(spec: ServiceSpec, service: Service, from: "spec
   const { task } = spec;
   if (task?.runtime.case !== "container" || (task.runtime.value.pullOptions?.registryAuth ?? "") !== "") return spec;
   if (from === "previous-spec" && service.previousSpec === undefined) {
-    throw new EngineError("internal", "service does not have a previous spec"); // compat:
+    throw new EngineError("internal", "service does not have a previous spec");
   }
   const runtime = (from === "spec" ? service.spec : service.previousSpec)?.task?.runtime;
   const registryAuth = runtime?.case === "container" ? (runtime.value.pullOptions?.registryAuth ?? "") : "";

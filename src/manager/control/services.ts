@@ -103,8 +103,8 @@ function dispatcherServices({ dispatcher, underlay }: LeaderDependencies): Parti
       const { nodeId } = callerOf(context);
       const address = underlay.hiddenAddress(nodeId) ?? context.values.get(callerKey).address;
       const isOurs = context.requestHeader.has(agentHeader);
-      const told = context.requestHeader.get(advertisedHeader) ?? "";
-      const advertised = isIP(told) === 0 ? "" : told;
+      const reported = context.requestHeader.get(advertisedHeader) ?? "";
+      const advertised = isIP(reported) === 0 ? "" : reported;
       const caller = { nodeId, address, isOurs, advertised };
       return dispatcher.session(caller, request, context.signal);
     },

@@ -6,11 +6,20 @@ const read = (text: string) => decodeTraffic(Buffer.from(text));
 
 test("nodes and managers of different releases understand each other's traffic", () => {
   // This is what release 0.1.0 (b2e9cb2) sends.
-  const told = '[["web","net",5.5,0],["db","net",1,2,[["10.0.1.5",5432,true,3,1,0,7,8]]]]';
-  const rows = read(told) ?? [];
-  const talk = { peer: "10.0.1.5", port: 5432, isServed: true, open: 3, ended: 1, silent: 0, received: 7, sent: 8 };
-  assert.deepEqual(rows[1], { owner: "db", network: "net", received: 1, sent: 2, talks: [talk] });
-  assert.equal(Buffer.from(encodeTraffic(rows)).toString(), told);
+  const reported = '[["web","net",5.5,0],["db","net",1,2,[["10.0.1.5",5432,true,3,1,0,7,8]]]]';
+  const rows = read(reported) ?? [];
+  const connection = {
+    peer: "10.0.1.5",
+    port: 5432,
+    isServed: true,
+    open: 3,
+    ended: 1,
+    silent: 0,
+    received: 7,
+    sent: 8,
+  };
+  assert.deepEqual(rows[1], { owner: "db", network: "net", received: 1, sent: 2, talks: [connection] });
+  assert.equal(Buffer.from(encodeTraffic(rows)).toString(), reported);
   assert.equal(read('[["web","net",1,2,[],"more"]]')?.length, 1, "a later release may say more");
 });
 

@@ -5,39 +5,39 @@ import { UnauthenticatedConnections } from "./unauthenticated-connections.ts";
 
 function visits() {
   const clock = new ManualTestClock();
-  const strangers = new UnauthenticatedConnections(clock);
+  const unknownClients = new UnauthenticatedConnections(clock);
   const gone: string[] = [];
   const come = (id: string, address: string) => {
-    strangers.add(id, address, { destroy: () => gone.push(id) as never });
+    unknownClients.add(id, address, { destroy: () => gone.push(id) as never });
   };
-  return { clock, strangers, gone, come };
+  return { clock, strangers: unknownClients, gone, come };
 }
 
 test("a stranger's time is limited, a node's is not", () => {
-  const { clock, strangers, gone, come } = visits();
+  const { clock, strangers: unknownClients, gone, come } = visits();
   come("a", "10.0.0.1");
   come("b", "10.0.0.1");
-  strangers.remove("b");
+  unknownClients.remove("b");
   clock.moveTo(59_000);
   assert.deepEqual(gone, []);
   clock.moveTo(61_000);
   assert.deepEqual(gone, ["a"]);
-  assert.equal(strangers.size, 0);
+  assert.equal(unknownClients.size, 0);
 });
 
 test("too many from one address: its oldest goes, others stay", () => {
-  const { strangers, gone, come } = visits();
+  const { strangers: unknownClients, gone, come } = visits();
   come("other", "10.0.0.2");
   for (let i = 0; i < 130; i++) come(`a${i}`, "10.0.0.1");
   assert.deepEqual(gone, ["a0", "a1"]);
-  assert.equal(strangers.size, 129);
+  assert.equal(unknownClients.size, 129);
 });
 
 test("too many of all: the oldest goes", () => {
-  const { strangers, gone, come } = visits();
+  const { strangers: unknownClients, gone, come } = visits();
   for (let i = 0; i < 600; i++) come(`s${i}`, `10.0.${i >> 4}.1`);
-  assert.equal(strangers.size, 512);
+  assert.equal(unknownClients.size, 512);
   assert.deepEqual(gone.slice(0, 2), ["s0", "s1"]);
-  strangers[Symbol.dispose]();
+  unknownClients[Symbol.dispose]();
   assert.equal(gone.length, 600);
 });

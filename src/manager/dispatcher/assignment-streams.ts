@@ -52,13 +52,13 @@ export class AssignmentStreams {
 
   note(change: ObjectChange): void {
     const touched = change.kind === "resource" ? undefined : touchedBy(change);
-    if (touched !== undefined) this.#noteTouched(touched);
+    if (touched !== undefined) this.#markTouched(touched);
     const shared = sharedAssignment(change);
-    if (shared !== undefined) this.#noteShared(change.id, shared);
+    if (shared !== undefined) this.#markShared(change.id, shared);
     if (change.kind !== "task") return;
     const { before, after } = change;
-    if (before !== undefined) this.#noteFor(before.nodeId, change.id);
-    if (after !== undefined && after.nodeId !== before?.nodeId) this.#noteFor(after.nodeId, change.id);
+    if (before !== undefined) this.#markFor(before.nodeId, change.id);
+    if (after !== undefined && after.nodeId !== before?.nodeId) this.#markFor(after.nodeId, change.id);
   }
 
   /** The messages for a worker: first a complete one, then changes. Each applies to the one before it (T21). */
@@ -89,14 +89,14 @@ export class AssignmentStreams {
     }
   }
 
-  #noteTouched(one: Touched): void {
+  #markTouched(one: Touched): void {
     for (const { touched, wakeup } of [...this.#open.values()].flatMap((streams) => [...streams])) {
       touched.add(one);
       wakeup.notify();
     }
   }
 
-  #noteShared(id: string, change: AssignmentChange): void {
+  #markShared(id: string, change: AssignmentChange): void {
     for (const streams of this.#open.values()) for (const { shared } of streams) shared?.set(id, change);
     this.#sendShared();
   }
@@ -114,7 +114,7 @@ export class AssignmentStreams {
     });
   }
 
-  #noteFor(nodeId: string, taskId: string): void {
+  #markFor(nodeId: string, taskId: string): void {
     for (const { dirty, wakeup } of this.#open.get(nodeId) ?? []) {
       dirty.add(taskId);
       wakeup.notify();

@@ -60,7 +60,7 @@ export class WorkerAssignments {
       const before = this.#tasks.get(id);
       const found = view.get("task", id);
       const task = found !== undefined && isFor(found, this.#nodeId) ? found : undefined;
-      this.#noteDependencies(id, task, changed);
+      this.#markDependencies(id, task, changed);
       if (task !== undefined && isProxyTask(task) && isLive(task)) this.#proxies.set(id, task);
       else this.#proxies.delete(id);
       if (task === undefined) {
@@ -83,7 +83,7 @@ export class WorkerAssignments {
   }
 
   /** @param touched Gets each dependency whose users changed, and whether it had any before. */
-  #noteDependencies(taskId: string, task: Task | undefined, touched: Map<DependencyKey, boolean>): void {
+  #markDependencies(taskId: string, task: Task | undefined, touched: Map<DependencyKey, boolean>): void {
     const before = this.#tasks.get(taskId);
     const wanted = task === undefined ? none : dependenciesOf(task);
     for (const key of before === undefined ? none : dependenciesOf(before)) {

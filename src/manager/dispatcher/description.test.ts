@@ -20,7 +20,7 @@ test("what is no host name becomes one", () => {
 });
 
 test("a usual description stays the same", () => {
-  const told = create(NodeDescriptionSchema, {
+  const reported = create(NodeDescriptionSchema, {
     hostname: "web1",
     platform: { os: "linux", architecture: "x86_64" },
     resources: {
@@ -34,5 +34,5 @@ test("a usual description stays the same", () => {
     },
     tlsInfo: { trustRoot: Uint8Array.of(10, 13) },
   });
-  assert.ok(equals(NodeDescriptionSchema, acceptedDescription(told), told));
+  assert.ok(equals(NodeDescriptionSchema, acceptedDescription(reported), reported));
 });

@@ -147,10 +147,10 @@ describe("Dispatcher", () => {
     const engine = { engineVersion: "20.10.24", labels: { "a\n": "\u001b[2J" } };
     const description = { hostname: "web1; echo\n$(id)", platform: { os: "linux", architecture: "x86\r" }, engine };
     const first = await dispatcher.session(caller, create(SessionRequestSchema, { description }), stop.signal).next();
-    const told = objects.get("node", "n1")?.description;
-    assert.equal(told?.hostname, "web1-echo-id-");
-    assert.equal(told?.platform?.architecture, "x86\\r");
-    assert.deepEqual(told?.engine?.labels, { "a\\n": "\\u001b[2J" });
+    const reported = objects.get("node", "n1")?.description;
+    assert.equal(reported?.hostname, "web1-echo-id-");
+    assert.equal(reported?.platform?.architecture, "x86\\r");
+    assert.deepEqual(reported?.engine?.labels, { "a\\n": "\\u001b[2J" });
     const status = { state: TaskState.FAILED, err: "no\u001b]0;x\u0007" };
     const { sessionId } = first.value as SessionMessage;
     dispatcher.updateTaskStatus(
@@ -165,9 +165,9 @@ describe("Dispatcher", () => {
   it("tells every node of managers that come, move and go, and of nothing else", async () => {
     const { session, objects, dispatcher } = await setUp();
     const first = await session("n1");
-    const told: string[] = [];
+    const reported: string[] = [];
     const listening = (async () => {
-      for await (const { managers } of first.stream) told.push(managers.map(({ peer }) => peer?.addr).join());
+      for await (const { managers } of first.stream) reported.push(managers.map(({ peer }) => peer?.addr).join());
     })();
     const change = async (fields: Partial<Node>) => {
       await objects.write((draft) => draft.put("node", { ...(draft.get("node", "n2") as Node), ...fields }));
@@ -178,7 +178,7 @@ describe("Dispatcher", () => {
     await change({ description: create(NodeDescriptionSchema, { hostname: "two" }) });
     await change(at("10.1.0.3:2377"));
     await change({ managerStatus: undefined } as Partial<Node>);
-    assert.deepEqual(told, ["10.0.0.1:2377,10.1.0.2:2377", "10.0.0.1:2377,10.1.0.3:2377", "10.0.0.1:2377"]);
+    assert.deepEqual(reported, ["10.0.0.1:2377,10.1.0.2:2377", "10.0.0.1:2377,10.1.0.3:2377", "10.0.0.1:2377"]);
     dispatcher[Symbol.dispose]();
     await assert.rejects(listening, /dispatcher is stopped/);
   });
@@ -312,16 +312,16 @@ describe("Dispatcher", () => {
     async function swarm(options: { readonly periodMs?: number } = {}) {
       const world = await setUp({ nodes, ...options });
       const ids = new Map<string, string>();
-      const told = new Map<string, readonly string[]>();
+      const reported = new Map<string, readonly string[]>();
       const ends = new Map<string, AbortController>();
       const join = async (nodeId: string) => {
         const end = new AbortController();
         ends.set(nodeId, end);
         const { stream, message } = await world.session(nodeId, ids.get(nodeId) ?? "", true, end.signal);
         ids.set(nodeId, message.sessionId);
-        told.set(nodeId, message.weftUnreachable);
+        reported.set(nodeId, message.weftUnreachable);
         void (async () => {
-          for await (const { weftUnreachable } of stream) told.set(nodeId, weftUnreachable);
+          for await (const { weftUnreachable } of stream) reported.set(nodeId, weftUnreachable);
         })().catch(() => {});
       };
       for (const nodeId of nodes) await join(nodeId);
@@ -334,7 +334,7 @@ describe("Dispatcher", () => {
         }
       };
       const isReady = (id: string) => world.stateOf(id)?.state === NodeStatus_State.READY;
-      return { ...world, ids, told, ends, join, beat, isReady };
+      return { ...world, ids, told: reported, ends, join, beat, isReady };
     }
 
     it("asks for a heartbeat every half second, of foreign ones every five", async () => {
@@ -347,9 +347,9 @@ describe("Dispatcher", () => {
 
     it("has a node down after three periods of the user's own, however often it is heard", async () => {
       for (const periodMs of [1000, 20_000]) {
-        const { told, beat, isReady } = await swarm({ periodMs });
+        const { told: reported, beat, isReady } = await swarm({ periodMs });
         await beat(2000, nodes.slice(1));
-        assert.deepEqual(told.get("n2"), ["10.9.0.1"]);
+        assert.deepEqual(reported.get("n2"), ["10.9.0.1"]);
         await beat(3 * periodMs - 2500, nodes.slice(1));
         assert.ok(isReady("n1"));
         await beat(1000, nodes.slice(1));
@@ -358,27 +358,27 @@ describe("Dispatcher", () => {
     });
 
     it("tells the others of a host that lost its power, has it down after Docker's time, and takes that back when it returns", async () => {
-      const { told, beat, isReady, stateOf, join } = await swarm();
+      const { told: reported, beat, isReady, stateOf, join } = await swarm();
       await beat(2000, nodes.slice(1));
-      assert.deepEqual(told.get("n2"), ["10.9.0.1"], "by the address it advertised");
+      assert.deepEqual(reported.get("n2"), ["10.9.0.1"], "by the address it advertised");
       await beat(12_500, nodes.slice(1));
       assert.ok(isReady("n1"), "what it runs is not replaced for a pause");
       await beat(1000, nodes.slice(1));
       assert.equal(stateOf("n1")?.state, NodeStatus_State.DOWN);
       assert.equal(stateOf("n1")?.message, "heartbeat failure");
-      assert.deepEqual(told.get("n3"), ["10.9.0.1"], "while what it ran may still be named somewhere");
+      assert.deepEqual(reported.get("n3"), ["10.9.0.1"], "while what it ran may still be named somewhere");
       await join("n1");
       await beat(100, nodes);
       assert.ok(isReady("n1"));
-      for (const node of nodes) assert.deepEqual(told.get(node), []);
+      for (const node of nodes) assert.deepEqual(reported.get(node), []);
     });
 
     it("leaves a node alone whose weftd was stopped or killed, until Docker would give it up", async () => {
-      const { told, beat, isReady, ends, dispatcher } = await swarm();
+      const { told: reported, beat, isReady, ends, dispatcher } = await swarm();
       ends.get("n1")?.abort(new Error("reset"));
       await beat(14_000, nodes.slice(1));
       assert.ok(isReady("n1"));
-      assert.deepEqual(told.get("n2"), []);
+      assert.deepEqual(reported.get("n2"), []);
       await beat(1500, nodes.slice(1));
       assert.ok(!isReady("n1"));
       dispatcher[Symbol.dispose]();
@@ -401,23 +401,23 @@ describe("Dispatcher", () => {
     });
 
     it("takes a stream that is opened anew for no end", async () => {
-      const { beat, told, ends, join } = await swarm();
+      const { beat, told: reported, ends, join } = await swarm();
       const before = ends.get("n1");
       await join("n1");
       before?.abort(new Error("reset"));
       await beat(2000, nodes.slice(1));
-      assert.deepEqual(told.get("n2"), ["10.9.0.1"], "it fell silent later");
+      assert.deepEqual(reported.get("n2"), ["10.9.0.1"], "it fell silent later");
     });
 
     it("waits for a stuck process on a host that answers, and for itself", async () => {
-      const { told, beat, isReady, awake, block } = await swarm();
+      const { told: reported, beat, isReady, awake, block } = await swarm();
       awake.add("10.0.0.9");
       await beat(8000, nodes.slice(1));
       assert.ok(isReady("n1"));
       block(20_000);
       await beat(500, nodes);
       for (const node of nodes) assert.ok(isReady(node));
-      assert.deepEqual(told.get("n2"), []);
+      assert.deepEqual(reported.get("n2"), []);
     });
 
     it("asks for fewer heartbeats while it is late itself", async () => {
@@ -433,20 +433,20 @@ describe("Dispatcher", () => {
     });
 
     it("calls a node that leaves down at once", async () => {
-      const { dispatcher, ids, beat, isReady, told } = await swarm();
+      const { dispatcher, ids, beat, isReady, told: reported } = await swarm();
       dispatcher.goodbye("n1", ids.get("n1") ?? "");
       await beat(100, []);
       assert.ok(!isReady("n1"));
-      assert.deepEqual(told.get("n2"), ["10.9.0.1"]);
+      assert.deepEqual(reported.get("n2"), ["10.9.0.1"]);
     });
 
     it("forgets a node that is removed, and does not blame a new one on the same address", async () => {
-      const { dispatcher, objects, ids, beat, told } = await swarm();
+      const { dispatcher, objects, ids, beat, told: reported } = await swarm();
       dispatcher.goodbye("n1", ids.get("n1") ?? "");
       await beat(100, []);
       await objects.write((draft) => draft.delete("node", "n1"));
       await beat(100, []);
-      assert.deepEqual(told.get("n2"), []);
+      assert.deepEqual(reported.get("n2"), []);
     });
   });
 

@@ -126,7 +126,7 @@ export class Dispatcher implements Disposable {
     });
     this.#managerAddresses = addressesOf(options.managers());
     for (const { networkBootstrapKeys } of options.objects.list("cluster")) this.keys.set(networkBootstrapKeys);
-    this.#listening.use(options.objects.changes.listen((changes) => this.#note(changes)));
+    this.#listening.use(options.objects.changes.listen((changes) => this.#record(changes)));
     this.#listening.use(options.underlay?.changed.listen(() => this.#ringAll()));
   }
 
@@ -223,7 +223,7 @@ export class Dispatcher implements Disposable {
     this.#sessions.clear();
   }
 
-  #note(changes: readonly ObjectChange[]): void {
+  #record(changes: readonly ObjectChange[]): void {
     for (const change of changes) {
       this.#assignments.note(change);
       if (change.kind === "cluster") {

@@ -15,7 +15,7 @@ function setUp(watches: Readonly<Record<string, Watch>>) {
   const liveness = new Liveness(now);
   for (const [nodeId, watch] of Object.entries(watches)) liveness.watch(nodeId, `ip-${nodeId}`, watch);
   const events: string[] = [];
-  const look = (nodes: readonly string[]) => {
+  const check = (nodes: readonly string[]) => {
     const { lost, isChanged } = liveness.tick(now, tickMs);
     for (const id of lost) events.push(`${now} lost ${id}`);
     if (isChanged) events.push(`${now} unreachable: ${nodes.filter((id) => liveness.isUnreachable(id)).join(" ")}`);
@@ -33,13 +33,13 @@ function setUp(watches: Readonly<Record<string, Watch>>) {
       if (now % 500 === 0) for (const id of options.heartbeat ?? []) liveness.heartbeat(id, watches[id] as Watch);
       for (const id of options.answering ?? []) liveness.probed(id, "listening");
       for (const id of options.refusing ?? []) liveness.probed(id, "refused");
-      look(Object.keys(watches));
+      check(Object.keys(watches));
     }
   };
   /** Lets time pass while nothing runs, not even our own ticks. */
   const block = (ms: number) => {
     now += ms;
-    look(Object.keys(watches));
+    check(Object.keys(watches));
   };
   return { liveness, run, block, events };
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import type { Log } from "../../base/log.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
@@ -42,7 +43,7 @@ export class LostNodes implements Disposable {
   /** Begins without any sessions, as a new manager does. @returns the nodes that are expected to connect. */
   async start(): Promise<readonly Node[]> {
     const { objects } = this.#options;
-    const message = `Node moved to "unknown" state due to leadership change in cluster`; // compat:
+    const message = `Node moved to "unknown" state due to leadership change in cluster`;
     const [down, waiting] = [objects.list("node").filter(isDown), objects.list("node").filter((node) => !isDown(node))];
     const unknown = { state: NodeStatus_State.UNKNOWN, message };
     // Each node is a write of its own, since a store accepts only so much at once.

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { stateOf } from "../../swarm/state/tasks.ts";
@@ -15,7 +16,7 @@ export function planNode(node: Node | undefined, tasks: readonly Task[], nowMs: 
   const ofServices = tasks.filter((task) => task.serviceId !== "");
   if (node === undefined) {
     const orphans = ofServices.filter((task) => !hasEnded(task));
-    const message = "Task belonged to a node that has been deleted"; // compat:
+    const message = "Task belonged to a node that has been deleted";
     return orphans.map((task) => withStatus(task, { state: TaskState.ORPHANED, message }, nowMs));
   }
   // Tasks on drained nodes move anyway, those on paused nodes stay, and those of global services end with their
@@ -31,8 +32,8 @@ export function planNode(node: Node | undefined, tasks: readonly Task[], nowMs: 
       settled.filter((task) => !unfit.includes(task)),
     ),
   ];
-  const message = "task rejected by constraint enforcer"; // compat:
-  const err = "assigned node no longer meets constraints"; // compat:
+  const message = "task rejected by constraint enforcer";
+  const err = "assigned node no longer meets constraints";
   return rejected.map((task) => withStatus(task, { state: TaskState.REJECTED, message, err }, nowMs));
 }
 

@@ -80,10 +80,10 @@ test("a global service is updated node by node", async () => {
   const world = await ServiceWorld.open({ nodes: 4 });
   const id = await world.createService("agent", { mode: "global" });
   await world.settle();
-  const least: number[] = [];
-  world.watch = () => least.push(world.running(id).length);
+  const min: number[] = [];
+  world.watch = () => min.push(world.running(id).length);
   await world.updateService(id, withImage("v2"));
   await world.run(6000);
   assert.deepEqual(world.running(id).map(imageOf), ["v2", "v2", "v2", "v2"]);
-  assert.equal(Math.min(...least), 3);
+  assert.equal(Math.min(...min), 3);
 });

@@ -25,13 +25,13 @@ test("a slot keeps so many tasks as the cluster says, and follows when that chan
   const world = await ServiceWorld.open({ nodes: 1 });
   const id = await world.createService("web", { replicas: 1 });
   await world.settle();
-  let most = 0;
+  let max = 0;
   world.watch = () => {
-    most = Math.max(most, world.tasks(id).length);
+    max = Math.max(max, world.tasks(id).length);
   };
   await failOften(world, id, 8);
   assert.equal(world.tasks(id).length, 5);
-  assert.equal(most, 5, "also while a task waits for its start");
+  assert.equal(max, 5, "also while a task waits for its start");
   await world.limitHistory(2n);
   await world.settle();
   assert.equal(world.tasks(id).length, 2);

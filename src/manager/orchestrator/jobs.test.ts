@@ -16,13 +16,13 @@ test("a replicated job runs so many at a time until so many are complete", async
     world.tasks(id).map(({ desiredState }) => desiredState),
     [TaskState.COMPLETE, TaskState.COMPLETE],
   );
-  const most: number[] = [];
-  world.watch = () => most.push(world.running(id).length);
+  const max: number[] = [];
+  world.watch = () => max.push(world.running(id).length);
   world.fate = (task) => (task.status?.state === TaskState.RUNNING ? TaskState.COMPLETE : TaskState.RUNNING);
   await world.run(1000);
   assert.equal(complete(world, id).length, 5);
   assert.equal(new Set(world.tasks(id).map(({ slot }) => slot)).size, 5);
-  assert.equal(Math.max(...most), 2);
+  assert.equal(Math.max(...max), 2);
 });
 
 test("a job's task that fails is tried again, one that must not be is not", async () => {

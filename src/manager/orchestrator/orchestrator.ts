@@ -74,7 +74,7 @@ export class Orchestrator implements Disposable {
       for (const change of changes) this.#onChange(change);
       this.#wake();
     });
-    for (const service of objects.list("service")) this.#noteService(service.id, service);
+    for (const service of objects.list("service")) this.#recordService(service.id, service);
     // Their services may have been removed while no manager ran.
     for (const task of objects.list("task")) {
       if (task.serviceId === "") continue;
@@ -113,7 +113,7 @@ export class Orchestrator implements Disposable {
   #onChange(change: ObjectChange): void {
     switch (change.kind) {
       case "service":
-        this.#noteService(change.id, change.after);
+        this.#recordService(change.id, change.after);
         if (change.after === undefined) this.#memory.forgetService(change.id);
         if (change.before === undefined || change.after === undefined) {
           this.#wakeWaiting((change.after ?? change.before)?.spec?.annotations?.name);
@@ -121,10 +121,10 @@ export class Orchestrator implements Disposable {
         break;
       case "task":
         this.#memory.observe(change.before, change.after);
-        this.#noteTask(change.before, change.after);
+        this.#recordTask(change.before, change.after);
         break;
       case "node":
-        this.#rebalances.noteNode(change.before, change.after);
+        this.#rebalances.recordNode(change.before, change.after);
         if (change.before === undefined || change.after === undefined || concerns(change.before, change.after)) {
           for (const task of this.#options.objects.tasksOf("node", change.id)) this.#dirty.add(task.serviceId);
           for (const id of this.#everywhere) this.#dirty.add(id);
@@ -155,16 +155,16 @@ export class Orchestrator implements Disposable {
     for (const id of this.#timers.keys()) this.#dirty.add(id);
   }
 
-  #noteService(id: string, service: Service | undefined): void {
+  #recordService(id: string, service: Service | undefined): void {
     this.#dirty.add(id);
-    this.#rebalances.noteService(id, service);
+    this.#rebalances.recordService(id, service);
     const mode = service?.spec?.mode.case;
     if (mode === "global" || mode === "globalJob") this.#everywhere.add(id);
     else this.#everywhere.delete(id);
   }
 
   /** A task's normal progress to RUNNING needs no decision. */
-  #noteTask(before: Task | undefined, after: Task | undefined): void {
+  #recordTask(before: Task | undefined, after: Task | undefined): void {
     const task = after ?? before;
     if (task === undefined || task.serviceId === "") return;
     const isSteps =

@@ -74,14 +74,14 @@ export class Rebalances implements Disposable {
     return false;
   }
 
-  noteService(id: string, service: Service | undefined): void {
+  recordService(id: string, service: Service | undefined): void {
     if (service?.spec?.annotations?.labels[serviceLabels.rebalance] === "auto") this.#automatic.add(id);
     else this.#automatic.delete(id);
     if (service === undefined) this.#jobs.delete(id);
   }
 
   /** A node accepts tasks again: after a pause, balances the services that want it. */
-  noteNode(before: Node | undefined, after: Node | undefined): void {
+  recordNode(before: Node | undefined, after: Node | undefined): void {
     if (this.#automatic.size === 0 || !isOpen(after) || isOpen(before)) return;
     this.#coolDown?.[Symbol.dispose]();
     this.#coolDown = this.#options.clock.after(coolDownMs, () => this.begin([...this.#automatic], true));

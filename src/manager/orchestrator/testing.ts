@@ -335,13 +335,13 @@ export class ServiceWorld {
           (task.nodeId === "" || task.nodeId === node.id) &&
           meetsConstraints(node, constraintsOf(task.spec?.placement)),
       );
-      const least = (node: Node) => world.load.get(node.id) ?? 0;
+      const min = (node: Node) => world.load.get(node.id) ?? 0;
       const chosen = fitting.reduce<Node | undefined>(
-        (a, b) => (a === undefined || least(b) < least(a) ? b : a),
+        (a, b) => (a === undefined || min(b) < min(a) ? b : a),
         undefined,
       );
       if (chosen === undefined) return undefined;
-      world.load.set(chosen.id, least(chosen) + 1);
+      world.load.set(chosen.id, min(chosen) + 1);
       return withState({ ...task, nodeId: chosen.id }, TaskState.ASSIGNED, now);
     }
     const node = draft.get("node", task.nodeId);

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { serviceDefaults } from "../../swarm/defaults.ts";
@@ -135,12 +136,12 @@ function failureAction(
   const rollback = at.pace.failureAction === UpdateConfig_FailureAction.ROLLBACK;
   if (at.pace.failureAction === UpdateConfig_FailureAction.CONTINUE) return undefined;
   if (isRollback) {
-    return statusPlan(changed(view, UpdateStatus_UpdateState.ROLLBACK_PAUSED, `rollback paused ${reason}`)); // compat:
+    return statusPlan(changed(view, UpdateStatus_UpdateState.ROLLBACK_PAUSED, `rollback paused ${reason}`));
   }
   if (!rollback || view.service.previousSpec === undefined) {
-    return statusPlan(changed(view, UpdateStatus_UpdateState.PAUSED, `update paused ${reason}`)); // compat:
+    return statusPlan(changed(view, UpdateStatus_UpdateState.PAUSED, `update paused ${reason}`));
   }
-  const status = changed(view, UpdateStatus_UpdateState.ROLLBACK_STARTED, `update rolled back ${reason}`); // compat:
+  const status = changed(view, UpdateStatus_UpdateState.ROLLBACK_STARTED, `update rolled back ${reason}`);
   return { steps: [{ kind: "rollback", status }], recheckMs: undefined };
 }
 
@@ -155,8 +156,8 @@ function planCompletion(view: ServiceView, progress: readonly Progress[], pace: 
   if (view.nowMs < dueMs) return { steps: [], recheckMs: dueMs };
   const isRollback = view.service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
   const status = isRollback
-    ? changed(view, UpdateStatus_UpdateState.ROLLBACK_COMPLETED, "rollback completed") // compat:
-    : changed(view, UpdateStatus_UpdateState.COMPLETED, "update completed"); // compat:
+    ? changed(view, UpdateStatus_UpdateState.ROLLBACK_COMPLETED, "rollback completed")
+    : changed(view, UpdateStatus_UpdateState.COMPLETED, "update completed");
   return statusPlan({ ...status, completedAt: timestampFromMs(view.nowMs) });
 }
 
@@ -205,7 +206,7 @@ function started(view: ServiceView): UpdateStatus {
   return create(UpdateStatusSchema, {
     state: UpdateStatus_UpdateState.UPDATING,
     startedAt: timestampFromMs(view.nowMs),
-    message: "update in progress", // compat:
+    message: "update in progress",
   });
 }
 

@@ -54,7 +54,7 @@ export class EpochMonitor implements AsyncDisposable {
   readonly #scope: Scope;
   readonly #reports = new Map<string, EpochReport & { readonly at: Instant; readonly isMistaken: boolean }>();
   /** Managers that have not answered since the start. */
-  #neverAnswered = new Set<string>();
+  #neverResponded = new Set<string>();
   /** Managers that did not answer when they were asked last. */
   #silent: readonly Silent[] = [];
   #round: Promise<void> | undefined;
@@ -67,7 +67,7 @@ export class EpochMonitor implements AsyncDisposable {
 
   /** Begins to ask. From now on the others can reach this manager. */
   begin(): void {
-    this.#neverAnswered = new Set(this.#absent().map(({ nodeId }) => nodeId));
+    this.#neverResponded = new Set(this.#absent().map(({ nodeId }) => nodeId));
     this.#scope.keep("swarm-succession", async (signal) => {
       for (;;) {
         await this.#poll();
@@ -80,7 +80,7 @@ export class EpochMonitor implements AsyncDisposable {
    * Called before this manager leads. Resolves when all others have answered since the start, or do not answer soon.
    */
   async confirm(signal: AbortSignal): Promise<ManagerPeer | undefined> {
-    if (this.#absent().some(({ nodeId }) => this.#neverAnswered.has(nodeId))) await withSignal(this.#poll(), signal);
+    if (this.#absent().some(({ nodeId }) => this.#neverResponded.has(nodeId))) await withSignal(this.#poll(), signal);
     return this.#successor;
   }
 
@@ -110,7 +110,7 @@ export class EpochMonitor implements AsyncDisposable {
     }
     const absent = new Set(this.#absent().map(({ nodeId }) => nodeId));
     const silent = this.#silent.filter(({ manager }) =>
-      (isLeaderless ? absent : this.#neverAnswered).has(manager.nodeId),
+      (isLeaderless ? absent : this.#neverResponded).has(manager.nodeId),
     );
     if (silent.length === 0) return "";
     const reason = silent.map(({ manager, problem }) => `${manager.address} ${problem}`).join(", ");
@@ -134,7 +134,9 @@ export class EpochMonitor implements AsyncDisposable {
     const { objects, nodeId, alive } = this.#options;
     const here = alive();
     const absent = knownManagers(objects.list("node"), nodeId).filter((manager) => !here.has(manager.nodeId));
-    this.#neverAnswered = new Set(absent.map((manager) => manager.nodeId).filter((id) => this.#neverAnswered.has(id)));
+    this.#neverResponded = new Set(
+      absent.map((manager) => manager.nodeId).filter((id) => this.#neverResponded.has(id)),
+    );
     return absent;
   }
 
@@ -182,7 +184,7 @@ export class EpochMonitor implements AsyncDisposable {
       const report = await queryEpoch(manager, { address, credentials: credentials() }, until);
       const isMistaken = report.aloneMs > 0 && this.#options.ledForMs() > report.aloneMs;
       this.#reports.set(manager.nodeId, { ...report, isMistaken, at: clock.now() });
-      this.#neverAnswered.delete(manager.nodeId);
+      this.#neverResponded.delete(manager.nodeId);
       return "";
     } catch (error) {
       log.debug("a manager does not tell whether the swarm goes on with it", { manager: manager.address, error });

@@ -78,7 +78,7 @@ export class LeaderClient {
       const leader = await this.findLeader(signal);
       try {
         if (leader.kind === "here") return await here();
-        for await (const answer of ask(leader.transport, name, values, signal)) {
+        for await (const answer of request(leader.transport, name, values, signal)) {
           await this.#arrived(answer.index);
           return decodeTold(name, answer.value);
         }
@@ -101,7 +101,7 @@ export class LeaderClient {
     try {
       const leader = await this.findLeader(signal);
       if (leader.kind === "here") return yield* here();
-      for await (const answer of ask(leader.transport, question.name, question.values, signal)) {
+      for await (const answer of request(leader.transport, question.name, question.values, signal)) {
         yield decodeTold(question.name, answer.value);
       }
     } catch (error) {
@@ -128,7 +128,7 @@ export class LeaderClient {
   }
 }
 
-async function* ask<K extends QuestionName>(
+async function* request<K extends QuestionName>(
   transport: Transport,
   name: K,
   values: Asked<K>,

@@ -96,7 +96,7 @@ export class Quorum implements Leadership, AsyncDisposable {
   #hasKnownLeader: boolean;
   /** Since when there has been a leader, and since when there is none again. */
   #led: { readonly since: Instant; readonly lostAt?: Instant } | undefined;
-  #hasGivenWay = false;
+  #hasSteppedDown = false;
   #isChosen: boolean;
 
   private constructor(options: QuorumOptions, home: Home | undefined, isChosen: boolean) {
@@ -106,7 +106,7 @@ export class Quorum implements Leadership, AsyncDisposable {
     this.#isChosen = isChosen;
     if (home === undefined) this.#leader = { nodeId: options.nodeId };
     this.#hasKnownLeader = home === undefined;
-    this.#noteLeader();
+    this.#recordLeader();
   }
 
   /** Opens the state from before a restart. Connects to nobody before `begin`. */
@@ -216,7 +216,7 @@ export class Quorum implements Leadership, AsyncDisposable {
     const { member, client, election, scope } = shared;
     this.#shared = shared;
     this.#options.store.follow(client);
-    election.changes.listen(() => this.#note());
+    election.changes.listen(() => this.#record());
     if (home.seat !== undefined) member.run({ state: "existing", token: home.token, members: home.seat.members });
     if (home.seat?.isVoter === false) scope.run("swarm-seat", (signal) => this.#untilVoter(shared, signal));
     this.#maintain(shared);
@@ -277,15 +277,15 @@ export class Quorum implements Leadership, AsyncDisposable {
         throw error;
       }
       this.#shared = shared;
-      election.changes.listen(() => this.#note());
+      election.changes.listen(() => this.#record());
       this.#maintain(shared);
-      this.#note();
+      this.#record();
     });
   }
 
   /** Called when the swarm goes on without this manager. It stops leading, and knows no leader. */
   stepAside(): void {
-    this.#hasGivenWay = true;
+    this.#hasSteppedDown = true;
     this.#leader = undefined;
     void this.resign().catch(() => {}); // its lease ends anyway
     this.changes.emit();
@@ -399,7 +399,7 @@ export class Quorum implements Leadership, AsyncDisposable {
     tunnel.setPeers(this.#peers());
     const socketPath = () => (this.#isVoter ? member.clientSocket : member.socketOf(voterSocket));
     const [client, electionClient] = [new EtcdClient(socketPath), new EtcdClient(socketPath)];
-    const isCandidate = () => this.#isVoter && !this.#hasGivenWay;
+    const isCandidate = () => this.#isVoter && !this.#hasSteppedDown;
     const election = new Election({ client: electionClient, name: nodeId, address, isCandidate, clock, log });
     return { member, client, electionClient, tunnel, election, scope: new Scope({ clock, log }) };
   }
@@ -408,20 +408,20 @@ export class Quorum implements Leadership, AsyncDisposable {
     return [...this.#options.managers().map(({ nodeId }) => nodeId), ...(this.#home?.seat?.members ?? [])];
   }
 
-  #note(): void {
-    if (this.#hasGivenWay) return;
+  #record(): void {
+    if (this.#hasSteppedDown) return;
     const { leader } = this.#shared?.election ?? {};
     if (leader?.name !== this.#elected?.name || leader?.term !== this.#elected?.term) {
       this.#elected = leader;
       this.#leader = leader === undefined ? undefined : { nodeId: leader.name };
       this.#hasKnownLeader ||= leader !== undefined;
-      this.#noteLeader();
+      this.#recordLeader();
       this.#options.store.resign();
     }
     this.changes.emit();
   }
 
-  #noteLeader(): void {
+  #recordLeader(): void {
     const now = this.#options.clock.now();
     const { since = now, lostAt = now } = this.#led ?? {};
     if (this.#leader === undefined) this.#led &&= { since, lostAt };

@@ -63,7 +63,7 @@ export const logLineMessage = messageOf<ServiceLogLine>({
 
 const rate = z.number().min(0);
 
-const talk = messageOf<TrafficFlow>({
+const connection = messageOf<TrafficFlow>({
   peer: z.string(),
   port: portField,
   isServed: z.boolean(),
@@ -79,7 +79,7 @@ const trafficRow = messageOf<TrafficRow>({
   network: z.string(),
   received: rate.default(0),
   sent: rate.default(0),
-  talks: z.array(talk).exactOptional(),
+  talks: z.array(connection).exactOptional(),
 });
 
 export const trafficMessage = messageOf<NodeTraffic>({ nodeId: z.string(), rows: z.array(trafficRow).default([]) });

@@ -3,7 +3,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
-import { endWhenSilent } from "../../kernel/mod.ts";
+import { setUserTimeout } from "../../kernel/mod.ts";
 import type { EtcdMember } from "../../store/etcd/mod.ts";
 import { managerServerName, type NodeCredentials } from "../../swarm/ca/model.ts";
 import { connectToManager, silenceLimits } from "../../swarm/connection.ts";
@@ -64,7 +64,7 @@ export class Tunnel implements Disposable {
   accept(socket: TLSSocket, protocol: ManagerProtocol): void {
     const { member, nodeId } = this.#options;
     if (!member.isRunning) return void socket.destroy();
-    endWhenSilent(socket, silenceLimits);
+    setUserTimeout(socket, silenceLimits);
     this.#join(socket, connect(protocol === "weft-peer" ? member.socketOf(nodeId) : member.clientSocket));
   }
 

@@ -7,7 +7,7 @@ import { decodeValue, encodeValue } from "./value-codec.ts";
 
 test("decodeValue() gives back what managers say to each other", () => {
   const spec = create(ServiceSpecSchema, { annotations: { name: "web", labels: { "@": "x" } } });
-  const said = [
+  const output = [
     "text",
     12.5,
     null,
@@ -18,7 +18,7 @@ test("decodeValue() gives back what managers say to each other", () => {
     [["nested"], []],
     { spec, order: ["a"], missing: undefined, "": true },
   ];
-  assert.deepEqual(decodeValue(encodeValue(said)), said);
+  assert.deepEqual(decodeValue(encodeValue(output)), output);
   const secret = decodeValue(encodeValue(new Secret("planted"))) as Secret<string>;
   assert.equal(secret.reveal(), "planted");
 });

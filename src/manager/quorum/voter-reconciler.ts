@@ -96,7 +96,7 @@ export class VoterReconciler implements AsyncDisposable {
       await this.#dismiss(leaving.filter(({ id }) => id !== nodeId));
       return true;
     }
-    await this.#noteAddresses(managers);
+    await this.#recordAddresses(managers);
     const { members } = await client.cluster.memberList({}, { signal, timeoutMs: callMs });
     const etcdMembers = members.map(({ ID, name, isLearner, peerURLs }) => {
       return { id: ID, nodeId: nodeOf(peerURLs), isLearner, isStarted: name !== "" };
@@ -172,7 +172,7 @@ export class VoterReconciler implements AsyncDisposable {
     await this.#put(changed, (node) => withRaftId(node, memberOf(node)));
   }
 
-  async #noteAddresses(managers: readonly Node[]): Promise<void> {
+  async #recordAddresses(managers: readonly Node[]): Promise<void> {
     const { alive } = this.#options.quorum;
     const moved = managers.filter(({ id, managerStatus }) => alive.has(id) && managerStatus?.addr !== alive.get(id));
     await this.#put(moved, (node) => withAddress(node, alive.get(node.id) ?? ""));

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { contains, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import { isTrusted } from "../../swarm/state/trust.ts";
@@ -27,12 +28,12 @@ function parseConstraint(expression: string): Constraint {
     const at = expression.indexOf(operator);
     if (at < 0) continue;
     const key = expression.slice(0, at).trim();
-    if (!keyPattern.test(key)) throw new EngineError("invalid", `key '${key}' is invalid`); // compat:
+    if (!keyPattern.test(key)) throw new EngineError("invalid", `key '${key}' is invalid`);
     const value = expression.slice(at + operator.length).trim();
-    if (!valuePattern.test(value)) throw new EngineError("invalid", `value '${value}' is invalid`); // compat:
+    if (!valuePattern.test(value)) throw new EngineError("invalid", `value '${value}' is invalid`);
     return { key, operator, value };
   }
-  throw new EngineError("invalid", `constraint expected one operator from ${operators.join(", ")}`); // compat:
+  throw new EngineError("invalid", `constraint expected one operator from ${operators.join(", ")}`);
 }
 
 /** A placement's constraints. Invalid stored ones are ignored, as in swarmkit. */

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
 import { hasFullDisk } from "../../swarm/state/full-disk.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -40,7 +41,7 @@ export class Filters {
       .filter(({ failures }) => failures > 0)
       .sort((a, b) => b.failures - a.failures)
       .map(({ filter, failures }) => filter.explain(failures))
-      .join("; "); // compat:
+      .join("; ");
   }
 }
 
@@ -63,7 +64,7 @@ function ready(): Filter {
     fits: ({ node }) =>
       node.status?.state === NodeStatus_State.READY &&
       (node.spec?.availability ?? NodeSpec_Availability.ACTIVE) === NodeSpec_Availability.ACTIVE,
-    explain: (n) => `${counted(n)} not available for new tasks`, // compat:
+    explain: (n) => `${counted(n)} not available for new tasks`,
   };
 }
 
@@ -82,7 +83,7 @@ function resources(task: Task): Filter | undefined {
       (nanoCpus === 0n || nanoCpus <= load.freeNanoCpus()) &&
       (memoryBytes === 0n || memoryBytes <= load.freeMemoryBytes()) &&
       generic.every((resource) => hasGeneric(load, resource)),
-    explain: (n) => `insufficient resources on ${counted(n)}`, // compat:
+    explain: (n) => `insufficient resources on ${counted(n)}`,
   };
 }
 
@@ -114,7 +115,7 @@ function plugins(task: Task): Filter | undefined {
       const logs = logDriver === "" || logDriver === "none" || !known.some(({ type }) => type === "Log");
       return wanted.every(([type = "", name = ""]) => has(type, name)) && (logs || has("Log", logDriver));
     },
-    explain: (n) => `missing plugin on ${counted(n)}`, // compat:
+    explain: (n) => `missing plugin on ${counted(n)}`,
   };
 }
 
@@ -127,7 +128,7 @@ function constraints(task: Task): Filter | undefined {
   if (wanted.length === 0) return undefined;
   return {
     fits: ({ node }) => meetsConstraints(node, wanted),
-    explain: (n) => `scheduling constraints not satisfied on ${counted(n)}`, // compat:
+    explain: (n) => `scheduling constraints not satisfied on ${counted(n)}`,
   };
 }
 
@@ -136,7 +137,7 @@ function platforms(task: Task): Filter | undefined {
   if (wanted.length === 0) return undefined;
   return {
     fits: ({ node }) => runsOn(wanted, node.description?.platform),
-    explain: (n) => `unsupported platform on ${counted(n)}`, // compat:
+    explain: (n) => `unsupported platform on ${counted(n)}`,
   };
 }
 
@@ -145,7 +146,7 @@ function hostPorts(task: Task): Filter | undefined {
   if (wanted.length === 0) return undefined;
   return {
     fits: (load) => !wanted.some((port) => load.hasHostPort(port)),
-    explain: (n) => `host-mode port already in use on ${counted(n)}`, // compat:
+    explain: (n) => `host-mode port already in use on ${counted(n)}`,
   };
 }
 
@@ -164,7 +165,7 @@ function clusterVolumes(task: Task): Filter | undefined {
   if (!(container?.mounts ?? []).some(({ type }) => type === Mount_Type.CLUSTER)) return undefined;
   return {
     fits: () => false,
-    explain: (n) => `cannot fulfill requested CSI volume mounts on ${counted(n)}`, // compat:
+    explain: (n) => `cannot fulfill requested CSI volume mounts on ${counted(n)}`,
   };
 }
 

@@ -47,7 +47,7 @@ export class NodeLoads {
   /**
    * After failures of a replicated task the node is less preferred for its service. Global tasks have no alternative.
    */
-  noteFailure(before: Task | undefined, after: Task | undefined): void {
+  recordFailure(before: Task | undefined, after: Task | undefined): void {
     if (before === undefined || after === undefined || after.slot === 0n) return;
     if (after.status?.message === unblockedMessage && before.status?.message !== unblockedMessage) {
       this.#loads.get(after.nodeId)?.forgive(groupOf(after));

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
@@ -51,8 +52,8 @@ export class Scheduler implements Disposable {
   start(): void {
     const { objects } = this.#options;
     for (const node of objects.list("node")) this.#loads.setNode(node.id, node);
-    for (const task of objects.list("task")) this.#noteTask(task.id, undefined, task);
-    this.#listening = objects.changes.listen((changes) => this.#note(changes));
+    for (const task of objects.list("task")) this.#recordTask(task.id, undefined, task);
+    this.#listening = objects.changes.listen((changes) => this.#record(changes));
     this.#rounds.trigger();
   }
 
@@ -61,7 +62,7 @@ export class Scheduler implements Disposable {
     this.#rounds[Symbol.dispose]();
   }
 
-  #note(changes: readonly ObjectChange[]): void {
+  #record(changes: readonly ObjectChange[]): void {
     let hasMoreCapacity = false;
     for (const change of changes) {
       if (change.kind === "node") {
@@ -69,7 +70,7 @@ export class Scheduler implements Disposable {
         hasMoreCapacity ||= affectsScheduling(change.before, change.after);
       } else if (change.kind === "task") {
         // There is no short cut here, because every change must be counted.
-        if (this.#noteTask(change.id, change.before, change.after)) hasMoreCapacity = true;
+        if (this.#recordTask(change.id, change.before, change.after)) hasMoreCapacity = true;
       }
     }
     if (hasMoreCapacity) for (const id of this.#pending) this.#dirty.add(id);
@@ -77,14 +78,14 @@ export class Scheduler implements Disposable {
   }
 
   /** @returns Whether a node has more room than before. */
-  #noteTask(id: string, before: Task | undefined, after: Task | undefined): boolean {
+  #recordTask(id: string, before: Task | undefined, after: Task | undefined): boolean {
     if (after !== undefined && isPlaceable(after)) {
       this.#pending.add(id);
       if (before === undefined || !isSameRequest(before, after)) this.#dirty.add(id);
     } else {
       this.#pending.delete(id);
     }
-    this.#loads.noteFailure(before, after);
+    this.#loads.recordFailure(before, after);
     return this.#loads.setTask(id, after);
   }
 
@@ -121,11 +122,11 @@ export class Scheduler implements Disposable {
       const choice = placement.next(task);
       if (choice === undefined || draft.get("node", choice.load.node.id) === undefined) {
         const reason = explain(task, this.#loads.all());
-        const text = reason === "" ? "no suitable node" : `no suitable node (${reason})`; // compat:
+        const text = reason === "" ? "no suitable node" : `no suitable node (${reason})`;
         for (const left of group.slice(at)) this.#refuse(draft, left, text);
         return;
       }
-      this.#assign(draft, task, choice, "scheduler assigned task to node", tried); // compat:
+      this.#assign(draft, task, choice, "scheduler assigned task to node", tried);
       placement.settle(task, choice.load);
     }
   }
@@ -140,7 +141,7 @@ export class Scheduler implements Disposable {
       return;
     }
     const choice = { load, genericResources: genericResourcesFor(task, load) };
-    this.#assign(draft, task, choice, "scheduler confirmed task can run on preassigned node", tried); // compat:
+    this.#assign(draft, task, choice, "scheduler confirmed task can run on preassigned node", tried);
   }
 
   #assign(draft: Draft, task: Task, choice: Choice, message: string, tried: Set<string>): void {

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { Network } from "../model.ts";
 
@@ -27,5 +28,5 @@ export function tryFindNetwork(networks: readonly Network[], term: string): Netw
 }
 
 function ambiguous(term: string, matches: number, by: string): EngineError {
-  return new EngineError("invalid", `network ${term} is ambiguous (${matches} matches found on ${by})`); // compat:
+  return new EngineError("invalid", `network ${term} is ambiguous (${matches} matches found on ${by})`);
 }

@@ -12,7 +12,7 @@ import { systemClock } from "../../base/clock.ts";
 import { parseIp } from "../../base/ip.ts";
 import { type Log, silentLog } from "../../base/log.ts";
 import { systemRandom } from "../../base/random.ts";
-import { withCrowd } from "../../base/testing-crowd.ts";
+import { withHeldConnections } from "../../base/testing-connections.ts";
 import { openKernel } from "../../kernel/mod.ts";
 import { type DnsServer, openDnsServer, openNameTable, type Upstream } from "./mod.ts";
 
@@ -105,7 +105,7 @@ test("one container's flood leaves others their answers, and weftd its memory", 
     stdio: ["ignore", "pipe", "inherit"],
   });
   const sent = new Promise<number>((resolve) => child.stdout.once("data", (chunk) => resolve(Number(chunk))));
-  let [most, sockets, slowest, requested] = [0, 0, 0, 0];
+  let [max, sockets, slowest, requested] = [0, 0, 0, 0];
   while (child.exitCode === null && requested < 1000) {
     for (const [name, address] of [
       ["web", "10.0.0.2"],
@@ -116,16 +116,16 @@ test("one container's flood leaves others their answers, and weftd its memory", 
       slowest = Math.max(slowest, performance.now() - startedAt);
       requested += 1;
     }
-    most = Math.max(most, process.memoryUsage().rss - before);
+    max = Math.max(max, process.memoryUsage().rss - before);
     sockets = Math.max(sockets, readdirSync("/proc/self/fd").length);
     await sleep(20);
   }
   t.diagnostic(
-    `${await sent} questions in ${floodMs} ms; memory +${most >> 20} MiB, ${sockets} descriptors; ${requested} others, slowest ${Math.round(slowest)} ms`,
+    `${await sent} questions in ${floodMs} ms; memory +${max >> 20} MiB, ${sockets} descriptors; ${requested} others, slowest ${Math.round(slowest)} ms`,
   );
   assert.ok(requested >= leastOthers, `${requested} answers for others`);
   assert.ok(slowest < timeoutMs, `an answer took ${Math.round(slowest)} ms`);
-  assert.ok(most < 400 << 20, `memory grew by ${most >> 20} MiB`);
+  assert.ok(max < 400 << 20, `memory grew by ${max >> 20} MiB`);
   assert.ok(sockets < 1500, `${sockets} descriptors`);
   assert.ok(warnings.length > 0 && warnings.length < 10, `${warnings.length} warnings`);
   await sleep(4500);
@@ -172,7 +172,7 @@ test("one container's thousands of connections: its datagrams and other containe
   const answered = async () => assert.deepEqual(await Promise.all([byTcp(), byUdp()]), ["10.0.0.2", "10.0.0.2"]);
   // Each begins a question that it never ends.
   const crowd = { host: resolver, count: 5000 };
-  const { held, grownBytes } = await withCrowd(crowded.tcpPort, "0", answered, crowd);
+  const { held, grownBytes } = await withHeldConnections(crowded.tcpPort, "0", answered, crowd);
   t.diagnostic(`${held} held, ${grownBytes >> 20} MiB more`);
   assert.ok(held <= 256, `${held} connections are held`);
   assert.ok(grownBytes < 200 << 20, `memory grew by ${grownBytes >> 20} MiB`);

@@ -129,7 +129,7 @@ test("a service made again under its name answers with its new virtual IP alone 
 test("a service's starting tasks are found by those of the same service alone", () => {
   const table = openNameTable();
   const asks = (serviceId: string | undefined) => table.view(() => [{ ...net("n1", "front"), serviceId }]);
-  const [member, other, stranger] = [asks("svc"), asks("other"), asks(undefined)];
+  const [member, other, unknownClient] = [asks("svc"), asks("other"), asks(undefined)];
   const start = (id: string, address: string, service: Parameters<typeof task>[2]) =>
     table.set("n1", id, task([`web.${id}`, `host-${id}`], address, { isStarting: true, ...service }));
   const http = { name: "http", protocol: "tcp", targetPort: 3000, publishedPort: 0 } as const;
@@ -144,7 +144,7 @@ test("a service's starting tasks are found by those of the same service alone", 
     ["web.a.front", "web.b.front"],
   );
   assert.equal(member.lookup("web", 4), undefined, "nobody is behind the virtual IP yet");
-  for (const view of [other, stranger]) {
+  for (const view of [other, unknownClient]) {
     assert.deepEqual([view.lookup("tasks.web", 4), view.lookup("host-b", 4)], [undefined, undefined]);
     assert.equal(view.lookupPort("web", "http", "tcp"), undefined);
   }

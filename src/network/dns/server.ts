@@ -8,10 +8,10 @@ import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
 import {
   type DatagramServer,
-  type KeptSockets,
   type Kernel,
   nsKey,
-  type SocketKeeper,
+  type SocketStore,
+  type StoredSockets,
   serveDatagrams,
 } from "../../kernel/mod.ts";
 import {
@@ -33,7 +33,7 @@ import { type AnswerStream, StreamClients } from "./stream-clients.ts";
 export interface DnsServerDeps {
   readonly kernel: Pick<Kernel, "openSocket" | "openUnbound">;
   /** Keeps the sockets while no weftd runs. Undefined if they may close with this process. */
-  readonly keeper?: SocketKeeper | undefined;
+  readonly keeper?: SocketStore | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -77,7 +77,7 @@ class Resolver implements DnsServer {
   #udp: DatagramServer | undefined;
   readonly #clients: StreamClients;
   readonly #tcp: Server;
-  #kept: KeptSockets | undefined;
+  #kept: StoredSockets | undefined;
   #busyLoggedAt: Instant | undefined;
   #forwarded = 0;
 

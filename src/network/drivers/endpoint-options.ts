@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { EndpointRequest } from "../model.ts";
 
 const endpointOptionKeys = {
@@ -30,7 +31,6 @@ export function wantedInterface(options: EndpointRequest["driverOptions"]): stri
 
 /** The faults of an endpoint's driver options, one on each line. Pure. */
 export function endpointOptionErrors(options: EndpointRequest["driverOptions"]): readonly string[] {
-  // compat:
   const sysctls = texts(options)
     .filter((text) => !isInterfaceSysctl(text) || !text.includes("="))
     .map(

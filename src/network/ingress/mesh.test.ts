@@ -369,10 +369,10 @@ test("a task knows the way back to every entry of ours, and to no other engine's
   kernel.addForeignLink(ns, task.interfaceName);
   const address = { address: parseIp("10.0.0.5"), prefix: 24 };
   await kernel.reconcile("address", [{ kind: "address", ns, link: task.interfaceName, address }], signal);
-  let tell: (endpointId: string, peer: OverlayPeer | undefined) => void = () => {};
+  let report: (endpointId: string, peer: OverlayPeer | undefined) => void = () => {};
   const peerTable = {
-    watchPeers: (_: string, listener: typeof tell) => {
-      tell = listener;
+    watchPeers: (_: string, listener: typeof report) => {
+      report = listener;
       return { [Symbol.dispose]() {} };
     },
   } as unknown as PeerTable;
@@ -393,15 +393,15 @@ test("a task knows the way back to every entry of ours, and to no other engine's
     vtep: parseIp("192.0.2.1"),
     isEntry,
   });
-  tell("3", peer(3, true));
-  tell("4", peer(4, false));
+  report("3", peer(3, true));
+  report("4", peer(4, false));
   await tasks.settle();
   const entries = () => kernel.elements(ns, inside, "learntEntries").map((text) => text.slice(0, 17));
   assert.deepEqual(entries(), ["02:42:0a:00:00:02"], "the kernel refused the other one");
   again();
   await tasks.settle();
   assert.deepEqual(entries(), ["02:42:0a:00:00:02", "02:42:0a:00:00:03"]);
-  tell("3", undefined);
+  report("3", undefined);
   await tasks.settle();
   assert.deepEqual(entries(), ["02:42:0a:00:00:02"]);
   await tasks.remove(task.id, signal);

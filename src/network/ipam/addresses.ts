@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import {
   bitsOf,
@@ -80,11 +81,11 @@ function assignPool(spec: IpamPoolSpec, family: IpFamily, context: PoolContext):
   for (const [name, address] of Object.entries(spec.auxiliary)) {
     if (!contains(subnet, address)) {
       const text = `auxiliary address: (${name}:${address}) must belong to the master pool: ${formatCidr(subnet)}`;
-      throw new EngineError("forbidden", text); // compat:
+      throw new EngineError("forbidden", text);
     }
     if (taken.has(address)) {
       const text = `failed to allocate secondary ip address (${name}:${address}): Address already in use`;
-      throw new EngineError("internal", text); // compat:
+      throw new EngineError("internal", text);
     }
     taken.add(address);
   }
@@ -98,7 +99,6 @@ function assignGateway(wanted: IpAddress | undefined, use: AddressUse, isNeeded:
     return ipam.chooseAddress(use, { wanted });
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
-    // compat:
     throw new EngineError(error.code, `failed to allocate gateway (${wanted}): ${error.message}`, { cause: error });
   }
 }
@@ -115,7 +115,6 @@ function chooseSubnet(spec: IpamPoolSpec, family: IpFamily, context: PoolContext
     return ipam.choosePool(sized, family, taken, context.routed);
   }
   if (context.used.some((other) => meets(other, spec, wanted))) {
-    // compat:
     throw new EngineError("forbidden", "invalid pool request: Pool overlaps with other one on this address space");
   }
   return wanted;

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import {
   bitsOf,
@@ -24,11 +25,11 @@ function choosePool(
   avoid: readonly Cidr[] = [],
 ): Cidr {
   const widths = [...new Set(avoid.map(({ prefix }) => prefix))].sort((a, b) => a - b);
-  for (const longest of [-1, ...widths]) {
-    const block = freeBlock(pools, family, [...taken, ...avoid.filter(({ prefix }) => prefix > longest)]);
+  for (const max of [-1, ...widths]) {
+    const block = freeBlock(pools, family, [...taken, ...avoid.filter(({ prefix }) => prefix > max)]);
     if (block !== undefined) return block;
   }
-  throw new EngineError("invalid", "all predefined address pools have been fully subnetted"); // compat:
+  throw new EngineError("invalid", "all predefined address pools have been fully subnetted");
 }
 
 function freeBlock(pools: readonly DefaultPool[], family: IpFamily, taken: readonly Cidr[]): Cidr | undefined {
@@ -84,13 +85,13 @@ function chooseAddress(
 
 function takeWanted(use: AddressUse, wanted: IpAddress): IpAddress {
   if (!contains(use.subnet, wanted)) {
-    const message = `invalid address ${wanted}: It does not belong to any of this network's subnets`; // compat:
+    const message = `invalid address ${wanted}: It does not belong to any of this network's subnets`;
     throw new EngineError("invalid", message);
   }
   const value = ipToBigInt(wanted);
   const hosts = hostsOf(use.subnet);
   if (value < hosts.first || value > hosts.last || use.isTaken(wanted)) {
-    throw new EngineError("forbidden", "Address already in use"); // compat:
+    throw new EngineError("forbidden", "Address already in use");
   }
   return wanted;
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { type Cidr, contains, containsCidr, familyOf, formatCidr, isUnspecified, networkOf } from "../../base/ip.ts";
 import type { IpamPoolSpec, NetworkSpec } from "../model.ts";
@@ -10,7 +11,7 @@ export const predefinedNames: ReadonlySet<string> = new Set(["bridge", "host", "
  * @throws {EngineError} in Docker's words.
  */
 export function checkSpec(spec: NetworkSpec): void {
-  if (spec.name.trim() === "") throw new EngineError("invalid", "invalid name: name is empty"); // compat:
+  if (spec.name.trim() === "") throw new EngineError("invalid", "invalid name: name is empty");
   if (predefinedNames.has(spec.name)) {
     // compat: with the trailing space
     throw new EngineError("forbidden", `operation is not permitted on predefined ${spec.name} network `);

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { NetworksConfig } from "../config.ts";
 import type { NetworkSpec } from "../model.ts";
@@ -25,5 +26,5 @@ function flagOf(options: NetworkSpec["options"], key: string): boolean | undefin
   if (text === undefined || text === "") return undefined;
   if (/^(1|t|T|TRUE|true|True)$/.test(text)) return true;
   if (/^(0|f|F|FALSE|false|False)$/.test(text)) return false;
-  throw new EngineError("invalid", `driver-opt ${JSON.stringify(key)} is not a valid bool`); // compat:
+  throw new EngineError("invalid", `driver-opt ${JSON.stringify(key)} is not a valid bool`);
 }

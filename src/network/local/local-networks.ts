@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -68,7 +69,7 @@ export class LocalNetworks {
     this.refuseSameName(spec.name);
     if (!spec.configOnly) this.#deps.driver(spec.driver);
     if (spec.scope === "swarm" || spec.ingress) {
-      throw new EngineError("forbidden", "cannot create a swarm scoped network when swarm is not active"); // compat:
+      throw new EngineError("forbidden", "cannot create a swarm scoped network when swarm is not active");
     }
     const merged = withConfigFrom(spec, this.#deps.all());
     if (merged.configOnly) return this.#store(merged, []);
@@ -197,21 +198,20 @@ export class LocalNetworks {
 
   refuseSameName(name: string): void {
     if (this.#deps.isNamed(name)) {
-      throw new EngineError("conflict", `network with name ${name} already exists`); // compat:
+      throw new EngineError("conflict", `network with name ${name} already exists`);
     }
   }
 
   async remove(network: Network, signal: AbortSignal): Promise<void> {
     const { name } = network.spec;
     if (network.spec.configOnly && this.#deps.all().some((other) => other.spec.configFrom === name)) {
-      throw new EngineError("forbidden", `configuration network "${name}" is in use`); // compat:
+      throw new EngineError("forbidden", `configuration network "${name}" is in use`);
     }
     // The record of a container that is gone must not keep a network in use.
     await this.#deps.releaseDead();
     const active = this.#deps.catalogue.endpointsOn(network.id);
     if (active.length > 0) {
       const holders = active.map((e) => `name:"${e.containerName}" id:"${shortId(e.id)}"`).join(", ");
-      // compat:
       const text = `error while removing network: network ${name} has active endpoints (${holders})`;
       throw new EngineError("forbidden", text);
     }
@@ -246,10 +246,10 @@ export class LocalNetworks {
 /** @throws {EngineError} in Docker's words. */
 function noPools(spec: NetworkSpec): readonly IpamPool[] {
   if (spec.ipam.pools.some((pool) => pool.subnet !== undefined)) {
-    throw new EngineError("invalid", "null ipam driver does not handle specific address pool requests"); // compat:
+    throw new EngineError("invalid", "null ipam driver does not handle specific address pool requests");
   }
   if (spec.driver === "bridge") {
-    throw new EngineError("invalid", `ipv${spec.enableIpv4 ? 4 : 6} pool is empty`); // compat:
+    throw new EngineError("invalid", `ipv${spec.enableIpv4 ? 4 : 6} pool is empty`);
   }
   return [];
 }

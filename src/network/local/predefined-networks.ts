@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { KeyedMutex } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Cidr } from "../../base/ip.ts";
@@ -65,7 +66,6 @@ export class PredefinedNetworks {
       await this.#deps.local.make(spec, signal);
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
-      // compat:
       const text = `Error initializing network controller: error creating default "bridge" network: ${error.message}`;
       throw new EngineError(error.code, text, { cause: error });
     }
@@ -88,7 +88,6 @@ export class PredefinedNetworks {
     const name = this.#deps.config.bridgeName ?? "docker0";
     const device = this.#deps.kernel.links("host").find((link) => link.name === name);
     if (device === undefined && name !== "docker0") {
-      // compat:
       const text = `Error initializing network controller: error creating default "bridge" network: bridge device with non default name ${name} must be created manually`;
       throw new EngineError("invalid", text);
     }

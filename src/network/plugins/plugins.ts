@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
@@ -57,7 +58,6 @@ export class Plugins {
     if (implemented.has(kind)) return;
     throw new EngineError(
       "not-found",
-      // compat:
       `could not find plugin ${name} in v1 plugin registry: plugin does not implement the requested driver`,
     );
   }
@@ -82,7 +82,7 @@ export class Plugins {
     const json = parseResponse(response);
     const message = (json as Record<string, unknown> | undefined)?.[errorField] ?? (json as { Err?: unknown })?.Err;
     if (typeof message === "string" && message !== "") {
-      throw new PluginRefusal(response.status === 200 ? `remote: ${message}` : `${method}: ${message}`); // compat:
+      throw new PluginRefusal(response.status === 200 ? `remote: ${message}` : `${method}: ${message}`);
     }
     if (response.status !== 200)
       throw new PluginRefusal(`${method}: ${response.body.trim() || `status ${response.status}`}`);
@@ -116,7 +116,6 @@ export class Plugins {
   #find(name: string): PluginAddress {
     const address = findPlugin(name, this.#deps.directories);
     if (address !== undefined) return address;
-    // compat:
     throw new EngineError("not-found", `could not find plugin ${name} in v1 plugin registry: plugin not found`);
   }
 

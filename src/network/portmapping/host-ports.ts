@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { closeSync } from "node:fs";
 import { EngineError } from "../../base/errors.ts";
 import { enterGroup, leaveGroup } from "../../base/groups.ts";
@@ -141,7 +142,7 @@ export class HostPorts implements Disposable {
       }
     }
     if (range.first === range.last && refusal !== undefined) throw refusal;
-    throw new EngineError("internal", "all ports are allocated"); // compat
+    throw new EngineError("internal", "all ports are allocated");
   }
 
   /** If another program took the port while weftd was down, the kernel's translation still works. */
@@ -169,7 +170,7 @@ export class HostPorts implements Disposable {
     for (const other of [...(this.#byPort.get(portOf(binding)) ?? [])]) {
       if (!conflicts(other.binding, binding)) continue;
       if (other.holder !== holder || other.isWanted) {
-        throw new EngineError("conflict", `Bind for ${where} failed: port is already allocated`); // compat:
+        throw new EngineError("conflict", `Bind for ${where} failed: port is already allocated`);
       }
       this.#drop(other.binding, holder);
     }

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
-import { withCrowd } from "../../base/testing-crowd.ts";
+import { withHeldConnections } from "../../base/testing-connections.ts";
 import { freePort } from "../../base/testing-port.ts";
 import { openKernel } from "../../kernel/mod.ts";
 import { startRelay } from "./relay.ts";
@@ -21,7 +21,7 @@ const open = () => new Promise((resolve) => {
 Promise.all([open(), open()]).then((ports) => console.log(JSON.stringify(ports)));`;
 
 /** Sends a word on a new connection, and resolves with the connection when the word is back. */
-function talk(port: number): Promise<ReturnType<typeof connect>> {
+function connection(port: number): Promise<ReturnType<typeof connect>> {
   return new Promise((resolve, reject) => {
     const socket = connect(port, "127.0.0.1", () => socket.write("hello"));
     socket.once("data", () => resolve(socket));
@@ -53,9 +53,9 @@ test("ten thousand silent connections to one port: those who talk stay, and new 
       return published;
     }),
   );
-  const talking = await Promise.all([talk(crowded), talk(calm)]);
-  const { held, grownBytes } = await withCrowd(crowded, "", async () => {
-    for (const port of [crowded, calm]) (await talk(port)).destroy();
+  const talking = await Promise.all([connection(crowded), connection(calm)]);
+  const { held, grownBytes } = await withHeldConnections(crowded, "", async () => {
+    for (const port of [crowded, calm]) (await connection(port)).destroy();
   });
   t.diagnostic(`${held} held, ${grownBytes >> 20} MiB more`);
   assert.ok(held <= 8192, `${held} connections are held`);

@@ -32,7 +32,7 @@ const chain = (change: Partial<PassedChain>): PassedChain => ({
 });
 
 /** One line for each port and caller. */
-function told(change: Partial<FirewallFacts>): readonly string[] {
+function reported(change: Partial<FirewallFacts>): readonly string[] {
   const facts: FirewallFacts = {
     ports: [port()],
     chains: [],
@@ -46,14 +46,14 @@ function told(change: Partial<FirewallFacts>): readonly string[] {
     ...change,
   };
   return explainFirewall(facts).ports.flatMap(({ publish, reach, warnings }) => [
-    ...reach.map(({ who, verdict, why }) => `${publish} ${who}: ${verdict}, ${why}`),
+    ...reach.map(({ who, verdict, why: reason }) => `${publish} ${who}: ${verdict}, ${reason}`),
     ...warnings.map((warning) => `${publish} warning: ${warning}`),
   ]);
 }
 
 test("explainFirewall() of a plain port, and of one on loopback", () => {
   const local = port({ hostAddress: parseIp("127.0.0.1"), hostPort: 9090 });
-  assert.deepEqual(told({ ports: [port(), local] }), [
+  assert.deepEqual(reported({ ports: [port(), local] }), [
     "0.0.0.0:8080/tcp outside: yes, at any address of this host",
     "0.0.0.0:8080/tcp host: yes, at any of its addresses",
     "0.0.0.0:8080/tcp containers: yes, on networks that are not internal, at any address of this host",
@@ -66,18 +66,18 @@ test("explainFirewall() of a plain port, and of one on loopback", () => {
 });
 
 test("explainFirewall() names the chains that decide, and those that only seem to", () => {
-  const stranger = chain({ name: "nft inet corp forward", families: [4, 6], hasOurRule: false });
-  assert.match(told({ chains: [chain({})] })[0] ?? "", /yes, at any address/);
+  const unknownClient = chain({ name: "nft inet corp forward", families: [4, 6], hasOurRule: false });
+  assert.match(reported({ chains: [chain({})] })[0] ?? "", /yes, at any address/);
   assert.equal(
-    told({ chains: [chain({}), stranger], userRules: 2 })[0],
+    reported({ chains: [chain({}), unknownClient], userRules: 2 })[0],
     "0.0.0.0:8080/tcp outside: rules, at any address of this host; if no rule in table inet user-weft drops it, and if nft inet corp forward accepts it (Weft has no rule there)",
   );
   assert.equal(
-    told({ chains: [chain({ ...stranger, isEmpty: true })] })[0],
+    reported({ chains: [chain({ ...unknownClient, isEmpty: true })] })[0],
     "0.0.0.0:8080/tcp outside: no, nft inet corp forward drops everything, and Weft has no rule there",
   );
   assert.equal(
-    told({ isForwarding: { 4: false, 6: true } })[0],
+    reported({ isForwarding: { 4: false, 6: true } })[0],
     "0.0.0.0:8080/tcp outside: no, IPv4 forwarding is switched off on this host",
   );
 });
@@ -85,14 +85,14 @@ test("explainFirewall() names the chains that decide, and those that only seem t
 test("explainFirewall() tells whether input rules count", () => {
   const input = chain({ hook: "input", name: "nft inet filter input", hasOurRule: false });
   assert.deepEqual(
-    told({ chains: [input] }).filter((line) => /outside|warning/.test(line)),
+    reported({ chains: [input] }).filter((line) => /outside|warning/.test(line)),
     [
       "0.0.0.0:8080/tcp outside: yes, at any address of this host",
       "0.0.0.0:8080/tcp warning: nft inet filter input does not protect published ports; the flag --published-ports-obey-input changes that",
     ],
   );
   assert.deepEqual(
-    told({ chains: [input], obeysInput: true }).filter((line) => /outside|warning/.test(line)),
+    reported({ chains: [input], obeysInput: true }).filter((line) => /outside|warning/.test(line)),
     [
       "0.0.0.0:8080/tcp outside: rules, at any address of this host, if the host's input rules allow it; decided by nft inet filter input",
     ],
@@ -102,19 +102,19 @@ test("explainFirewall() tells whether input rules count", () => {
 test("explainFirewall() of relays, gateway modes and trusted interfaces", () => {
   const six = { hostAddress: parseIp("::"), target: undefined };
   assert.match(
-    told({ ports: [port({ ...six, isRelayed: true })] })[0] ?? "",
+    reported({ ports: [port({ ...six, isRelayed: true })] })[0] ?? "",
     /^\[::\]:8080\/tcp outside: yes, .*through weftd/,
   );
-  assert.match(told({ ports: [port(six)] })[0] ?? "", /outside: no, the container has no IPv6 address, /);
+  assert.match(reported({ ports: [port(six)] })[0] ?? "", /outside: no, the container has no IPv6 address, /);
   const direct = (change: Partial<PublishedPort>, facts: Partial<FirewallFacts> = {}) =>
-    told({ ...facts, ports: [port(change)] }).find((line) => line.includes("direct"));
+    reported({ ...facts, ports: [port(change)] }).find((line) => line.includes("direct"));
   assert.match(direct({ gatewayMode: "nat-unprotected" }) ?? "", /yes, the network's gateway mode is nat-unprotected/);
   assert.match(direct({}, { directRouting: true }) ?? "", /yes, --allow-direct-routing/);
   assert.match(direct({ trustedInterfaces: ["eth1"] }) ?? "", /rules, only through eth1/);
-  assert.deepEqual(told({ ports: [port({ gatewayMode: "routed", hostPort: 0 })] }), [
+  assert.deepEqual(reported({ ports: [port({ gatewayMode: "routed", hostPort: 0 })] }), [
     "routed/tcp direct: yes, the network's gateway mode is routed",
   ]);
-  assert.match(told({ ports: [port({ isHeld: false })] }).at(-1) ?? "", /another program can take this port/);
+  assert.match(reported({ ports: [port({ isHeld: false })] }).at(-1) ?? "", /another program can take this port/);
 });
 
 test("parseBaseChains() reads what nft 1.0.6 lists", () => {

@@ -138,8 +138,8 @@ function isTaken({ isHeld, hostPort, protocol }: PublishedPort): boolean {
   return !isHeld && hostPort !== 0 && protocol !== "sctp";
 }
 
-function nobody(why: string): readonly Reach[] {
-  return (["outside", "host", "containers", "direct"] as const).map((who) => ({ who, verdict: "no", why }));
+function nobody(reason: string): readonly Reach[] {
+  return (["outside", "host", "containers", "direct"] as const).map((who) => ({ who, verdict: "no", why: reason }));
 }
 
 type Verdict = Omit<Reach, "who">;
@@ -228,9 +228,9 @@ function chainsOf(port: PublishedPort, facts: FirewallFacts, hook: PassedChain["
 /** The verdict for a port that obeys the host's input rules, like a port of the host itself. */
 function byInput(port: PublishedPort, facts: FirewallFacts, how: string): Verdict {
   if (facts.isReversePathStrict && familyOf(port.hostAddress) === 4 && !port.isRelayed) {
-    const why =
+    const reason =
       "net.ipv4.conf.all.rp_filter is 1: set it to 0 or 2, or published ports cannot obey the host's input rules";
-    return { verdict: "no", why };
+    return { verdict: "no", why: reason };
   }
   const deciding = chainsOf(port, facts, "input").filter((chain) => chain.policy === "drop" || !chain.isEmpty);
   if (deciding.length === 0) return { verdict: "yes", why: `${how}; the host has no input rules` };

@@ -7,7 +7,7 @@ import { Advertiser } from "./advertiser.ts";
 
 /** A world in which waits are noted, and end when the test says so. */
 function world() {
-  const said: string[] = [];
+  const output: string[] = [];
   const waits: { ms: number; run: () => void; isOver: boolean }[] = [];
   const after: Clock["after"] = (ms, run) => {
     const wait = { ms, run, isOver: false };
@@ -18,7 +18,7 @@ function world() {
       },
     };
   };
-  const announce = (_ns: unknown, link: string, ip: string) => void said.push(`${link} ${ip}`);
+  const announce = (_ns: unknown, link: string, ip: string) => void output.push(`${link} ${ip}`);
   const advertiser = new Advertiser({ kernel: { announce }, clock: { ...systemClock, after } });
   const pass = () => {
     const due = waits.filter(({ isOver }) => !isOver);
@@ -30,24 +30,24 @@ function world() {
   const endpoint = testEndpoint(network, "172.18.0.2");
   const begin = (options: Readonly<Record<string, string>> = {}) =>
     advertiser.advertise(endpoint, { path: "/ns/a", mac: "02:00:00:00:00:01" as MacAddress, options });
-  return { said, pass, begin, advertiser, endpoint };
+  return { said: output, pass, begin, advertiser, endpoint };
 }
 
 test("an address is told three times, a second apart", () => {
-  const { said, pass, begin } = world();
+  const { said: output, pass, begin } = world();
   begin();
-  assert.equal(said.length, 1);
+  assert.equal(output.length, 1);
   assert.deepEqual([pass(), pass(), pass()], [[1000], [1000], []]);
-  assert.deepEqual(said, Array(3).fill("eth0 172.18.0.2"));
+  assert.deepEqual(output, Array(3).fill("eth0 172.18.0.2"));
 });
 
 test("options say how often and how soon, and what an older network has in them is harmless", () => {
   const [count, ms] = ["com.docker.network.advertise_addr_nmsgs", "com.docker.network.advertise_addr_ms"] as const;
   const record = (options: Readonly<Record<string, string>>) => {
-    const { said, pass, begin } = world();
+    const { said: output, pass, begin } = world();
     begin(options);
     const waits = [...pass(), ...pass(), ...pass()];
-    return [said.length, ...waits];
+    return [output.length, ...waits];
   };
   assert.deepEqual(record({ [count]: "0" }), [0]);
   assert.deepEqual(record({ [count]: "2", [ms]: "100" }), [2, 100]);
@@ -55,9 +55,9 @@ test("options say how often and how soon, and what an older network has in them 
 });
 
 test("an endpoint that leaves is told of no more", () => {
-  const { said, pass, begin, advertiser, endpoint } = world();
+  const { said: output, pass, begin, advertiser, endpoint } = world();
   begin();
   advertiser.stop(endpoint.id);
   pass();
-  assert.equal(said.length, 1);
+  assert.equal(output.length, 1);
 });

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { contains, familyOf, isLinkLocal } from "../../base/ip.ts";
 import { endpointOptionErrors } from "../drivers/endpoint-options.ts";
@@ -7,13 +8,13 @@ import { hasNames } from "./names.ts";
 /** Refuses an endpoint that does not fit its network. Pure. @throws {EngineError} in Docker's words. */
 export function checkEndpoint(network: Network, request: EndpointRequest): void {
   if (network.spec.configOnly) {
-    throw new EngineError("forbidden", "cannot create endpoint on configuration-only network"); // compat:
+    throw new EngineError("forbidden", "cannot create endpoint on configuration-only network");
   }
   if (network.spec.driver === "ipvlan" && request.mac !== undefined) {
-    throw new EngineError("invalid", "ipvlan interfaces do not support custom mac address assignment"); // compat:
+    throw new EngineError("invalid", "ipvlan interfaces do not support custom mac address assignment");
   }
   const foreign = (request.linkLocal ?? []).find((address) => !isLinkLocal(address));
-  if (foreign !== undefined) throw new EngineError("invalid", `invalid link local IP address: ${foreign}`); // compat:
+  if (foreign !== undefined) throw new EngineError("invalid", `invalid link local IP address: ${foreign}`);
   const lines = [...addressErrors(network, request)];
   if (request.aliases.length > 0 && !hasNames(network)) {
     lines.push("network-scoped alias is supported only for containers in user defined networks");

@@ -43,12 +43,12 @@ export class EndpointNames {
     if (address === undefined || (task !== undefined && endpoint.serving === undefined)) return;
     const isStarting = endpoint.serving === "starting";
     if (isStarting && !hasNames(network)) return;
-    const told = task === undefined ? containerRecord(endpoint, address) : taskRecord(endpoint, task, address);
-    if (told === undefined) return;
-    const virtualIp = told.virtualIp && ipv6For(network, told.virtualIp)?.address;
+    const reported = task === undefined ? containerRecord(endpoint, address) : taskRecord(endpoint, task, address);
+    if (reported === undefined) return;
+    const virtualIp = reported.virtualIp && ipv6For(network, reported.virtualIp)?.address;
     const others = all.filter((one) => one.network.id !== network.id);
     const record = {
-      ...told,
+      ...reported,
       ...(ipv6 !== undefined && { ipv6: { address: ipv6, virtualIp } }),
       ...(network.spec.ingress && { near: nearOf(others, endpoint) }),
     };

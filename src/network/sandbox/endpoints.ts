@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import { type Cidr, familyOf, type MacAddress } from "../../base/ip.ts";
@@ -185,7 +186,7 @@ export class SandboxEndpoints {
     const { network, request, attachment } = item;
     const { catalogue, random } = this.#deps;
     if (this.#deps.isBeingRemoved(network.id)) {
-      throw new EngineError("not-found", `network ${network.spec.name} not found`); // compat:
+      throw new EngineError("not-found", `network ${network.spec.name} not found`);
     }
     const { mac: givenMac, ...found } = given ?? { ...this.#addressesFor(item, driver), mac: undefined };
     const interfaceName = nextInterface(network, taken, request);

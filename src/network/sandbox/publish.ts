@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { NetworksConfig } from "../config.ts";
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
@@ -41,7 +42,7 @@ export function publishPorts(
       if (!(error instanceof EngineError)) throw error;
       const { containerName, id } = gateway.endpoint;
       const text = `driver failed programming external connectivity on endpoint ${containerName} (${id}): ${error.message}`;
-      throw new EngineError("internal", text, { cause: error }); // compat:
+      throw new EngineError("internal", text, { cause: error });
     }
   }
   return wanted.map((a) => ({

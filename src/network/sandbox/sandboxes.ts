@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { join } from "node:path";
 import { KeyedMutex } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
@@ -159,14 +160,13 @@ export class Sandboxes {
       const target = this.#deps.findNetwork(request.network);
       if (target?.spec.driver === "host") throw hostModeRefusal();
       if (target?.spec.driver === "null" || before.some(({ network }) => network.spec.driver === "null")) {
-        // compat:
         const text =
           "container cannot be connected to multiple networks with one of the networks in private (none) mode";
         throw new EngineError("invalid", text);
       }
       if (target !== undefined && before.some(({ network }) => network.id === target.id)) {
         const text = `endpoint with name ${live.request.containerName} already exists in network ${target.spec.name}`;
-        throw new EngineError("forbidden", text); // compat:
+        throw new EngineError("forbidden", text);
       }
       const kept = before.filter((a) => !isImplicitGateway(a)).map(keep);
       const resolved = await this.#attachments.resolve(live, request, signal);
@@ -198,7 +198,7 @@ export class Sandboxes {
       if (target?.spec.driver === "host") throw hostModeRefusal();
       if (target === undefined) {
         const text = `container ${live.request.containerId} is not connected to network ${term}`;
-        throw new EngineError("internal", text); // compat:
+        throw new EngineError("internal", text);
       }
       const kept = before.filter((a) => a.network.id !== target.id && !isImplicitGateway(a)).map(keep);
       await this.#applier.settle(live, await this.#endpoints.plan(live, kept, signal), signal);
@@ -397,6 +397,5 @@ function hostPath(): string {
 }
 
 function hostModeRefusal(): EngineError {
-  // compat:
   return new EngineError("invalid", "container cannot be disconnected from host network or connected to host network");
 }

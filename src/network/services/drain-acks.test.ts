@@ -36,16 +36,16 @@ const hourMs = 3_600_000;
  * stopping task until `finish` is called.
  */
 function cluster(...names: readonly string[]) {
-  const heard = new Hub<{ readonly node: string; readonly endpoints: readonly string[] }>();
+  const received = new Hub<{ readonly node: string; readonly endpoints: readonly string[] }>();
   const gate = Promise.withResolvers<void>();
   const finished = Promise.withResolvers<void>();
   const nodes = names.map((own) => {
     const services = new ServiceTable();
     const peerTable = {
       others: () => names.filter((name) => name !== own),
-      publishDrainAcks: (_: string, endpoints: readonly string[]) => heard.emit({ node: own, endpoints }),
+      publishDrainAcks: (_: string, endpoints: readonly string[]) => received.emit({ node: own, endpoints }),
       watchDrainAcks: (_: string, listener: (node: string, endpoints: readonly string[]) => void) =>
-        heard.listen(({ node, endpoints }) => listener(node, endpoints)),
+        received.listen(({ node, endpoints }) => listener(node, endpoints)),
     } as unknown as PeerTable;
     const isOwn = () => own === names[0];
     const [inForce, diverted] = [() => gate.promise, () => finished.promise];
@@ -53,8 +53,8 @@ function cluster(...names: readonly string[]) {
     word.join("n");
     return { services, word };
   });
-  const tell = (told: RemoteName) => {
-    for (const { services } of nodes) services.set("n", endpointId, told);
+  const report = (reported: RemoteName) => {
+    for (const { services } of nodes) services.set("n", endpointId, reported);
   };
   const drained = (graceMs: number, maxMs = graceMs) =>
     nodes[0]?.word.acks([{ id: endpointId, networkId: "n" }], { graceMs, maxMs }, signal);
@@ -63,13 +63,13 @@ function cluster(...names: readonly string[]) {
     finished.resolve();
   };
   const announce = (index: number) => nodes[index]?.word.announce("n");
-  return { tell, drained, release, announce, apply: () => gate.resolve(), finish: () => finished.resolve() };
+  return { report, drained, release, announce, apply: () => gate.resolve(), finish: () => finished.resolve() };
 }
 
 test("a drain is over when every other node has said so, and not before", async () => {
-  const { tell, drained, release } = cluster("a", "b", "c");
-  tell(record(false));
-  tell(record(true));
+  const { report, drained, release } = cluster("a", "b", "c");
+  report(record(false));
+  report(record(true));
   let isOver = false;
   const over = drained(60_000)?.then(() => (isOver = true));
   for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
@@ -81,20 +81,20 @@ test("a drain is over when every other node has said so, and not before", async 
 
 test("alone there is nobody to wait for; with a node that says nothing it takes the time that is given", async () => {
   await cluster("a").drained(60_000);
-  const { tell, drained, release } = cluster("a", "b");
+  const { report, drained, release } = cluster("a", "b");
   release();
-  tell(record(true, false));
+  report(record(true, false));
   const start = performance.now();
   await drained(60);
   assert.ok(performance.now() - start > 50, "only nodes of ours listen for words");
 });
 
 test("a node that has announced itself is waited for while it still needs the task, others are not", async () => {
-  const { tell, drained, announce, apply, finish } = cluster("a", "b", "silent");
+  const { report, drained, announce, apply, finish } = cluster("a", "b", "silent");
   announce(1);
   await new Promise(setImmediate);
-  tell(record(false));
-  tell(record(true));
+  report(record(false));
+  report(record(true));
   apply();
   let isOver = false;
   const over = drained(0, hourMs)?.then(() => (isOver = true));

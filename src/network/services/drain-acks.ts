@@ -72,7 +72,7 @@ export class DrainAcks {
       else acks.set(node, new Set(endpoints));
       this.#changed.emit();
     });
-    const subscriptions = [services.watch(networkId, (state) => this.#note(networkId, state))];
+    const subscriptions = [services.watch(networkId, (state) => this.#record(networkId, state))];
     if (watch !== undefined) subscriptions.push(watch);
     const state = { isWaiting: false, isPublishing: false };
     this.#networks.set(networkId, { draining: new Map(), acks, subscriptions, ...state });
@@ -130,7 +130,7 @@ export class DrainAcks {
     return expected.every((node) => acks?.get(node)?.has(ackOf(id)) === true);
   }
 
-  #note(networkId: string, { backends }: ServiceState): void {
+  #record(networkId: string, { backends }: ServiceState): void {
     const network = this.#networks.get(networkId);
     if (network === undefined) return;
     let isNew = false;

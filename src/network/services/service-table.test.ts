@@ -36,39 +36,39 @@ const taking = (state: ServiceState | undefined) =>
 
 test("a service is what its tasks' records together say, and is told of whenever that changes", () => {
   const table = new ServiceTable();
-  const told: ServiceState[] = [];
-  using _watch = table.watch("n", (state) => told.push(state));
+  const reported: ServiceState[] = [];
+  using _watch = table.watch("n", (state) => reported.push(state));
   table.set("n", "e11", record(11));
   table.set("n", "e12", record(12));
   table.set("other", "e13", record(13));
-  assert.equal(told.length, 2);
-  assert.deepEqual(taking(told.at(-1)), [address(11), address(12)]);
+  assert.equal(reported.length, 2);
+  assert.deepEqual(taking(reported.at(-1)), [address(11), address(12)]);
   table.set("n", "e11", record(11, { disabled: true }));
-  assert.deepEqual(taking(told.at(-1)), [address(12)]);
+  assert.deepEqual(taking(reported.at(-1)), [address(12)]);
   table.set("n", "e12", record(12, { serviceId: "svc2" }));
   assert.deepEqual(
     table.services("n").map(({ serviceId, backends }) => `${serviceId} ${backends.length}`),
     ["svc 1", "svc2 1"],
   );
   table.delete("n", "e11");
-  assert.deepEqual([told.at(-1)?.backends, told.at(-1)?.virtualIp], [[], vip]);
+  assert.deepEqual([reported.at(-1)?.backends, reported.at(-1)?.virtualIp], [[], vip]);
   table.deleteNetwork("n");
   assert.deepEqual(table.services("n"), []);
 });
 
 test("nodes that do not answer get nothing while others are left", () => {
   const table = new ServiceTable();
-  const told: ServiceState[] = [];
+  const reported: ServiceState[] = [];
   for (const last of [11, 12]) table.set("n", `e${last}`, record(last));
-  using _watch = table.watch("n", (state) => told.push(state));
+  using _watch = table.watch("n", (state) => reported.push(state));
   table.setUnreachable(new Set([parseIp("192.168.1.11")]));
-  assert.deepEqual(taking(told.at(-1)), [address(12)]);
+  assert.deepEqual(taking(reported.at(-1)), [address(12)]);
   table.setUnreachable(new Set([parseIp("192.168.1.11"), parseIp("192.168.1.12")]));
-  assert.deepEqual(taking(told.at(-1)), [address(11), address(12)]);
+  assert.deepEqual(taking(reported.at(-1)), [address(11), address(12)]);
   table.set("n", "e13", record(13, { owner: undefined }));
-  assert.deepEqual(taking(told.at(-1)), [address(13)]);
+  assert.deepEqual(taking(reported.at(-1)), [address(13)]);
   table.setUnreachable(new Set());
-  assert.deepEqual(taking(told.at(-1)), [address(11), address(12), address(13)]);
+  assert.deepEqual(taking(reported.at(-1)), [address(11), address(12), address(13)]);
 });
 
 test("names follow the tasks that get traffic, a virtual IP's once it is balanced", async () => {

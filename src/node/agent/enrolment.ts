@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
 import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -94,7 +95,7 @@ async function fetchRoot(address: string, digest: string, clock: Clock, signal: 
   const until = anySignal(signal, clock.timeout(callTimeoutMs));
   const { certificate } = await client.getRootCACertificate({}, { signal: until });
   if (!isRoot(certificate, digest)) {
-    throw new EngineError("invalid", `remote CA does not match fingerprint. Expected: ${digest}`); // compat:
+    throw new EngineError("invalid", `remote CA does not match fingerprint. Expected: ${digest}`);
   }
   verifyRoots(certificate, clock.wall());
   return certificate;

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { anySignal, KeyedMutex, withSignal } from "../../base/async.ts";
@@ -111,7 +112,6 @@ export class Worker {
         await withSignal(changed, until);
       } catch (error) {
         signal.throwIfAborted();
-        // compat:
         const text = "node is missing network attachments, ip addresses may be exhausted";
         throw new EngineError("exhausted", text, { cause: error });
       }

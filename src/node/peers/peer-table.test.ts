@@ -121,17 +121,17 @@ describe("PeerTable", () => {
     using _watch = table.watchNames("n", (id, found) => {
       seen.push(`${id} ${found === undefined ? "gone" : found.isStarting === true ? "starts" : "serves"}`);
     });
-    const tell = (kind: "put" | "delete", of: string) => {
+    const report = (kind: "put" | "delete", of: string) => {
       const event: TableEvent = { kind, table: of, networkId: "n", key: "e1", value: encodeName(name), owner: "x" };
       for (const watcher of watchers) if (watcher.table === of) watcher.listener(event);
     };
-    tell("put", "weft_starting_table");
-    tell("put", "endpoint_table");
-    tell("put", "weft_starting_table");
-    tell("delete", "weft_starting_table");
-    tell("delete", "endpoint_table");
-    tell("put", "weft_starting_table");
-    tell("delete", "weft_starting_table");
+    report("put", "weft_starting_table");
+    report("put", "endpoint_table");
+    report("put", "weft_starting_table");
+    report("delete", "weft_starting_table");
+    report("delete", "endpoint_table");
+    report("put", "weft_starting_table");
+    report("delete", "weft_starting_table");
     assert.deepEqual(seen, ["e1 starts", "e1 serves", "e1 gone", "e1 starts", "e1 gone"]);
   });
 
@@ -197,7 +197,7 @@ describe("PeerTable", () => {
   });
 
   it("says once when the first exchange about a network is over, in whichever gossip that is", async () => {
-    const told: string[] = [];
+    const reported: string[] = [];
     const joins: (() => void)[] = [];
     const open = () =>
       ({
@@ -206,9 +206,9 @@ describe("PeerTable", () => {
       }) as unknown as Gossip;
     let current: Gossip | undefined;
     const table = openPeerTable({ gossip: () => current, clock: systemClock, log: silentLog });
-    table.whenSynced("n", () => told.push("n"));
-    table.whenSynced("other", () => told.push("other"));
-    using dropped = table.whenSynced("n", () => told.push("dropped"));
+    table.whenSynced("n", () => reported.push("n"));
+    table.whenSynced("other", () => reported.push("other"));
+    using dropped = table.whenSynced("n", () => reported.push("dropped"));
     await table.join("n");
     current = open();
     table.reopened();
@@ -217,16 +217,16 @@ describe("PeerTable", () => {
     current = undefined;
     joins[0]?.(); // as a gossip does that is closed
     await new Promise(setImmediate);
-    assert.deepEqual(told, []);
+    assert.deepEqual(reported, []);
     current = open();
     assert.notEqual(current, first);
     table.reopened();
     joins[1]?.();
     await new Promise(setImmediate);
-    assert.deepEqual(told, ["n"]);
+    assert.deepEqual(reported, ["n"]);
     table.reopened();
     await new Promise(setImmediate);
-    assert.deepEqual(told, ["n"]);
+    assert.deepEqual(reported, ["n"]);
   });
 
   it("keeps what an earlier gossip told until the next one has heard from the others, and not longer", async () => {

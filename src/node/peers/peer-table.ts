@@ -4,7 +4,7 @@ import { messageOf } from "../../base/errors.ts";
 import { valueFor } from "../../base/groups.ts";
 import { familyOf, formatCidr, type IpAddress, parseCidr, parseIp, parseMac, tryParseIp } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
-import { seldom } from "../../base/seldom.ts";
+import { rateLimitedWarn } from "../../base/rate-limited-warn.ts";
 import type { Gossip, TableEvent } from "../../gossip/mod.ts";
 import type { OverlayPeer, PeerTable, RemoteName, ServicePort } from "../../network/mod.ts";
 import { protocolOf, protocols } from "../../swarm/state/ports.ts";
@@ -91,7 +91,7 @@ class GossipPeerTable implements NodePeerTable {
 
   constructor(options: PeerTableOptions) {
     this.#options = options;
-    this.#warn = seldom(options.log, options.clock);
+    this.#warn = rateLimitedWarn(options.log, options.clock);
     const { gossip, clock, snapshot, probe = async () => false, isDown = () => false } = options;
     const isMember = (host: IpAddress) =>
       gossip()

@@ -17,12 +17,12 @@ const route = (kind: WeftRoute_Kind, id: string): Assignment["item"] => {
 };
 
 function open(records: TaskRecords) {
-  const heard: string[] = [];
+  const received: string[] = [];
   const dependencies = new Dependencies(records, silentLog, {
-    receive: (kind, id, told) => heard.push(`${told === undefined ? "-" : "+"}${kind} ${id}`),
-    markComplete: () => heard.push("all"),
+    receive: (kind, id, reported) => received.push(`${reported === undefined ? "-" : "+"}${kind} ${id}`),
+    markComplete: () => received.push("all"),
   });
-  return { dependencies, heard };
+  return { dependencies, heard: received };
 }
 
 test("proxies hear of routes and nothing else, and know the services again after a restart", async () => {

@@ -54,9 +54,9 @@ test("only containers that move something are read again, and the tasks of a ser
   const spoken = await looks.sample([moved("web1", 1), moved("web2", 9), moved("plain", 1)], 2000);
   assert.deepEqual(requested, ["web2"]);
   const row = { owner: "web", network: "net", received: 7, sent: 7 };
-  const { network: _, ...told } = talk;
+  const { network: _, ...reported } = talk;
   assert.deepEqual(withFlows([row], spoken), [
-    { ...row, talks: [{ ...told, open: 2 }] },
-    { owner: "plain", network: "net", received: 0, sent: 0, talks: [{ ...told, open: 1 }] },
+    { ...row, talks: [{ ...reported, open: 2 }] },
+    { owner: "plain", network: "net", received: 0, sent: 0, talks: [{ ...reported, open: 1 }] },
   ]);
 });

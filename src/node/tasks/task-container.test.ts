@@ -96,8 +96,8 @@ const rows: readonly (readonly [string, Parameters[0], (spec: ContainerSpec) => 
   ["restarts", {}, (spec) => spec.host.restartPolicy.name, "no"],
 ];
 
-for (const [name, container, look, expected] of rows) {
-  test(`a task's ${name}`, () => assert.deepEqual(look(made(container).spec), expected));
+for (const [name, container, check, expected] of rows) {
+  test(`a task's ${name}`, () => assert.deepEqual(check(made(container).spec), expected));
 }
 
 test("labels: the spec's, the task's, the swarm's", () => {

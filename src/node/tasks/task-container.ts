@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../base/errors.ts";
 import { expandTemplate } from "../../base/go-template.ts";
@@ -147,7 +148,7 @@ export function containerOf(task: Task): WireContainer {
 function refuseIsolation(isolation: ContainerSpec_Isolation): void {
   if (isolation === ContainerSpec_Isolation.DEFAULT) return;
   const name = isolation === ContainerSpec_Isolation.HYPERV ? "hyperv" : "process";
-  throw new EngineError("invalid", `invalid isolation '${name}' on linux`); // compat:
+  throw new EngineError("invalid", `invalid isolation '${name}' on linux`);
 }
 
 function labelsOf(task: Task): Readonly<Record<string, string>> {

@@ -18,7 +18,7 @@ type Serving = Parameters<TaskLogs["serve"]>[0];
  * Sends the lines of these containers, and returns what the manager gets for one subscription. Containers in `starting`
  * are only created, and start then.
  */
-async function told(
+async function reported(
   logs: Readonly<Record<string, readonly string[]>>,
   options: {
     readonly follow: boolean;
@@ -88,7 +88,7 @@ async function told(
 const many = Array.from({ length: 500 }, (_, index) => `line ${index}`);
 
 test("every line of every task is told, each task's in their order", async () => {
-  const lines = await told({ a: many, b: ["only"], c: [] }, { follow: false });
+  const lines = await reported({ a: many, b: ["only"], c: [] }, { follow: false });
   assert.deepEqual(
     lines.filter((line) => line.startsWith("a")),
     many.map((line) => `a ${line}`),
@@ -97,16 +97,16 @@ test("every line of every task is told, each task's in their order", async () =>
 });
 
 test("tasks without a log, or without a line, end what is told", { timeout: 120_000 }, async () => {
-  assert.deepEqual(await told({ none: [] }, { follow: false, unreadable: "none" }), []);
-  assert.deepEqual(await told({ none: [], a: ["one"], b: [] }, { follow: false, unreadable: "none" }), ["a one"]);
+  assert.deepEqual(await reported({ none: [] }, { follow: false, unreadable: "none" }), []);
+  assert.deepEqual(await reported({ none: [], a: ["one"], b: [] }, { follow: false, unreadable: "none" }), ["a one"]);
 });
 
 test("a task that is silent holds nobody up", async () => {
-  const lines = await told({ quiet: [], busy: many }, { follow: true, enough: many.length });
+  const lines = await reported({ quiet: [], busy: many }, { follow: true, enough: many.length });
   assert.deepEqual(lines.at(-1), "busy line 499");
 });
 
 test("a task that is made, or begins, while it is followed is read from its start", { timeout: 120_000 }, async () => {
-  const lines = await told({ a: ["one"], b: ["two", "three"] }, { follow: true, enough: 3, starting: ["b"] });
+  const lines = await reported({ a: ["one"], b: ["two", "three"] }, { follow: true, enough: 3, starting: ["b"] });
   assert.deepEqual(lines, ["a one", "b two", "b three"]);
 });

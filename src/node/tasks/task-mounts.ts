@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, equals } from "@bufbuild/protobuf";
 import { EngineError } from "../../base/errors.ts";
 import type { MountSpec } from "../../engine/mod.ts";
@@ -45,7 +46,6 @@ export function taskMount(mount: Mount): MountSpec {
     case Mount_Type.VOLUME:
       return volumeMount(mount);
     case Mount_Type.TMPFS:
-      // compat:
       if (source !== "") throw invalid("invalid tmpfs source, source must be empty");
       return {
         ...bare,
@@ -56,7 +56,6 @@ export function taskMount(mount: Mount): MountSpec {
         tmpfsOptions: tmpfsOptions(mount.tmpfsOptions, readonly),
       };
     default:
-      // compat:
       throw invalid(
         `invalid mount type: ${type === Mount_Type.CLUSTER ? "cluster" : type === Mount_Type.NPIPE ? "npipe" : type}`,
       );

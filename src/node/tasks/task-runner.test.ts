@@ -77,33 +77,33 @@ function world(
   const done = runner.run(stop.signal).catch((error: unknown) => {
     if (!stop.signal.aborted) throw error;
   });
-  const heard = (isWanted: (status: TaskStatus) => boolean) =>
+  const received = (isWanted: (status: TaskStatus) => boolean) =>
     new Promise<TaskStatus>((resolve, reject) => {
       const timer = setTimeout(
         () => reject(new Error(`not told in time, but ${told.map((s) => `${s.state} ${s.message}`)}`)),
         5000,
       );
-      const look = () => {
+      const check = () => {
         const found = told.find(isWanted);
         if (found === undefined) return;
         clearTimeout(timer);
         listener[Symbol.dispose]();
         resolve(found);
       };
-      const listener = changes.listen(look);
-      look();
+      const listener = changes.listen(check);
+      check();
     });
-  const until = (state: TaskState) => heard((status) => status.state === state);
-  return { fake, runner, told, saved, calls: fake.calls, done, stop, until, heard };
+  const until = (state: TaskState) => received((status) => status.state === state);
+  return { fake, runner, told, saved, calls: fake.calls, done, stop, until, heard: received };
 }
 
-const states = (told: readonly TaskStatus[]) => told.map(({ message }) => message);
+const states = (reported: readonly TaskStatus[]) => reported.map(({ message }) => message);
 const withState = (task: Task, desiredState: TaskState): Task => ({ ...task, desiredState });
 const probe = { healthcheck: { test: ["CMD", "x"] } };
 const onNetwork = { networks: [{ network: { id: "ov" }, addresses: ["10.0.1.7/24"] }] };
 
 test("from accepted to finished, with Docker's messages", async () => {
-  const { fake, until, told, calls, stop, saved } = world(testTask());
+  const { fake, until, told: reported, calls, stop, saved } = world(testTask());
   const running = await until(TaskState.RUNNING);
   assert.deepEqual(running.runtimeStatus.value, {
     ...running.runtimeStatus.value,
@@ -114,7 +114,7 @@ test("from accepted to finished, with Docker's messages", async () => {
   assert.ok(saved.includes(TaskState.STARTING), "on disk before the container is started");
   fake.exit("c1", 0);
   await until(TaskState.COMPLETE);
-  assert.deepEqual(states(told), ["accepted", "preparing", "prepared", "starting", "started", "finished"]);
+  assert.deepEqual(states(reported), ["accepted", "preparing", "prepared", "starting", "started", "finished"]);
   assert.deepEqual(calls.slice(0, 3), ["create", "start", "activate"]);
   stop.abort();
 });
@@ -129,24 +129,29 @@ test("a running task tells that a volume has other options than it asks for", as
 });
 
 test("what fails behind its start ends its container before it is told", async () => {
-  const { fake, until, stop, told } = world(testTask(), (engine) => {
+  const {
+    fake,
+    until,
+    stop,
+    told: reported,
+  } = world(testTask(), (engine) => {
     engine.activateFailure = new Error("no such sandbox");
   });
   assert.equal((await until(TaskState.FAILED)).err, "no such sandbox");
   assert.equal(fake.containers.get("c1")?.state.kind, "exited");
-  assert.equal(told.at(-1)?.state, TaskState.FAILED);
+  assert.equal(reported.at(-1)?.state, TaskState.FAILED);
   stop.abort();
 });
 
 test("waits in READY while it is to be no more than that", async () => {
   const task = testTask({}, { desiredState: TaskState.READY });
-  const { runner, until, calls, told, stop } = world(task);
+  const { runner, until, calls, told: reported, stop } = world(task);
   await until(TaskState.READY);
   await new Promise((resolve) => setImmediate(resolve));
   assert.deepEqual(calls, ["create"]);
   runner.update(withState(task, TaskState.RUNNING));
   await until(TaskState.RUNNING);
-  assert.equal(told.length, 5);
+  assert.equal(reported.length, 5);
   stop.abort();
 });
 
@@ -192,22 +197,25 @@ test("a rejected task tells when what it lacked is here: its image, and a direct
   const directory = mkdtempSync(join(tmpdir(), "we-lacks-"));
   try {
     const source = join(directory, "a/b");
-    const { fake, until, told, stop, heard } = world(
-      testTask({ mounts: [{ type: Mount_Type.BIND, source, target: "/b" }] }),
-      (engine) => {
-        engine.hasImage = false;
-        engine.pull = async () => {
-          throw new EngineError("not-found", "manifest unknown");
-        };
-      },
-    );
+    const {
+      fake,
+      until,
+      told: reported,
+      stop,
+      heard: received,
+    } = world(testTask({ mounts: [{ type: Mount_Type.BIND, source, target: "/b" }] }), (engine) => {
+      engine.hasImage = false;
+      engine.pull = async () => {
+        throw new EngineError("not-found", "manifest unknown");
+      };
+    });
     const { err } = await until(TaskState.REJECTED);
     fake.load();
     mkdirSync(join(directory, "a"));
     await new Promise((resolve) => setImmediate(resolve));
-    assert.equal(told.at(-1)?.message, "preparing");
+    assert.equal(reported.at(-1)?.message, "preparing");
     mkdirSync(source);
-    const last = await heard(({ message }) => message === unblockedMessage);
+    const last = await received(({ message }) => message === unblockedMessage);
     assert.deepEqual([last.state, last.err], [TaskState.REJECTED, err], "the reason stays");
     stop.abort();
   } finally {
@@ -217,7 +225,14 @@ test("a rejected task tells when what it lacked is here: its image, and a direct
 
 test("a task that waits for its start tells when a container gives its port free", async () => {
   const endpoint = { ports: [{ publishMode: PortConfig_PublishMode.HOST, publishedPort: 8080, targetPort: 80 }] };
-  const { fake, runner, until, told, stop, heard } = world(testTask({}, { desiredState: TaskState.READY, endpoint }));
+  const {
+    fake,
+    runner,
+    until,
+    told: reported,
+    stop,
+    heard: received,
+  } = world(testTask({}, { desiredState: TaskState.READY, endpoint }));
   await until(TaskState.READY);
   await new Promise((resolve) => setImmediate(resolve));
   const own = fake.containers.get("c1") as ContainerRecord;
@@ -225,9 +240,9 @@ test("a task that waits for its start tells when a container gives its port free
   fake.add("other", { ...spec, host: { ...spec.host, publish: [] } });
   fake.add("holder", spec);
   fake.end("other");
-  assert.equal(told.at(-1)?.message, "prepared");
+  assert.equal(reported.at(-1)?.message, "prepared");
   fake.end("holder");
-  assert.equal((await heard(({ message }) => message === unblockedMessage)).state, TaskState.READY);
+  assert.equal((await received(({ message }) => message === unblockedMessage)).state, TaskState.READY);
   runner.update(withState(runner.task, TaskState.RUNNING));
   await until(TaskState.RUNNING);
   stop.abort();
@@ -264,10 +279,10 @@ test("a start that fails is said", async () => {
 });
 
 test("with a probe it runs when it is healthy, and takes traffic from then on", async () => {
-  const { fake, until, calls, told, stop } = world(testTask(probe));
+  const { fake, until, calls, told: reported, stop } = world(testTask(probe));
   await until(TaskState.STARTING);
   await new Promise((resolve) => setTimeout(resolve, 20));
-  assert.equal(told.at(-1)?.state, TaskState.STARTING);
+  assert.equal(reported.at(-1)?.state, TaskState.STARTING);
   assert.ok(!calls.includes("activate"));
   fake.health("healthy");
   await until(TaskState.RUNNING);
@@ -291,7 +306,7 @@ test("one that ends well because it was unhealthy has failed all the same", asyn
 
 test("is drained before it is stopped, and removed when it is not assigned any more", async () => {
   const task = testTask({}, onNetwork);
-  const { runner, until, calls, told, done } = world(task);
+  const { runner, until, calls, told: reported, done } = world(task);
   await until(TaskState.RUNNING);
   runner.update(withState(task, TaskState.SHUTDOWN));
   await until(TaskState.SHUTDOWN);
@@ -300,7 +315,7 @@ test("is drained before it is stopped, and removed when it is not assigned any m
   runner.unassign();
   await done;
   assert.ok(calls.includes("remove"));
-  assert.equal(told.at(-1)?.message, "shutdown");
+  assert.equal(reported.at(-1)?.message, "shutdown");
 });
 
 test("stopped while its image is still coming", async () => {
@@ -350,8 +365,8 @@ test("after a restart of the daemon: goes on with what runs, tells what ended, d
       },
       status,
     );
-    const told = await ended.until(TaskState.FAILED);
-    assert.deepEqual([told.err, told.message], [`task: non-zero exit (${exitCode})`, message]);
+    const reported = await ended.until(TaskState.FAILED);
+    assert.deepEqual([reported.err, reported.message], [`task: non-zero exit (${exitCode})`, message]);
     ended.stop.abort();
   }
 

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { anySignal, withSignal } from "../../base/async.ts";
@@ -7,12 +8,12 @@ import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import {
   type ContainerDefaults,
+  type ContainerLifecycle,
   type ContainerRecord,
-  type ContainerRuns,
   type Images,
   isProbed,
   lostExit,
-  volumeRemarks,
+  volumeWarnings,
 } from "../../engine/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
 import { isHostPort, protocolOf } from "../../swarm/state/ports.ts";
@@ -41,7 +42,7 @@ const retryMs = 1000;
 
 /** The parts of the engine that run tasks. */
 export interface RunnerEngine {
-  readonly containers: ContainerRuns;
+  readonly containers: ContainerLifecycle;
   readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
   readonly files: TaskFiles;
   readonly defaults: () => ContainerDefaults;
@@ -69,7 +70,6 @@ class TaskExit extends Error {
   readonly exitCode: number;
 
   constructor(exitCode: number, cause: string) {
-    // compat:
     super(`task: non-zero exit (${exitCode})${cause === "" ? "" : `: ${cause}`}`);
     this.exitCode = exitCode;
   }
@@ -301,7 +301,7 @@ export class TaskRunner {
           ...statusOfContainer(running),
           ...this.#portsOf(running),
           // `docker service ps` shows this text.
-          err: [this.#imageRemark ?? [], volumeRemarks(running.mounts)].flat().join("; "),
+          err: [this.#imageRemark ?? [], volumeWarnings(running.mounts)].flat().join("; "),
         });
         crashPoint("task.running");
       } else this.reportAgain();
@@ -346,7 +346,6 @@ export class TaskRunner {
     const runtime = { ...statusOfContainer(container), exitCode };
     if (exitCode !== 0) {
       const isOom = state?.kind === "exited" && state.oomKilled;
-      // compat:
       if (this.#isUnhealthy) throw new TaskExit(exitCode, "dockerexec: unhealthy container");
       const cause = state?.kind === "exited" ? state.error : "";
       throw new TaskExit(exitCode, isOom ? "out of memory" : cause);
@@ -500,7 +499,6 @@ async function startContainer(containers: RunnerEngine["containers"], id: string
   } catch (error) {
     if (hasCode(error, "not-modified")) return;
     signal.throwIfAborted();
-    // compat:
     throw new EngineError("internal", `starting container failed: ${messageOf(error)}`, { cause: error });
   }
 }
@@ -509,6 +507,6 @@ export function isEnd({ state }: TaskStatus): boolean {
   return state >= TaskState.COMPLETE;
 }
 
-function findContainer(containers: Pick<ContainerRuns, "list">, taskId: string): ContainerRecord | undefined {
+function findContainer(containers: Pick<ContainerLifecycle, "list">, taskId: string): ContainerRecord | undefined {
   return containers.list().find(({ spec }) => spec.task?.id === taskId);
 }

@@ -6,7 +6,7 @@ import { json } from "node:stream/consumers";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
-import { inTurn } from "../../base/priority.ts";
+import { atUsualPriority } from "../../base/priority.ts";
 import { EtcdClient } from "./client.ts";
 import { checkEtcd } from "./program.ts";
 import { checkUpgrade } from "./upgrade.ts";
@@ -200,13 +200,13 @@ export class EtcdMember implements AsyncDisposable {
     const args = [
       "--pdeathsig",
       "KILL",
-      ...inTurn(),
+      ...atUsualPriority(),
       program,
       ...flagsOf({ ...cluster, name, data, quotaBytes, history }),
     ];
     const child = spawn("setpriv", args, { cwd, env: environment, stdio: ["ignore", "ignore", "pipe"] });
     this.#child = child;
-    child.stderr.setEncoding("utf8").on("data", (text: string) => this.#note(text));
+    child.stderr.setEncoding("utf8").on("data", (text: string) => this.#record(text));
     this.#exited = new Promise((resolve) => {
       const onEnd = (code: number | null) => {
         if (this.#child !== child) return;
@@ -224,7 +224,7 @@ export class EtcdMember implements AsyncDisposable {
     });
   }
 
-  #note(text: string): void {
+  #record(text: string): void {
     this.#lastLines.push(...text.split("\n").filter((line) => line !== ""));
     this.#lastLines.splice(0, this.#lastLines.length - keptLogLines);
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { createPublicKey, type X509Certificate } from "node:crypto";
 import { EngineError } from "../../base/errors.ts";
 import type { Secret } from "../../base/secret.ts";
@@ -31,7 +32,7 @@ export function isSamePem(a: Uint8Array, b: Uint8Array): boolean {
 export function checkGivenRoot(rootPem: Uint8Array, keyPem: Secret<string> | undefined, now: Date): void {
   const certificates = parseRoots(rootPem);
   const [root, second] = certificates;
-  if (root === undefined) throw invalid("no valid root CA certificates found"); // compat:
+  if (root === undefined) throw invalid("no valid root CA certificates found");
   signingAlgorithmOf(root.publicKey);
   if (!isIssuedBy(root, root)) {
     throw invalid("the desired CA certificate is not a root: it is not signed by itself, with SHA-256 or better");
@@ -39,11 +40,11 @@ export function checkGivenRoot(rootPem: Uint8Array, keyPem: Secret<string> | und
   if (!root.ca) throw invalid("the desired CA certificate is not that of an authority: CA:TRUE is missing");
   if (keyPem !== undefined) {
     const key = parsePrivateKey(keyPem);
-    if (!root.checkPrivateKey(key)) throw invalid("certificate key mismatch"); // compat:
+    if (!root.checkPrivateKey(key)) throw invalid("certificate key mismatch");
   }
-  if (second !== undefined) throw invalid("the desired CA certificate cannot contain multiple certificates"); // compat:
+  if (second !== undefined) throw invalid("the desired CA certificate cannot contain multiple certificates");
   if (now < root.validFromDate) throw invalid(`the desired CA certificate is not valid before ${root.validFrom}`);
-  if (root.validToDate.getTime() < now.getTime() + yearMs) throw invalid("CA certificate expires too soon"); // compat:
+  if (root.validToDate.getTime() < now.getTime() + yearMs) throw invalid("CA certificate expires too soon");
 }
 
 /** Whether the key belongs to the certificate. A new root needs a new key. */
@@ -66,7 +67,7 @@ function parseRoots(rootPem: Uint8Array): readonly X509Certificate[] {
   try {
     return parseBundle(rootPem);
   } catch {
-    throw invalid("no valid root CA certificates found"); // compat:
+    throw invalid("no valid root CA certificates found");
   }
 }
 

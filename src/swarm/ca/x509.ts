@@ -1,4 +1,5 @@
 // The X.509 library reads decorator metadata, so the polyfill must come first.
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import "reflect-metadata";
 import { createPrivateKey, type KeyObject, webcrypto } from "node:crypto";
 import * as x509 from "@peculiar/x509";
@@ -47,7 +48,7 @@ export function parsePrivateKey(pem: Secret<string>): KeyObject {
   try {
     return createPrivateKey(pem.reveal());
   } catch {
-    throw new EngineError("invalid", "malformed private key"); // compat:
+    throw new EngineError("invalid", "malformed private key");
   }
 }
 

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, toBinary } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -469,7 +470,7 @@ class DraftView implements Draft {
 export function checkVersion({ meta }: { readonly meta?: Meta | undefined }, version: bigint): void {
   const latest = meta?.version?.index;
   if (meta !== undefined && latest !== undefined && specIndexOf(meta) <= version && version <= latest) return;
-  throw new ConnectError("update out of sequence", Code.Unknown); // compat:
+  throw new ConnectError("update out of sequence", Code.Unknown);
 }
 
 /** The number of the write that set the object's spec. It grows even if the clock is set back. */

@@ -24,13 +24,13 @@ const attributesOf = (before: ReturnType<typeof service>, after: ReturnType<type
 describe("swarmChangeOf()", () => {
   it("tells creations and removals by name", () => {
     const after = create(SecretSchema, { id: "x", spec: { annotations: { name: "key" } } });
-    const told = { kind: "secret", id: "x", name: "key", attributes: {} } as const;
+    const reported = { kind: "secret", id: "x", name: "key", attributes: {} } as const;
     assert.deepEqual(swarmChangeOf({ kind: "secret", id: "x", before: undefined, after }), {
-      ...told,
+      ...reported,
       action: "create",
     });
     assert.deepEqual(swarmChangeOf({ kind: "secret", id: "x", before: after, after: undefined }), {
-      ...told,
+      ...reported,
       action: "remove",
     });
   });

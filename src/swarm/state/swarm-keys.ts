@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 import { aesSeal, type Change, KeyRing, type Seal, type Store } from "../../store/mod.ts";
@@ -98,7 +99,7 @@ export class SwarmKeys {
         // The key is wrong. No further detail is shown.
       }
     }
-    throw new EngineError("unauthenticated", "swarm could not be unlocked: invalid key provided"); // compat:
+    throw new EngineError("unauthenticated", "swarm could not be unlocked: invalid key provided");
   }
 
   /** Whether the record still opens as before the current unlock key. */

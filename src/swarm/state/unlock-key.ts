@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 import { Secret } from "../../base/secret.ts";
@@ -26,7 +27,7 @@ export function formatUnlockKey(key: UnlockKey): Secret<string> {
 export function parseUnlockKey(text: Secret<string>): UnlockKey {
   const given = text.reveal();
   const body = given.startsWith(prefix) ? given.slice(prefix.length) : "";
-  if (!/^[A-Za-z0-9+/]+$/.test(body)) throw new EngineError("invalid", "invalid key string"); // compat:
+  if (!/^[A-Za-z0-9+/]+$/.test(body)) throw new EngineError("invalid", "invalid key string");
   return new Secret(new Uint8Array(Buffer.from(body, "base64")));
 }
 

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { createHash, timingSafeEqual } from "node:crypto";
 import { EngineError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
@@ -25,7 +26,7 @@ export function rootDigestOf(token: Secret<string>): string {
   const match = pattern.exec(token.reveal());
   const hex = match === null ? "" : parseBase36(match[1] as string).toString(16);
   // 50 base-36 digits can hold slightly more than 256 bits.
-  if (match === null || hex.length > 64) throw new EngineError("invalid", "invalid join token"); // compat:
+  if (match === null || hex.length > 64) throw new EngineError("invalid", "invalid join token");
   return hex.padStart(64, "0");
 }
 

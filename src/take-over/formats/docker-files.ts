@@ -265,9 +265,9 @@ export function poolsOf({ ipamV4Config, ipamV4Info, ipamV6Config, ipamV6Info }: 
   return [[ipamV4Config, ipamV4Info] as const, [ipamV6Config, ipamV6Info] as const].flatMap(([config, info]) => {
     const list = <T>(schema: z.ZodType<T>, json: string) =>
       json === "" ? [] : (z.array(schema).nullable().parse(parseForeignJson(json)) ?? []);
-    const asked = list(storedPool, config);
+    const requested = list(storedPool, config);
     return list(assignedPool, info).map(({ IPAMData }, at) => ({
-      asked: asked[at] ?? storedPool.parse({}),
+      asked: requested[at] ?? storedPool.parse({}),
       assigned: poolData.parse(parseForeignJson(IPAMData)),
     }));
   });

@@ -14,8 +14,8 @@ const about = "swarm";
 
 /** Says what becomes of a swarm when its manager on this host is taken over. Pure. */
 export function findingsOf(records: ManagerRecords, nodeId: string): readonly Finding[] {
-  const obstacle = obstacleIn(records, nodeId);
-  if (obstacle !== undefined) return [{ kind: "stops", about, text: obstacle }];
+  const blocker = blockerIn(records, nodeId);
+  if (blocker !== undefined) return [{ kind: "stops", about, text: blocker }];
   const list = listIn(records);
   const others = list("node").filter(({ id }) => id !== nodeId);
   const services = list("service");
@@ -40,10 +40,10 @@ export function findingsOf(records: ManagerRecords, nodeId: string): readonly Fi
     findings.push({ kind: "differs", about, text });
   }
   for (const { spec } of services) {
-    const fault = spec === undefined ? undefined : faultOf(() => checkSpec(spec));
-    if (fault === undefined) continue;
+    const problem = spec === undefined ? undefined : problemOf(() => checkSpec(spec));
+    if (problem === undefined) continue;
     const name = visible(spec?.annotations?.name ?? "");
-    const text = `the tasks of service "${name}" will be rejected: ${visible(fault)}`;
+    const text = `the tasks of service "${name}" will be rejected: ${visible(problem)}`;
     findings.push({ kind: "stays", about, text });
   }
   if (records.volumes.length > 0) {
@@ -54,7 +54,7 @@ export function findingsOf(records: ManagerRecords, nodeId: string): readonly Fi
 }
 
 /** Says why a manager's records cannot be taken over; undefined if they can. */
-export function obstacleIn(records: ManagerRecords, nodeId: string): string | undefined {
+export function blockerIn(records: ManagerRecords, nodeId: string): string | undefined {
   const list = listIn(records);
   const [cluster] = list("cluster");
   if (cluster === undefined) return "dockerd has no records of its swarm yet: start it, and wait until it is ready";
@@ -65,10 +65,10 @@ export function obstacleIn(records: ManagerRecords, nodeId: string): string | un
     const commands = managers.map((node) => shell`docker node demote ${nameOf(node)}`).join("; ");
     return `the swarm has ${counted(managers.length, "other manager")}, and would go on there without this one. Promote them again when their hosts run Weft, and until then run: ${commands}`;
   }
-  return rootFault(cluster);
+  return rootProblem(cluster);
 }
 
-function rootFault({ rootCa }: Cluster): string | undefined {
+function rootProblem({ rootCa }: Cluster): string | undefined {
   if (rootCa?.rootRotation !== undefined) {
     return `the swarm is changing its root certificate: wait until "docker node ls --format '{{.Hostname}} {{.TLSStatus}}'" shows every node as Ready, and remove nodes that never come back`;
   }
@@ -102,7 +102,7 @@ function checkSpec(spec: ServiceSpec): void {
   parseLogLimits(name, options);
 }
 
-function faultOf(check: () => void): string | undefined {
+function problemOf(check: () => void): string | undefined {
   try {
     check();
     return undefined;

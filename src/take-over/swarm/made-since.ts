@@ -17,11 +17,11 @@ const network = z.object({ Id: text, Name: text, Scope: text });
  */
 export async function madeSince(
   { objects }: Pick<ManagerRecords, "objects">,
-  ask: (path: string) => Promise<unknown>,
+  request: (path: string) => Promise<unknown>,
 ): Promise<readonly string[]> {
   const known = new Map(objects.map((known) => [`${known.kind}/${known.object.id}`, known]));
   const isNew = (kind: Kind, id: string) => !known.has(`${kind}/${id}`);
-  const services = listOf(named).parse(await ask("/services")) ?? [];
+  const services = listOf(named).parse(await request("/services")) ?? [];
   const made = services.flatMap(({ ID, Spec }) => {
     const before = known.get(`service/${ID}`);
     if (before?.kind !== "service") return [`service ${Spec.Name}`];
@@ -30,12 +30,12 @@ export async function madeSince(
     return isDeepStrictEqual(spec, Spec) ? [] : [`the changes of service ${Spec.Name}`];
   });
   for (const kind of ["secret", "config"] as const) {
-    const all = listOf(named).parse(await ask(`/${kind}s`)) ?? [];
+    const all = listOf(named).parse(await request(`/${kind}s`)) ?? [];
     made.push(...all.filter(({ ID }) => isNew(kind, ID)).map(({ Spec }) => `${kind} ${Spec.Name}`));
   }
-  const networks = (listOf(network).parse(await ask("/networks")) ?? []).filter(({ Scope }) => Scope === "swarm");
+  const networks = (listOf(network).parse(await request("/networks")) ?? []).filter(({ Scope }) => Scope === "swarm");
   made.push(...networks.filter(({ Id }) => isNew("network", Id)).map(({ Name }) => `network ${Name}`));
-  const nodes = listOf(node).parse(await ask("/nodes")) ?? [];
+  const nodes = listOf(node).parse(await request("/nodes")) ?? [];
   made.push(...nodes.filter(({ ID }) => isNew("node", ID)).map(({ Description }) => `node ${Description.Hostname}`));
   return made;
 }

@@ -79,8 +79,8 @@ async function readPart<T>(directory: string, name: string, parse: (text: string
   try {
     return parse(text);
   } catch (cause) {
-    const why = cause instanceof z.ZodError ? z.prettifyError(cause) : messageOf(cause);
-    throw new EngineError("invalid", `${path} is damaged: ${why}`, { cause });
+    const reason = cause instanceof z.ZodError ? z.prettifyError(cause) : messageOf(cause);
+    throw new EngineError("invalid", `${path} is damaged: ${reason}`, { cause });
   }
 }
 

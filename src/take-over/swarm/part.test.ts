@@ -100,8 +100,8 @@ test("madeSince() names what dockerd does not know, also changed services", asyn
     "/networks": [{ Id: "n9", Name: "mine", Scope: "local" }],
     "/nodes": [{ ID: sample.told.nodeId, Description: { Hostname: "here" } }],
   };
-  const ask = async (path: string) => answers[path];
-  assert.deepEqual(await swarmPart.madeSince(hostOf(sample), ask, forever), ["config later"]);
+  const request = async (path: string) => answers[path];
+  assert.deepEqual(await swarmPart.madeSince(hostOf(sample), request, forever), ["config later"]);
   const changed = { ...web, Spec: { ...web.Spec, Labels: { a: "b" } } };
   const more = [changed, { ID: "s9", Spec: { Name: "late" } }];
   const made = await swarmPart.madeSince(hostOf(sample), async (path) => (path === "/services" ? more : null), forever);

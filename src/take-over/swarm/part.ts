@@ -5,7 +5,7 @@ import { type ImportedMember, storeImportedMember } from "../../node/mod.ts";
 import type { SwarmObject } from "../../swarm/state/objects.ts";
 import { unlockKeyOf } from "../../swarm/state/unlock-key.ts";
 import type { DockerHost, Finding, Part } from "../parts.ts";
-import { findingsOf, obstacleIn } from "./findings.ts";
+import { blockerIn, findingsOf } from "./findings.ts";
 import { madeSince } from "./made-since.ts";
 import { type ManagerRecords, readManagerRecords } from "./manager-records.ts";
 import { type DockerMember, readMembership } from "./membership.ts";
@@ -43,8 +43,8 @@ export const swarmPart: Part = {
     const options = { ...state, dataRoot: state.directory };
     if (role === "worker") return await storeImportedMember(options, kept);
     const records = await readRecords(docker, member, signal);
-    const obstacle = obstacleIn(records, nodeId);
-    if (obstacle !== undefined) throw new EngineError("conflict", obstacle);
+    const blocker = blockerIn(records, nodeId);
+    if (blocker !== undefined) throw new EngineError("conflict", blocker);
     await storeImportedMember(options, { ...kept, managers: [], records: continued(records) });
   },
   async madeSince(docker, weft, signal) {

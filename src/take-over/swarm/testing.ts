@@ -37,11 +37,11 @@ export interface OpenSample extends Disposable {
 /** Unpacks a copy of a sample, which is deleted when the caller disposes of it. */
 export function openSample(version: Sample): OpenSample {
   const file = (ending: string) => fileURLToPath(new URL(`testdata/docker-${version}.${ending}`, import.meta.url));
-  const told = JSON.parse(readFileSync(file("json"), "utf8"));
+  const reported = JSON.parse(readFileSync(file("json"), "utf8"));
   const root = mkdtempSync(join(tmpdir(), "weft-docker-"));
   const directory = join(root, "swarm");
   mkdirSync(directory);
   execFileSync("tar", ["-xzf", file("tar.gz"), "-C", directory]);
-  const unlockKey = told.unlockKey === undefined ? undefined : new Secret<string>(told.unlockKey);
-  return { root, directory, unlockKey, told, [Symbol.dispose]: () => rmSync(root, { recursive: true }) };
+  const unlockKey = reported.unlockKey === undefined ? undefined : new Secret<string>(reported.unlockKey);
+  return { root, directory, unlockKey, told: reported, [Symbol.dispose]: () => rmSync(root, { recursive: true }) };
 }

@@ -1,16 +1,16 @@
 import type { VNode } from "preact";
+import { Empty } from "./components.tsx";
 import { Container, Containers } from "./containers.tsx";
 import type { Link } from "./live.ts";
 import { Network, Networks } from "./networks.tsx";
 import { Node, Nodes } from "./nodes.tsx";
 import { headlineOf, Overview } from "./overview.tsx";
-import { Empty } from "./parts.tsx";
-import { Picture } from "./picture.tsx";
 import { findProblems } from "./problems.ts";
 import { linkTo, type Page, pages, type Route } from "./route.ts";
 import { Search } from "./search.tsx";
 import { Service, Services } from "./services.tsx";
-import type { Index } from "./world.ts";
+import type { Index } from "./state.ts";
+import { Picture } from "./traffic-graph.tsx";
 
 export interface View {
   readonly index: Index;

@@ -1,7 +1,7 @@
 import { rate } from "./format.ts";
 import { linkTo } from "./route.ts";
+import type { Index } from "./state.ts";
 import { type Flow, stepMs, still, type Traffic } from "./traffic.ts";
-import type { Index } from "./world.ts";
 
 const steps = 59;
 const height = 100;
@@ -15,7 +15,7 @@ export function LiveTraffic({ index, traffic }: { readonly index: Index; readonl
     .filter(({ flow }) => flow.received + flow.sent > 0)
     .sort((a, b) => sumOf(b.flow) - sumOf(a.flow))
     .slice(0, busiest);
-  const most = Math.max(...top.map(({ flow }) => sumOf(flow)), 1);
+  const max = Math.max(...top.map(({ flow }) => sumOf(flow)), 1);
   return (
     <section class="traffic">
       <div>
@@ -29,7 +29,7 @@ export function LiveTraffic({ index, traffic }: { readonly index: Index; readonl
           <li key={member.key}>
             <a href={linkTo(member.page, member.name)}>{member.name}</a>
             <span>{rate(sumOf(flow))}</span>
-            <i style={{ "--part": sumOf(flow) / most }} />
+            <i style={{ "--part": sumOf(flow) / max }} />
           </li>
         ))}
         {top.length === 0 && <li class="note">All is quiet.</li>}

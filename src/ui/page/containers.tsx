@@ -1,10 +1,10 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { ContainerView } from "../model.ts";
+import { Command, Empty, Facts, Image, State, type Tone } from "./components.tsx";
 import { shortId } from "./format.ts";
-import { Command, Empty, Facts, Image, State, type Tone } from "./parts.tsx";
 import { linkTo } from "./route.ts";
 import { NetworkLinks } from "./services.tsx";
-import type { Index } from "./world.ts";
+import type { Index } from "./state.ts";
 
 function toneOf({ state, status }: ContainerView): Tone {
   if (state === "restarting" || state === "dead" || status.includes("(unhealthy)")) return "trouble";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TrafficFlow } from "../../api/mod.ts";
 import { linesOf } from "./lines.ts";
-import { TrafficBook } from "./traffic.ts";
-import { emptyWorld, heard, indexOf } from "./world.ts";
+import { applyMessage, emptyState, indexOf } from "./state.ts";
+import { TrafficHistory } from "./traffic.ts";
 
 const at = (address: string) => [{ network: "net", address }];
 const service = (id: string, address: string) => ({
@@ -17,11 +17,11 @@ const task = (id: string, address: string) => ({
 const world = [
   { kind: "all", of: "services", items: [service("web", "10.0.1.2"), service("db", "10.0.1.3")] } as const,
   { kind: "all", of: "tasks", items: [task("web", "10.0.1.12"), task("db", "10.0.1.13")] } as const,
-].reduce(heard, emptyWorld);
-const talk = { port: 5432, isServed: false, open: 2, ended: 3, silent: 0, received: 10, sent: 90 };
+].reduce(applyMessage, emptyState);
+const connection = { port: 5432, isServed: false, open: 2, ended: 3, silent: 0, received: 10, sent: 90 };
 
-function told(rows: readonly (readonly [owner: string, talk: TrafficFlow])[], nowMs = 0) {
-  const book = new TrafficBook();
+function reported(rows: readonly (readonly [owner: string, talk: TrafficFlow])[], nowMs = 0) {
+  const book = new TrafficHistory();
   book.hear(
     { nodeId: "n", rows: rows.map(([owner, one]) => ({ owner, network: "net", received: 0, sent: 0, talks: [one] })) },
     0,
@@ -32,10 +32,10 @@ function told(rows: readonly (readonly [owner: string, talk: TrafficFlow])[], no
 
 test("what both ends tell is one line, from the caller to who is called", () => {
   const rows = [
-    ["web", { ...talk, peer: "10.0.1.3" }],
-    ["db", { ...talk, isServed: true, peer: "10.0.1.12", ended: 1, received: 90, sent: 10 }],
+    ["web", { ...connection, peer: "10.0.1.3" }],
+    ["db", { ...connection, isServed: true, peer: "10.0.1.12", ended: 1, received: 90, sent: 10 }],
   ] as const;
-  const [line, ...others] = told(rows);
+  const [line, ...others] = reported(rows);
   assert.deepEqual(others, []);
   assert.deepEqual([line?.from.name, line?.to.name, line?.ports], ["web", "db", [5432]]);
   assert.deepEqual([line?.rate, line?.open, line?.ended], [100, 2, 4]);
@@ -43,22 +43,22 @@ test("what both ends tell is one line, from the caller to who is called", () => 
 
 test("who is no container is outside, and a line stays when it falls silent", () => {
   const rows = [
-    ["web", { ...talk, isServed: true, port: 80, peer: "203.0.113.9" }],
-    ["web", { ...talk, port: 443, peer: "198.51.100.1", silent: 1 }],
+    ["web", { ...connection, isServed: true, port: 80, peer: "203.0.113.9" }],
+    ["web", { ...connection, port: 443, peer: "198.51.100.1", silent: 1 }],
   ] as const;
   assert.deepEqual(
-    told(rows).map(({ from, to, silent }) => [from.name, to.name, silent]),
+    reported(rows).map(({ from, to, silent }) => [from.name, to.name, silent]),
     [
       ["Outside", "web", 0],
       ["web", "Outside", 1],
     ],
   );
   assert.deepEqual(
-    told(rows, 20_000).map(({ rate, open }) => [rate, open]),
+    reported(rows, 20_000).map(({ rate, open }) => [rate, open]),
     [
       [0, 0],
       [0, 0],
     ],
   );
-  assert.deepEqual(told(rows, 400_000), []);
+  assert.deepEqual(reported(rows, 400_000), []);
 });

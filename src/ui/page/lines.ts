@@ -1,5 +1,5 @@
+import type { Index, Member } from "./state.ts";
 import type { Spoken } from "./traffic.ts";
-import type { Index, Member } from "./world.ts";
 
 /** The TCP connections from one place to another, with their traffic. `from` is the side that opens them. */
 export interface Line {
@@ -40,15 +40,15 @@ export function linesOf(index: Index): readonly Line[] {
   const ends = new Map<string, End>(index.members.map((member) => [member.key, member]));
   const owners = ownersOf(index);
   const lines = new Map<string, Told>();
-  for (const talk of index.traffic.spoken) {
-    const peer = owners.get(placeOf(talk.network, talk.peer)) ?? outside.key;
-    if (!ends.has(talk.owner)) continue;
-    const key = talk.isServed ? `${peer} ${talk.owner}` : `${talk.owner} ${peer}`;
-    const told = lines.get(key) ?? { ports: new Set(), client: untold, server: untold };
-    told.ports.add(talk.port);
-    const side = talk.isServed ? "server" : "client";
-    told[side] = added(told[side], talk);
-    lines.set(key, told);
+  for (const connection of index.traffic.spoken) {
+    const peer = owners.get(placeOf(connection.network, connection.peer)) ?? outside.key;
+    if (!ends.has(connection.owner)) continue;
+    const key = connection.isServed ? `${peer} ${connection.owner}` : `${connection.owner} ${peer}`;
+    const reported = lines.get(key) ?? { ports: new Set(), client: untold, server: untold };
+    reported.ports.add(connection.port);
+    const side = connection.isServed ? "server" : "client";
+    reported[side] = added(reported[side], connection);
+    lines.set(key, reported);
   }
   const named = [...lines].map(([key, { ports, client, server }]): Line => {
     const [from = "", to = ""] = key.split(" ");

@@ -2,7 +2,7 @@ import type { Message } from "../model.ts";
 
 /** A connection without any message for this long counts as dead. The server sends something every 10 s. */
 const silenceMs = 25_000;
-const longestWaitMs = 10_000;
+const maxWaitMs = 10_000;
 
 export type Link = "opening" | "open" | "away" | "refused";
 
@@ -13,10 +13,10 @@ export type Link = "opening" | "open" | "away" | "refused";
  */
 export async function listen(
   key: string,
-  heard: (messages: readonly Message[]) => void,
-  said: (link: Link) => void,
+  applyMessage: (messages: readonly Message[]) => void,
+  output: (link: Link) => void,
 ): Promise<void> {
-  for (let waitMs = 500; ; waitMs = Math.min(waitMs * 2, longestWaitMs)) {
+  for (let waitMs = 500; ; waitMs = Math.min(waitMs * 2, maxWaitMs)) {
     const silence = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
     const alive = () => {
@@ -27,27 +27,30 @@ export async function listen(
       alive();
       const reply = await fetch("/live", { headers: { authorization: `Bearer ${key}` }, signal: silence.signal });
       if (reply.status === 401) {
-        said("refused");
+        output("refused");
         return;
       }
       if (reply.ok && reply.body !== null) {
-        said("open");
+        output("open");
         waitMs = 500;
         await read(reply.body, (messages) => {
           alive();
-          heard(messages);
+          applyMessage(messages);
         });
       }
     } catch {
       // The server or the network has failed. The connection is tried again.
     }
     clearTimeout(timer);
-    said("away");
+    output("away");
     await new Promise((resolve) => setTimeout(resolve, waitMs));
   }
 }
 
-async function read(body: ReadableStream<Uint8Array>, heard: (messages: readonly Message[]) => void): Promise<void> {
+async function read(
+  body: ReadableStream<Uint8Array>,
+  applyMessage: (messages: readonly Message[]) => void,
+): Promise<void> {
   const reader = body.getReader();
   const decoder = new TextDecoder();
   let rest: string[] = [];
@@ -61,6 +64,6 @@ async function read(body: ReadableStream<Uint8Array>, heard: (messages: readonly
     }
     const lines = [`${rest.join("")}${parts[0]}`, ...parts.slice(1, -1)];
     rest = [parts.at(-1) ?? ""];
-    heard(lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Message));
+    applyMessage(lines.filter((line) => line !== "").map((line) => JSON.parse(line) as Message));
   }
 }

@@ -2,8 +2,8 @@ import { h, render } from "preact";
 import { App } from "./app.tsx";
 import { type Link, listen } from "./live.ts";
 import { parseRoute } from "./route.ts";
-import { noTraffic, stepMs, TrafficBook } from "./traffic.ts";
-import { emptyWorld, heard, indexOf } from "./world.ts";
+import { applyMessage, emptyState, indexOf } from "./state.ts";
+import { noTraffic, stepMs, TrafficHistory } from "./traffic.ts";
 
 const storedKey = "weft-key";
 /** How often the page is drawn even if nothing happens, so that "5 min" becomes "6 min". */
@@ -23,12 +23,12 @@ function takeKey(): string {
 }
 
 const key = takeKey();
-let world = emptyWorld;
+let world = emptyState;
 let index = indexOf(world);
 let link: Link = "opening";
 let isWaiting = false;
 let traffic = noTraffic;
-const book = new TrafficBook();
+const book = new TrafficHistory();
 
 /** Draws at most once a frame, and not at all while the page is hidden. */
 function draw(): void {
@@ -58,12 +58,12 @@ void listen(
   (messages) => {
     for (const message of messages) {
       if (message.kind === "traffic") book.hear(message.traffic, Date.now());
-      else world = heard(world, message);
+      else world = applyMessage(world, message);
     }
     draw();
   },
-  (said) => {
-    link = said;
+  (output) => {
+    link = output;
     draw();
   },
 );

@@ -1,11 +1,11 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { NetworkView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
+import { Command, Empty, Facts } from "./components.tsx";
 import { plural, rate } from "./format.ts";
-import { Command, Empty, Facts } from "./parts.tsx";
 import { linkTo } from "./route.ts";
+import type { Index, Member } from "./state.ts";
 import { flowOn, still, type Traffic } from "./traffic.ts";
-import type { Index, Member } from "./world.ts";
 
 /** With more networks than this, their names are written at an angle. */
 const narrowFrom = 8;

@@ -1,13 +1,13 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { NodeView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
+import { Command, Empty, Facts, State } from "./components.tsx";
 import { bytes, duration } from "./format.ts";
-import { Command, Empty, Facts, State } from "./parts.tsx";
-import { nodeState } from "./rack.tsx";
+import { nodeState } from "./node-grid.tsx";
 import { linkTo } from "./route.ts";
 import { Tasks } from "./services.tsx";
+import type { Index } from "./state.ts";
 import { Tunnels } from "./tunnels.tsx";
-import type { Index } from "./world.ts";
 
 export function Nodes({ index }: { readonly index: Index }) {
   return (

@@ -1,11 +1,11 @@
 import { LiveTraffic } from "./chart.tsx";
+import { Command, Empty } from "./components.tsx";
 import { ContainerTable } from "./containers.tsx";
 import { plural } from "./format.ts";
-import { Command, Empty } from "./parts.tsx";
+import { NodeGrid } from "./node-grid.tsx";
 import type { Problem } from "./problems.ts";
-import { Rack } from "./rack.tsx";
+import type { Index } from "./state.ts";
 import { summaryOf } from "./summary.ts";
-import type { Index } from "./world.ts";
 
 export function Overview({ index, problems }: { readonly index: Index; readonly problems: readonly Problem[] }) {
   const { host } = index.world;
@@ -24,7 +24,7 @@ export function Overview({ index, problems }: { readonly index: Index; readonly 
       {isSwarm ? (
         <section>
           <h2>Where it runs</h2>
-          <Rack index={index} />
+          <NodeGrid index={index} />
           {index.services.length === 0 && (
             <Empty>
               No services yet. <Command text="docker service create --name web --replicas 3 --publish 8080:80 nginx" />
@@ -76,13 +76,13 @@ function Problems({ problems }: { readonly problems: readonly Problem[] }) {
   );
 }
 
-function Card({ problem: { severity, title, why, advice, command, link } }: { readonly problem: Problem }) {
+function Card({ problem: { severity, title, why: reason, advice, command, link } }: { readonly problem: Problem }) {
   return (
     <article class={`problem ${severity}`}>
       <h2>
         <a href={link}>{title}</a>
       </h2>
-      {why !== "" && <p>{why}</p>}
+      {reason !== "" && <p>{reason}</p>}
       {advice !== undefined && <p>{advice}</p>}
       {command !== "" && <Command text={command} />}
     </article>

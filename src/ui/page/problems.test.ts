@@ -5,7 +5,7 @@ import { type DockerService, type DockerTask, nodeView, serviceView, taskView } 
 import { nodeOf, serviceOf, taskOf } from "../fake.ts";
 import type { Message } from "../model.ts";
 import { countOf, findProblems } from "./problems.ts";
-import { emptyWorld, heard, indexOf } from "./world.ts";
+import { applyMessage, emptyState, indexOf } from "./state.ts";
 
 const nowMs = Date.parse("2026-01-01T12:00:00Z");
 const ago = (seconds: number) => new Date(nowMs - seconds * 1000).toISOString();
@@ -23,11 +23,11 @@ function see({ nodes = [nodeOf("n1", "loom")], services = [serviceOf("s1", "web"
     { kind: "all", of: "tasks", items: tasks.map(taskView) },
     { kind: "ready" },
   ];
-  return indexOf(messages.reduce(heard, emptyWorld));
+  return indexOf(messages.reduce(applyMessage, emptyState));
 }
 
 const problemsOf = (some: Some) =>
-  findProblems(see(some), nowMs).map(({ severity, title, why }) => `${severity}: ${title}. ${why}`);
+  findProblems(see(some), nowMs).map(({ severity, title, why: reason }) => `${severity}: ${title}. ${reason}`);
 
 test("nothing is said of a swarm where all runs, or that has just been told to run something", () => {
   assert.deepEqual(problemsOf({ tasks: [taskOf("a", 1), taskOf("b", 2)] }), []);
@@ -95,9 +95,11 @@ test("what the doctor found is told with its cure, but for what the page sees it
     { ...finding, code: "WEFT204", what: "frames to warp are lost" },
     { ...finding, code: "WEFT413", what: "node warp is down" },
   ];
-  const index = indexOf(([{ kind: "findings", findings }, { kind: "ready" }] as const).reduce(heard, emptyWorld));
+  const index = indexOf(
+    ([{ kind: "findings", findings }, { kind: "ready" }] as const).reduce(applyMessage, emptyState),
+  );
   assert.deepEqual(
-    findProblems(index, nowMs).map(({ title, why, advice }) => [title, why, advice]),
+    findProblems(index, nowMs).map(({ title, why: reason, advice }) => [title, reason, advice]),
     [["Frames to warp are lost", "Sent 12, received 0. (WEFT204)", "To do: allow UDP 4789"]],
   );
 });

@@ -3,7 +3,7 @@ import { shell } from "../../base/foreign-text.ts";
 import type { NodeView, ServiceView } from "../model.ts";
 import { duration, plural } from "./format.ts";
 import { linkTo } from "./route.ts";
-import type { Index, Placed } from "./world.ts";
+import type { Index, Placed } from "./state.ts";
 
 /** A problem that needs a person: what it is, why it exists, and what to do. */
 export interface Problem {
@@ -20,7 +20,7 @@ export interface Problem {
 }
 
 /** A task may take this long to start before it counts as a problem. */
-const patienceMs = 15_000;
+const timeoutMs = 15_000;
 /** Only failures within this time are counted. */
 const recentMs = 600_000;
 
@@ -60,12 +60,12 @@ function swarmProblems({ world: { host } }: Index): readonly Problem[] {
   if (host === undefined) return [];
   const about = { key: "swarm", severity: "trouble", link: linkTo("nodes") } as const;
   if (host.swarm === "locked") {
-    const why = "Its tasks run, but nothing that fails is replaced.";
-    return [{ ...about, title: "This manager is locked", why, command: "docker swarm unlock" }];
+    const reason = "Its tasks run, but nothing that fails is replaced.";
+    return [{ ...about, title: "This manager is locked", why: reason, command: "docker swarm unlock" }];
   }
   if (host.swarm === "pending") {
-    const why = `${sentence(host.swarmError)}It gets no new tasks. Is TCP 2377 open from here to a manager?`;
-    return [{ ...about, title: `No manager answers ${host.name}`, why, command: "docker info" }];
+    const reason = `${sentence(host.swarmError)}It gets no new tasks. Is TCP 2377 open from here to a manager?`;
+    return [{ ...about, title: `No manager answers ${host.name}`, why: reason, command: "docker info" }];
   }
   if (host.swarmError === "") return [];
   return [{ ...about, title: `${host.name} has trouble with its swarm`, why: host.swarmError, command: "docker info" }];
@@ -79,12 +79,12 @@ function nodeProblems(node: NodeView, index: Index, nowMs: number): readonly Pro
   };
   if (node.state === "down") {
     const since = node.changedMs === 0 ? "is down" : `has been down for ${duration(nowMs - node.changedMs)}`;
-    const why = `${sentence(node.message)}${strandedOn(node, index)}Is the host ${node.address} on, and its daemon running?`;
-    return [{ ...about, severity: "trouble", title: `${node.name} ${since}`, why }];
+    const reason = `${sentence(node.message)}${strandedOn(node, index)}Is the host ${node.address} on, and its daemon running?`;
+    return [{ ...about, severity: "trouble", title: `${node.name} ${since}`, why: reason }];
   }
   if (node.reachability === "unreachable") {
-    const why = "The other managers do not reach it on port 2377.";
-    return [{ ...about, severity: "trouble", title: `Manager ${node.name} is unreachable`, why }];
+    const reason = "The other managers do not reach it on port 2377.";
+    return [{ ...about, severity: "trouble", title: `Manager ${node.name} is unreachable`, why: reason }];
   }
   return [];
 }
@@ -106,7 +106,7 @@ function serviceProblems(service: ServiceView, index: Index, nowMs: number): rea
   const failures = history.filter(({ task, condition }) => condition === "failed" && nowMs - task.sinceMs < recentMs);
   const [latest] = failures;
   const missing = (index.current.get(service.id) ?? []).filter(({ condition }) => condition !== "running");
-  const isLate = missing.length === 0 || missing.some(({ task }) => nowMs - task.createdMs > patienceMs);
+  const isLate = missing.length === 0 || missing.some(({ task }) => nowMs - task.createdMs > timeoutMs);
   const isOnlyLost =
     missing.length > 0 && running > 0 && latest === undefined && missing.every(({ condition }) => condition === "lost");
 
@@ -126,15 +126,23 @@ function serviceProblems(service: ServiceView, index: Index, nowMs: number): rea
     ];
   }
   if (/paused$/.test(service.update)) {
-    const why = `${sentence(service.updateMessage)}Some tasks still run the old version.`;
+    const reason = `${sentence(service.updateMessage)}Some tasks still run the old version.`;
     const title = `The update of ${service.name} has stopped`;
-    return [{ ...about, severity: "warning", title, why, command: shell`docker service rollback ${service.name}` }];
+    return [
+      { ...about, severity: "warning", title, why: reason, command: shell`docker service rollback ${service.name}` },
+    ];
   }
   if (failures.length > 2 || (isJob && latest !== undefined)) {
     const title = isJob ? `A task of ${service.name} failed` : `${service.name} keeps failing`;
-    const why = `${reasonOf([], latest)} ${plural(failures.length, "task")} failed in the last 10 min.`;
+    const reason = `${reasonOf([], latest)} ${plural(failures.length, "task")} failed in the last 10 min.`;
     return [
-      { ...about, severity: "warning", title, why, command: shell`docker service logs --tail 50 ${service.name}` },
+      {
+        ...about,
+        severity: "warning",
+        title,
+        why: reason,
+        command: shell`docker service logs --tail 50 ${service.name}`,
+      },
     ];
   }
   return [];
@@ -143,10 +151,10 @@ function serviceProblems(service: ServiceView, index: Index, nowMs: number): rea
 /** The reason that the waiting task gives, or else the one that failed last. */
 function reasonOf(missing: readonly Placed[], latest: Placed | undefined): string {
   const waiting = missing.find(({ task }) => task.error !== "");
-  const told = waiting ?? latest;
-  if (told !== undefined) {
-    const where = told.node === undefined ? "" : ` on ${told.node.name}`;
-    return `${told.name}${where}: ${(told.task.error === "" ? told.task.state : told.task.error).replace(/\.?$/, ".")}`;
+  const reported = waiting ?? latest;
+  if (reported !== undefined) {
+    const where = reported.node === undefined ? "" : ` on ${reported.node.name}`;
+    return `${reported.name}${where}: ${(reported.task.error === "" ? reported.task.state : reported.task.error).replace(/\.?$/, ".")}`;
   }
   const [first] = missing;
   if (first === undefined) return "No node runs its tasks.";

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { linkTo } from "./route.ts";
-import type { Index } from "./world.ts";
+import type { Index } from "./state.ts";
 
 interface Hit {
   readonly what: string;

@@ -1,11 +1,11 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { ServiceView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
+import { Command, Empty, Facts, Image, Ports, State, type Tone, toneOf } from "./components.tsx";
 import { duration } from "./format.ts";
-import { Command, Empty, Facts, Image, Ports, State, type Tone, toneOf } from "./parts.tsx";
 import { countOf } from "./problems.ts";
 import { linkTo } from "./route.ts";
-import type { Index, Placed } from "./world.ts";
+import type { Index, Placed } from "./state.ts";
 
 function stateOf(service: ServiceView, index: Index): { readonly tone: Tone; readonly text: string } {
   const { running, wanted } = countOf(service, index);

@@ -1,5 +1,5 @@
 import { plural } from "./format.ts";
-import type { Index } from "./world.ts";
+import type { Index } from "./state.ts";
 
 /** The size of the swarm in one line. Nodes that are not ready are counted by their state. Pure. */
 export function summaryOf(index: Index): string {

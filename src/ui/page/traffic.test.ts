@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { flowOn, TrafficBook } from "./traffic.ts";
+import { flowOn, TrafficHistory } from "./traffic.ts";
 
 test("what the nodes tell is added up, and forgotten when one falls silent", () => {
-  const book = new TrafficBook();
+  const book = new TrafficHistory();
   assert.equal(book.step(0).isKnown, false);
   const row = { owner: "web", network: "front", received: 10, sent: 5 };
   book.hear({ nodeId: "a", rows: [row] }, 1000);

@@ -35,7 +35,7 @@ const staleMs = 7000;
 const rememberedMs = 300_000;
 
 /** Adds up the reports of the nodes. */
-export class TrafficBook {
+export class TrafficHistory {
   readonly #nodes = new Map<string, { readonly traffic: NodeTraffic; readonly atMs: number }>();
   readonly #spoken = new Map<string, { readonly last: Spoken; readonly atMs: number }>();
   #past: readonly number[] = [];
@@ -69,10 +69,10 @@ export class TrafficBook {
     const now = new Map<string, Spoken>();
     for (const { traffic } of this.#nodes.values()) {
       for (const { owner, network, talks = [] } of traffic.rows) {
-        for (const talk of talks) {
-          const key = `${owner} ${network} ${talk.peer} ${talk.port} ${talk.isServed}`;
+        for (const connection of talks) {
+          const key = `${owner} ${network} ${connection.peer} ${connection.port} ${connection.isServed}`;
           const sum = now.get(key);
-          now.set(key, { ...(sum === undefined ? talk : addedUp(sum, talk)), owner, network });
+          now.set(key, { ...(sum === undefined ? connection : addedUp(sum, connection)), owner, network });
         }
       }
     }

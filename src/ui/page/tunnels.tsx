@@ -1,6 +1,6 @@
 import type { NodeTunnels, PeerReport } from "../../api/mod.ts";
+import { Empty, State, type Tone } from "./components.tsx";
 import { duration } from "./format.ts";
-import { Empty, State, type Tone } from "./parts.tsx";
 import { linkTo } from "./route.ts";
 
 /** The paths from one node to the others, in a swarm with WireGuard tunnels. */

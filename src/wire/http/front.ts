@@ -1,7 +1,7 @@
 import type { Server as HttpServer } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
-import { Newcomers } from "../../base/newcomers.ts";
+import { PendingConnections } from "../../base/pending-connections.ts";
 
 /** The longest header block that is inspected. A longer one goes to the HTTP parser unchanged. */
 const maximumPeekBytes = 16 * 1024;
@@ -25,19 +25,19 @@ export function openFront(
     readonly onTlsError?: (reason: string) => void;
   },
 ): Server {
-  const newcomers = new Newcomers();
+  const pendingConnections = new PendingConnections();
   const limited = (server: Server) => {
     // Clients on a unix socket have no address. They are not limited, because whoever can reach the socket is in its
     // group.
     server.on("connection", (socket: Socket) => {
-      if (socket.remoteAddress !== undefined) newcomers.add(socket);
+      if (socket.remoteAddress !== undefined) pendingConnections.add(socket);
     });
     return server;
   };
   const serve = (socket: Socket) => {
     socket.on("error", () => socket.destroy());
     peek(socket, options.peekTimeoutMs, (head) => {
-      newcomers.admit(socket);
+      pendingConnections.admit(socket);
       http.emit("connection", socket);
       const bytes = withUpgrade(head, options.isHijackRoute);
       if (bytes.length > 0) socket.unshift(bytes);

@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { plugIn, withDockerd } from "../../support/dockerd.ts";
-import { askFrom, createService, labels, untilProxiesRun, weft } from "../../support/http-routing.ts";
+import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
 import { openWire } from "../../support/wire.ts";
 import { countClear, labHostAs, vniOf } from "../network/drivers/overlay/encryption/swarm-world.ts";
-import { command, eventually, joinSwarm, patience, withLab } from "../support.ts";
+import { command, eventually, joinSwarm, scaledTimeout, withLab } from "../support.ts";
 
 test("HTTP routing on an encrypted network, and from a dockerd node", async (t) => {
   for (const module of ["ip_vs", "ip_vs_rr", "xt_ipvs", "iptable_nat", "iptable_mangle"]) {
@@ -24,8 +24,8 @@ test("HTTP routing on an encrypted network, and from a dockerd node", async (t) 
     const there = ["--network", "sealed", "--constraint", "node.hostname==host2"];
     await createService(lab, "shop", [...there, ...labels("hosts=shop.example", "port=80")]);
     const answers = (address: string) =>
-      eventually(`the shop answers on ${address}`, patience(40_000), async () => {
-        return /^shop .* 200$/.test(await askFrom(lab, `http://${address}/cgi-bin/who`, "shop.example"));
+      eventually(`the shop answers on ${address}`, scaledTimeout(40_000), async () => {
+        return /^shop .* 200$/.test(await requestFrom(lab, `http://${address}/cgi-bin/who`, "shop.example"));
       });
 
     await t.test("requests cross the wire encrypted only", async () => {

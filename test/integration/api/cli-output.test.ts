@@ -119,7 +119,7 @@ test("a container from create to removal", options, async () => {
 test("run waits for the exit code and shows both streams", options, async () => {
   await using api = await openFixture();
   const running = docker(api, ["run", "--name", "job", "toolbox", "work"]);
-  const { containers } = api.rooms;
+  const { containers } = api.modules;
   const isStarted = () => containers.list().some((record) => record.state.kind === "running");
   for (let i = 0; i < 4000 && !isStarted(); i++) await new Promise((done) => setTimeout(done, 5));
   const { id } = containers.find("job");
@@ -136,7 +136,7 @@ test("run waits for the exit code and shows both streams", options, async () => 
 
 test("exec gives the command's exit code, logs what was written", options, async () => {
   await using api = await openFixture();
-  const { containers } = api.rooms;
+  const { containers } = api.modules;
   await docker(api, ["run", "-d", "--name", "box", "toolbox"]);
   const running = docker(api, ["exec", "box", "false"]);
   for (let i = 0; i < 4000 && !containers.calls.includes("exec"); i++) await new Promise((done) => setTimeout(done, 5));

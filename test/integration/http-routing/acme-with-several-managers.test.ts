@@ -9,7 +9,7 @@ import { hasNoHaproxy } from "../../../src/http-routing/haproxy/testing.ts";
 import { hasNoPebble, startTestAuthority } from "../../../src/http-routing/orders/testing.ts";
 import { startHost } from "../../../src/lab/mod.ts";
 import "../../support/etcd.ts";
-import { askFrom, createService, labels, untilProxiesRun, weft } from "../../support/http-routing.ts";
+import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
 import { command, eventually, type TestLab, withLab } from "../../support/lab.ts";
 import { underLoad } from "../../support/requests.ts";
 
@@ -64,7 +64,7 @@ async function certificates(t: TestContext, lab: TestLab): Promise<void> {
     for (const { address } of lab.hosts) {
       await eventually(`HTTPS for ${name} on ${address}`, 60_000, async () => {
         const to = ["--resolve", `${name}:443:${address}`, "-k"];
-        return /^shop [\d.]+ 200$/.test(await askFrom(lab, `https://${name}/cgi-bin/who`, name, ...to));
+        return /^shop [\d.]+ 200$/.test(await requestFrom(lab, `https://${name}/cgi-bin/who`, name, ...to));
       });
     }
   };
@@ -147,9 +147,9 @@ async function lastRequests(t: TestContext, lab: TestLab): Promise<void> {
     const begin = async (service: (typeof names)[number]) => {
       const { number, id } = await containerOf(service);
       await eventually(`${service} answers`, 60_000, async () => {
-        return / 200$/.test(await askFrom(lab, `${url}/who`, `${service}.example`));
+        return / 200$/.test(await requestFrom(lab, `${url}/who`, `${service}.example`));
       });
-      const answer = askFrom(lab, `${url}/held`, `${service}.example`, "-d", "x", "-m", "600");
+      const answer = requestFrom(lab, `${url}/held`, `${service}.example`, "-d", "x", "-m", "600");
       await eventually("the request is there", 60_000, async () => {
         return (await lab.docker(number, "exec", id, "ls", "/tmp/held")).code === 0;
       });
@@ -173,9 +173,9 @@ async function otherProxies(t: TestContext, lab: TestLab): Promise<void> {
     await weft(lab, 2, "http", "enable", "--cluster", "inner", "--http", "8080", "--https", "8443");
     for (const { address } of lab.hosts) {
       await eventually(`port 8080 of ${address}`, 120_000, async () => {
-        return /^inner [\d.]+ 200$/.test(await askFrom(lab, `http://${address}:8080/cgi-bin/who`, "inner.example"));
+        return /^inner [\d.]+ 200$/.test(await requestFrom(lab, `http://${address}:8080/cgi-bin/who`, "inner.example"));
       });
-      assert.match(await askFrom(lab, `http://${address}/cgi-bin/who`, "inner.example"), /^shop /);
+      assert.match(await requestFrom(lab, `http://${address}/cgi-bin/who`, "inner.example"), /^shop /);
     }
     await weft(lab, 2, "http", "disable", "--cluster", "inner");
     assert.match(await weft(lab, 2, "http", "status"), /^shop\.example\/ .* served$/m);

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startHost } from "../../../src/lab/mod.ts";
 import { formSwarm } from "../../support/app-image.ts";
-import { askFrom, createService, labels, untilProxiesRun, weft } from "../../support/http-routing.ts";
+import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
 import { command, eventually, type TestLab, withLab } from "../../support/lab.ts";
 import { underLoad } from "../../support/requests.ts";
 
@@ -33,7 +33,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
     await formSwarm(lab);
     const outside = `/run/netns/${lab.lab.switchNamespace}`;
     const ask = (number: number, host: string, path = "/cgi-bin/who") =>
-      askFrom(lab, `http://${lab.host(number).address}${path}`, host);
+      requestFrom(lab, `http://${lab.host(number).address}${path}`, host);
     const create = (name: string, network: string, ...options: readonly string[]) =>
       createService(lab, name, ["--network", network, ...options]);
 

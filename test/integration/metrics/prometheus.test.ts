@@ -13,7 +13,7 @@ const examples = `${home}examples/monitoring`;
 /** Docker's own names, to which promtool objects. Existing dashboards know them. */
 const dockersNames = /^(engine_daemon_events_subscribers_total|swarm_manager_\w+_total) /;
 
-interface Answer<T> {
+interface Response<T> {
   readonly status: string;
   readonly data: T;
 }
@@ -75,7 +75,7 @@ test("metrics", async (t) => {
     );
     const ask = async <T>(path: string, ...more: readonly string[]) => {
       const { stdout } = await lab.inHost(1, "curl", "-sf", "-G", `http://127.0.0.1:9090/api/v1/${path}`, ...more);
-      return (stdout === "" ? { status: "silent" } : JSON.parse(stdout)) as Answer<T>;
+      return (stdout === "" ? { status: "silent" } : JSON.parse(stdout)) as Response<T>;
     };
     const query = (text: string) =>
       ask<{ readonly result: readonly Series[] }>("query", "--data-urlencode", `query=${text}`);

@@ -6,7 +6,7 @@ import { weftdIn } from "../../../src/base/weftd-process.ts";
 import { startHost } from "../../../src/lab/mod.ts";
 import "../../support/etcd.ts";
 import { namespaceOf } from "../../support/flows.ts";
-import { askFrom, createService, labels, untilProxiesRun, weft } from "../../support/http-routing.ts";
+import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
 import { command, eventually, restart, type TestLab, withLab } from "../../support/lab.ts";
 import { votersOf } from "../../support/managers.ts";
 import { underLoad } from "../../support/requests.ts";
@@ -39,7 +39,9 @@ async function makeSwarm(lab: TestLab, role: "worker" | "manager"): Promise<void
   await weft(lab, 1, "http", "enable");
   await untilProxiesRun(lab);
   for (const url of outsideUrls(lab)) {
-    await eventually(`${url} answers`, 0, async () => (await askFrom(lab, url, new URL(url).host)).endsWith(" 200"));
+    await eventually(`${url} answers`, 0, async () =>
+      (await requestFrom(lab, url, new URL(url).host)).endsWith(" 200"),
+    );
   }
 }
 

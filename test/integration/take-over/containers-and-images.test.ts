@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { toolboxArchive } from "../../../src/lab/mod.ts";
 import { inspectAll, tenContainers, unnamedDifferences } from "../../support/docker-host.ts";
-import { eventually, patience } from "../../support/lab.ts";
+import { eventually, scaledTimeout } from "../../support/lab.ts";
 import { dockerTools, startDockerd, WholeHost } from "../../support/whole-host.ts";
 
 test("weft take-over brings a host of Docker with all that it has, and back", async (t) => {
@@ -29,7 +29,7 @@ test("weft take-over brings a host of Docker with all that it has, and back", as
   t.diagnostic(await host.ok("weft take-over"));
   t.diagnostic(`a client of a published port saw nothing for ${await client.longestGapMs(host)} ms`);
   await host.ok("docker version -f '{{.Server.Platform.Name}}' | grep -q Weft");
-  await eventually("what ran runs again", patience(30_000), async () => {
+  await eventually("what ran runs again", scaledTimeout(30_000), async () => {
     const running = (await host.ok("docker ps -f status=running --format '{{.Names}}'")).split("\n");
     return running.length === 7;
   });
@@ -89,7 +89,7 @@ class Client {
     spawn(file, words, { stdio: "ignore" }).unref();
     await eventually(
       "a client has answers",
-      patience(10_000),
+      scaledTimeout(10_000),
       async () => (await host.run("test -s /run/answers")).code === 0,
     );
     return new Client();
@@ -101,7 +101,7 @@ class Client {
     const times = async () => (await host.ok("cat /run/answers")).split("\n").map(Number);
     await eventually(
       "the client has an answer again",
-      patience(60_000),
+      scaledTimeout(60_000),
       async () => ((await times()).at(-1) ?? 0) > now,
     );
     const all = await times();

@@ -7,9 +7,9 @@ import { must, weft } from "../../support/doctor.ts";
 import { Internet, publicAddress } from "../../support/internet.ts";
 import { command, eventually, restart, type TestLab, withLab } from "../../support/lab.ts";
 import {
-  askUnderlay,
   assertCarries,
   type Box,
+  fetchUnderlay,
   lossesDuring,
   runBox,
   tunnelsOf,
@@ -97,7 +97,7 @@ async function withDockerds(t: TestContext, { lab, internet, join, boxes }: Worl
       await must(underlay(lab, 1, "enable", "--allow-partial"));
       await lab.ok(3, ...join);
       await untilAnswers(await runBox(lab, 3, "cloth"), second.address);
-      await askUnderlay(lab, 1, "/enable", { allowsPartial: false });
+      await fetchUnderlay(lab, 1, "/enable", { allowsPartial: false });
       for (const dockerd of dockerds) {
         await dockerd.ok("rm", "-f", "box");
         await dockerd.ok("swarm", "leave");
@@ -211,7 +211,7 @@ u = s.socket(type=s.SOCK_DGRAM); u.bind((sys.argv[1], 7)); u.sendto(b"x", ("${ta
       await internet.setRouter("b", 2, { forwardsTo: "192.168.1.10" });
       await internet.putBehind(2, "b", 10);
       await lab.ok(2, "swarm", "init", "--advertise-addr", publicAddress(2));
-      await askUnderlay(lab, 2, "/enable", {});
+      await fetchUnderlay(lab, 2, "/enable", {});
       await lab.ok(2, "network", "create", "-d", "overlay", "--attachable", "silk");
       const token = await lab.ok(2, "swarm", "join-token", "-q", "worker");
       await lab.ok(3, "swarm", "join", "--token", token, `${publicAddress(2)}:2377`);
@@ -237,14 +237,14 @@ test("tunnels in a working swarm", { timeout: 1_200_000 }, async (t) => {
 
     await t.test("bad requests change nothing", async () => {
       const refuses = (host: number, body: object, why: RegExp) =>
-        assert.rejects(askUnderlay(lab, host, "/enable", body), why);
+        assert.rejects(fetchUnderlay(lab, host, "/enable", body), why);
       await refuses(2, {}, /not a swarm manager/);
       await refuses(1, { subnet: "10.250.0.0/24" }, /expected an IPv4 \/16/);
       await refuses(1, { subnet: "10.30.0.0/16" }, /overlaps 10\.30\.10\.0\/24/);
       await refuses(1, { port: 4789 }, /must differ/);
       await refuses(1, { fallbackPort: 22 }, /would lose SSH/);
       await refuses(1, { port: 70_000 }, /port/);
-      assert.deepEqual(await askUnderlay(lab, 1, ""), { isEnabled: false, nodes: [] });
+      assert.deepEqual(await fetchUnderlay(lab, 1, ""), { isEnabled: false, nodes: [] });
     });
 
     await withDockerd({ name: "wmixwg20", version: "20" }, (older) =>
@@ -258,7 +258,10 @@ test("tunnels in a working swarm", { timeout: 1_200_000 }, async (t) => {
       await must(lab.inHost(1, "ip", "rule", "add", "dport", "7946", "table", "2003134068", "priority", "5103"));
       await restart(lab, 1, { environment: { WEFT_WITHOUT: "wireguard" } });
       assert.deepEqual(await partsOn(lab, 1), []);
-      await assert.rejects(askUnderlay(lab, 1, "/enable", {}), /kernel has no WireGuard.*apt-get install wireguard-go/);
+      await assert.rejects(
+        fetchUnderlay(lab, 1, "/enable", {}),
+        /kernel has no WireGuard.*apt-get install wireguard-go/,
+      );
       await lab.ok(1, "swarm", "leave", "--force");
       const other = await lab.ok(2, "swarm", "join-token", "-q", "worker");
       const { stderr } = await lab.docker(1, "swarm", "join", "--token", other, `${publicAddress(2)}:2377`);
@@ -271,7 +274,7 @@ test("tunnels in a working swarm", { timeout: 1_200_000 }, async (t) => {
 test("a join that is killed after it got its place goes on, and the host keeps its address", async () => {
   await withLab("wkilledwg", 2, async (lab) => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
-    await askUnderlay(lab, 1, "/enable", {});
+    await fetchUnderlay(lab, 1, "/enable", {});
     const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");
     await restart(lab, 2, { environment: { WEFT_CRASH_AFTER: "swarm.tunnels-entered" } });
     const { stderr } = await lab.docker(2, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);

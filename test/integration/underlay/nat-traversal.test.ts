@@ -5,9 +5,9 @@ import { between, found, told } from "../../support/doctor.ts";
 import { Internet, publicAddress, publicAddress6 } from "../../support/internet.ts";
 import { eventually, restart, type TestLab, withLab } from "../../support/lab.ts";
 import {
-  askUnderlay,
   assertCarries,
   type Box,
+  fetchUnderlay,
   inBox,
   lossesDuring,
   runBox,
@@ -194,7 +194,7 @@ async function onNarrowWays(t: TestContext, { lab, internet, box, join, remove }
   });
 
   await t.test("a host that may only use 443/tcp joins, and changes to 443/udp when that opens", async (t) => {
-    await askUnderlay(lab, 1, "/enable", { fallbackPort: 443 });
+    await fetchUnderlay(lab, 1, "/enable", { fallbackPort: 443 });
     await eventually("host1 has opened the port", 0, async () =>
       (await lab.inHost(1, "nft", "list", "ruleset")).stdout.includes("tcp dport 443"),
     );
@@ -231,7 +231,7 @@ test("hosts anywhere", { timeout: 1_500_000 }, async (t) => {
     await using internet = await Internet.open(lab);
     await internet.connect(1, { line: 1, families: [4, 6] });
     await lab.ok(1, "swarm", "init", "--advertise-addr", publicAddress(1));
-    await askUnderlay(lab, 1, "/enable", {});
+    await fetchUnderlay(lab, 1, "/enable", {});
     await lab.ok(
       1,
       "network",

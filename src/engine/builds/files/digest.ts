@@ -1,7 +1,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { readlinkSync } from "../../files/disk.ts";
 import { xattrsOf } from "../../files/pack.ts";
-import { digestsOf, readIndex } from "./kept-index.ts";
+import { digestsOf, readIndex } from "./context-index.ts";
 import { isWanted } from "./new-layer.ts";
 import { type Selection, select } from "./select.ts";
 import { type Entry, find, namesIn } from "./tree.ts";

@@ -57,8 +57,8 @@ export class Feed extends Writable {
     }
     for (let at = 0; at < chunk.length; ) {
       const read = Atomics.load(state, 1);
-      const room = ringBytes - ((this.#written - read) & positions);
-      if (room === 0) {
+      const freeBytes = ringBytes - ((this.#written - read) & positions);
+      if (freeBytes === 0) {
         const { async, value } = Atomics.waitAsync(state, 1, read);
         const rest = () => (this.destroyed ? done() : this._write(chunk.subarray(at), _, done));
         if (async) void value.then(rest);
@@ -66,28 +66,28 @@ export class Feed extends Writable {
         return;
       }
       const place = this.#written % ringBytes;
-      const part = chunk.subarray(at, at + Math.min(room, ringBytes - place));
+      const part = chunk.subarray(at, at + Math.min(freeBytes, ringBytes - place));
       copy(part, ring, place);
       at += part.length;
       this.#written = (this.#written + part.length) & positions;
-      this.#tell(this.#written);
+      this.#report(this.#written);
     }
     done();
   }
 
   override _final(done: () => void): void {
-    this.#tell(this.#written | ended);
+    this.#report(this.#written | ended);
     done();
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    if (!this.writableFinished) this.#tell(this.#written | failed);
+    if (!this.writableFinished) this.#report(this.#written | failed);
     // A write may still wait for the reader.
     Atomics.notify(this.memory.state, 1);
     done(error);
   }
 
-  #tell(written: number): void {
+  #report(written: number): void {
     Atomics.store(this.memory.state, 0, written);
     Atomics.notify(this.memory.state, 0);
   }
@@ -98,12 +98,12 @@ export function readFeed({ state, ring }: FeedMemory): Source {
   let read = 0;
   return (buffer) => {
     for (;;) {
-      const told = Atomics.load(state, 0);
-      const ready = (told - read) & positions;
-      if ((told & failed) !== 0) throw new Error("the client stopped in the middle of the build's files");
-      if (ready === 0 && (told & ended) !== 0) return 0;
+      const reported = Atomics.load(state, 0);
+      const ready = (reported - read) & positions;
+      if ((reported & failed) !== 0) throw new Error("the client stopped in the middle of the build's files");
+      if (ready === 0 && (reported & ended) !== 0) return 0;
       if (ready === 0) {
-        Atomics.wait(state, 0, told);
+        Atomics.wait(state, 0, reported);
         continue;
       }
       const place = read % ringBytes;

@@ -1,6 +1,6 @@
 import { makeNode, setXattr } from "../../../kernel/files/mod.ts";
 import { existsSync, lstatSync, mkdirSync, readdirSync } from "../../files/disk.ts";
-import { asItIs, copyNode, takeOver, tryLink } from "./new-layer.ts";
+import { adoptFile, asItIs, copyNode, tryLink } from "./new-layer.ts";
 import { find, isOpaque, isWhiteout, namesIn, type Tree } from "./tree.ts";
 
 /**
@@ -16,11 +16,11 @@ export function linkLayer(from: string, to: string): void {
     } else if (!tryLink(source, target)) {
       const entry = { path: source, stat: lstatSync(source), tree: [] };
       copyNode(entry, target);
-      if (!isWhiteout(entry.stat)) takeOver(entry, target, asItIs);
+      if (!isWhiteout(entry.stat)) adoptFile(entry, target, asItIs);
     }
   }
   const stat = lstatSync(from);
-  takeOver({ path: from, stat, tree: [] }, to, asItIs);
+  adoptFile({ path: from, stat, tree: [] }, to, asItIs);
   if (isOpaque(from)) setXattr(to, "trusted.overlay.opaque", Buffer.from("y"));
 }
 

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 
 /** Gives the new permissions of a file or directory. */
@@ -20,7 +21,6 @@ export function parseMode(text: string): ModeChange {
   }
   const clauses = text.split(",").map((clause) => {
     const [, who = "", actions = ""] = /^([ugoa]*)((?:[-+=](?:[ugo]|[rwxXst]*))+)$/.exec(clause) ?? [];
-    // compat:
     if (actions === "")
       throw new EngineError(
         "invalid",

@@ -1,8 +1,8 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { constants } from "node:fs";
 import { dirname } from "node:path";
 import { EngineError } from "../../../base/errors.ts";
 import { makeNode, setXattr } from "../../../kernel/files/mod.ts";
-import { checkRoom } from "../../disk-room.ts";
 import {
   chmodSync,
   copyFileSync,
@@ -16,6 +16,7 @@ import {
   utimesSync,
 } from "../../files/disk.ts";
 import { xattrsOf } from "../../files/pack.ts";
+import { checkFreeSpace } from "../../free-space.ts";
 import { type Entry, find, follow, namesIn, partsOf, type Tree } from "./tree.ts";
 
 export interface Owner {
@@ -90,7 +91,7 @@ export class NewLayer {
     if (stat.isDirectory()) {
       const place = this.#enter(directory, name, root);
       this.#copyInto(place, source.tree, below, options);
-      takeOver(source, place.path, options);
+      adoptFile(source, place.path, options);
       return;
     }
     if (stat.isSocket()) return;
@@ -104,7 +105,7 @@ export class NewLayer {
     const mayLink = options.links === "always" || (options.links === "once" && stat.nlink === 1);
     if (mayLink && keepsAll(source, options) && tryLink(source.path, target)) return;
     copyNode(source, target);
-    takeOver(source, target, options);
+    adoptFile(source, target, options);
     if (stat.nlink > 1) this.#linked.set(inode, target);
   }
 
@@ -112,7 +113,7 @@ export class NewLayer {
   clear({ shown, path, lower }: Place, name: string): void {
     const existing = find([path, ...lower], name);
     if (existing?.stat.isDirectory() === true) {
-      throw new EngineError("invalid", `cannot replace to directory ${shown}/${name} with file`); // compat:
+      throw new EngineError("invalid", `cannot replace to directory ${shown}/${name} with file`);
     }
     rmSync(`${path}/${name}`, { force: true });
   }
@@ -131,7 +132,7 @@ export class NewLayer {
     const [path, shown] = [`${parent.path}/${name}`, `${parent.shown}/${name}`];
     const existing = find([parent.path, ...parent.lower], name);
     if (existing !== undefined && !existing.stat.isDirectory()) {
-      throw new EngineError("invalid", `cannot copy to non-directory: ${shown}`); // compat:
+      throw new EngineError("invalid", `cannot copy to non-directory: ${shown}`);
     }
     const lower = (existing?.tree ?? []).filter((place) => place !== path);
     if (existing?.path !== path) {
@@ -139,7 +140,7 @@ export class NewLayer {
       if (existing === undefined) {
         lchownSync(path, owner.uid, owner.gid);
         chmodSync(path, 0o755);
-      } else takeOver(existing, path, asItIs);
+      } else adoptFile(existing, path, asItIs);
     }
     return { shown, path, lower };
   }
@@ -179,13 +180,13 @@ export function tryLink(source: string, target: string): boolean {
 export function copyNode({ path, stat }: Entry, target: string): void {
   if (stat.isSymbolicLink()) symlinkSync(readlinkSync(path), target);
   else if (stat.isFile()) {
-    if (stat.size > unaskedBytes) checkRoom(dirname(target), stat.size);
+    if (stat.size > unaskedBytes) checkFreeSpace(dirname(target), stat.size);
     copyFileSync(path, target, constants.COPYFILE_FICLONE);
   } else makeNode(target, stat.mode, stat.rdev);
 }
 
 /** Sets owner, permissions, attributes and times as in the source, as far as the options do not change them. */
-export function takeOver({ path, stat }: Entry, target: string, { owner = stat, mode }: CopyOptions): void {
+export function adoptFile({ path, stat }: Entry, target: string, { owner = stat, mode }: CopyOptions): void {
   lchownSync(target, owner.uid, owner.gid);
   if (stat.isSymbolicLink()) {
     lutimesSync(target, stat.atimeMs / 1000, stat.mtimeMs / 1000);

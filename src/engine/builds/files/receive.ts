@@ -2,14 +2,14 @@ import { DecodeError, EngineError } from "../../../base/errors.ts";
 import { frameOf, kindOf, permissionsOf, readPacket } from "../../../wire/buildkit/packets.ts";
 import { Packet_Type, type Stat } from "../../../wire/gen/buildkit_session_pb.ts";
 import { type Source, TarReader } from "../../files/unpack.ts";
-import type { FileWriter, KeptFiles } from "./kept-files.ts";
-import type { Described } from "./kept-index.ts";
+import type { ContextCache, FileWriter } from "./context-cache.ts";
+import type { Described } from "./context-index.ts";
 
 /**
  * Receives a tar. Owners and attributes are left out, and so are devices and pipes.
  * @throws {EngineError} `invalid` if it is no tar.
  */
-export function receiveArchive(source: Source, files: KeptFiles): void {
+export function receiveArchive(source: Source, files: ContextCache): void {
   const reader = new TarReader(source);
   try {
     for (let entry = reader.next(); entry !== undefined; entry = reader.next()) {
@@ -44,7 +44,7 @@ function relative(path: string): string {
  * @param send sends frames to the client.
  * @throws {EngineError} `invalid` for a path that leads out of the directory, and with the client's error.
  */
-export function receivePackets(source: Source, files: KeptFiles, send: (frame: Uint8Array) => void): void {
+export function receivePackets(source: Source, files: ContextCache, send: (frame: Uint8Array) => void): void {
   const open = new Map<number, FileWriter>();
   /** They may be listed before the files that they lead to have come. */
   const links: (readonly [string, Described])[] = [];

@@ -2,10 +2,10 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 import { dirname } from "node:path/posix";
 import { packContents } from "../../files/pack.ts";
 import { writeAll } from "../../files/unpack.ts";
+import { ContextCache } from "./context-cache.ts";
+import { digestOf } from "./context-index.ts";
 import { digestSelection } from "./digest.ts";
 import { type FeedMemory, readFeed } from "./feed.ts";
-import { KeptFiles } from "./kept-files.ts";
-import { digestOf } from "./kept-index.ts";
 import { linkLayer, listDeleted } from "./link-layer.ts";
 import { parseMode } from "./mode.ts";
 import { asItIs, NewLayer, type Owner, root } from "./new-layer.ts";
@@ -68,7 +68,7 @@ export interface CopyTask {
 export function perform(task: FilesTask, send: (bytes: Uint8Array) => void = () => {}): string {
   switch (task.kind) {
     case "receive": {
-      const files = new KeptFiles(task.place);
+      const files = new ContextCache(task.place);
       const source = readFeed(task.feed);
       if (task.form === "archive") receiveArchive(source, files);
       else receivePackets(source, files, send);

@@ -8,7 +8,7 @@ import type { TaskReply } from "./threads.ts";
 const port = parentPort;
 if (port === null) throw new Error("thread.ts runs as a worker thread only");
 
-function answer(task: FilesTask): TaskReply {
+function response(task: FilesTask): TaskReply {
   try {
     return { kind: "done", result: perform(task, (bytes) => port?.postMessage(bytes)) };
   } catch (error) {
@@ -18,4 +18,4 @@ function answer(task: FilesTask): TaskReply {
   }
 }
 
-port.on("message", (task: FilesTask) => port.postMessage(answer(task)));
+port.on("message", (task: FilesTask) => port.postMessage(response(task)));

@@ -26,7 +26,7 @@ const idleMs = 30_000;
 
 /** Threads for the files of all builds. They start when there is work, and end when there has been none for a while. */
 export class FilesThreads implements AsyncDisposable {
-  readonly #most = Math.max(2, Math.min(4, availableParallelism()));
+  readonly #maxThreads = Math.max(2, Math.min(4, availableParallelism()));
   readonly #idle: Worker[] = [];
   readonly #all = new Set<Worker>();
   readonly #waiting: Waiting[] = [];
@@ -103,7 +103,7 @@ export class FilesThreads implements AsyncDisposable {
   }
 
   #start(): Worker | undefined {
-    if (this.#all.size - this.#receiving >= this.#most) return undefined;
+    if (this.#all.size - this.#receiving >= this.#maxThreads) return undefined;
     const worker = new Worker(programPath("build-files"));
     this.#all.add(worker);
     // Whoever waits for the thread gets the error. Without this listener, that of an idle one would end weftd.

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { parseDockerfile } from "../../dockerfile/parse.ts";
-import { Adviser } from "./advice.ts";
+import { Linter } from "./lint.ts";
 import { planBuild } from "./planner.ts";
 
 /** The advice that a Dockerfile gets. */
 function adviceFor(text: string, { check = "", isRefused = false } = {}): readonly string[] {
-  const adviser = new Adviser(check);
+  const adviser = new Linter(check);
   const hostPlatform = { os: "linux", architecture: "amd64", variant: "" };
   const request = {
     ...{ target: "", arguments: {}, platform: "", hostPlatform, labels: {}, contexts: new Map(), isClassic: false },
@@ -53,8 +53,8 @@ it("leaves out what the Dockerfile does not want, and may refuse the rest", () =
   const text = "FROM a as b\nCMD x";
   assert.deepEqual(adviceFor(text, { check: "skip=FromAsCasing, Other;error=true" }), ["JSONArgsRecommended 2"]);
   assert.deepEqual(adviceFor(text, { check: "skip=all" }), []);
-  const adviser = new Adviser("error=true");
+  const adviser = new Linter("error=true");
   adviser.refuse();
-  adviser.tell("UndefinedVar", "x", { text: "", lines: { first: 1, last: 1 }, hasEmptyLine: false });
+  adviser.report("UndefinedVar", "x", { text: "", lines: { first: 1, last: 1 }, hasEmptyLine: false });
   assert.throws(() => adviser.refuse(), { message: "lint violation found for rules: UndefinedVar" });
 });

@@ -29,7 +29,7 @@ const ignoredKeys = new Set([
   ...["shared", "rshared", "private", "rprivate", "slave", "rslave"],
 ]);
 
-export interface MountPlace {
+export interface MountTarget {
   readonly onTolerated: (warning: string) => void;
   readonly expand: (value: string) => string;
   readonly sourceOf: (name: string) => Source;
@@ -44,7 +44,7 @@ export interface MountPlace {
  *
  * @throws {EngineError} `invalid` in BuildKit's words.
  */
-export function planMount(text: string, { expand, sourceOf, directory, index, onTolerated }: MountPlace): Mount {
+export function planMount(text: string, { expand, sourceOf, directory, index, onTolerated }: MountTarget): Mount {
   const fields = fieldsOf(text).flatMap((field) => fromPodman(field, onTolerated));
   const given = new Map(fields.map((field) => readField(field, expand)));
   const type = (given.get("type") ?? "bind").toLowerCase();
@@ -107,7 +107,7 @@ function secretMount(
 }
 
 /** Translates a field in the dialect of Podman's builder to BuildKit's. */
-function fromPodman(field: string, onTolerated: MountPlace["onTolerated"]): readonly string[] {
+function fromPodman(field: string, onTolerated: MountTarget["onTolerated"]): readonly string[] {
   const key = field.split("=", 1)[0] ?? "";
   if (key === "tmpfs-size") {
     onTolerated("Docker refuses the mount option 'tmpfs-size': write 'size'");
@@ -118,7 +118,7 @@ function fromPodman(field: string, onTolerated: MountPlace["onTolerated"]): read
   return [];
 }
 
-function readField(field: string, expand: MountPlace["expand"]): readonly [string, string] {
+function readField(field: string, expand: MountTarget["expand"]): readonly [string, string] {
   const [, written = "", value] = /^([^=]*)(?:=([\s\S]*))?$/.exec(field) ?? [];
   const name = written.toLowerCase();
   if (!keys.includes(name)) throw invalid(`unexpected key '${name}' in '${field}'${suggestion(name, keys)}`);

@@ -2,8 +2,8 @@ import type { ConfigJson } from "../../dockerfile/config.ts";
 import type { HereDocument, Lines, RunNetwork } from "../../dockerfile/model.ts";
 import type { Platform } from "../../images/mod.ts";
 import type { BuildTask } from "../events.ts";
-import type { Adviser } from "./advice.ts";
 import type { Parameter } from "./global-arguments.ts";
+import type { Linter } from "./lint.ts";
 
 /**
  * A plan needs to know the configuration of base images, because they bring variables and triggers. So the caller plans,
@@ -28,7 +28,7 @@ export interface PlanRequest {
   /** compat: the classic builder has other rules for arguments. */
   readonly isClassic: boolean;
   /** Gets advice about the Dockerfile. */
-  readonly adviser: Adviser;
+  readonly adviser: Linter;
   /** Whether stages are planned that the target does not need, for advice. */
   readonly hasAllStages?: boolean;
   /** Finds the configuration document of an image that is known already: its JSON, not checked. */

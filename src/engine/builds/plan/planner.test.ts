@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseDockerfile } from "../../dockerfile/parse.ts";
-import { Adviser } from "./advice.ts";
+import { Linter } from "./lint.ts";
 import type { ImageSource, Mount, Plan, PlannedStep, PlanRequest, Source } from "./plan.ts";
 import { planBuild } from "./planner.ts";
 
 const hostPlatform = { os: "linux", architecture: "amd64", variant: "" };
 const request: PlanRequest = {
   ...{ target: "", arguments: {}, platform: "", hostPlatform, labels: {}, contexts: new Map() },
-  ...{ isClassic: false, adviser: new Adviser() },
+  ...{ isClassic: false, adviser: new Linter() },
   documentOf: () => ({ os: "linux", architecture: "amd64", config: { Env: ["PATH=/bin"] } }),
 };
 

@@ -49,7 +49,7 @@ export function planBuild(dockerfile: Dockerfile, request: PlanRequest): Planned
       `the Dockerfile has ${dockerfile.stages.length} stages; the limit is ${maxStages}`,
     );
   }
-  checkWriting(dockerfile, request.adviser.tell);
+  checkWriting(dockerfile, request.adviser.report);
   const planner = new Planner(dockerfile, request);
   const target = planner.visit(targetOf(dockerfile, request.target));
   if (request.hasAllStages === true) for (const { index } of dockerfile.stages) planner.visit(index);
@@ -103,7 +103,7 @@ class Planner {
     ) as [StageContext["globals"], StageContext["globals"]];
     const { isClassic, adviser } = request;
     this.#context = { escapeChar, given, globals, isClassic };
-    for (const stage of dockerfile.stages) checkBase(stage, { escapeChar, globals, defaults }, adviser.tell);
+    for (const stage of dockerfile.stages) checkBase(stage, { escapeChar, globals, defaults }, adviser.report);
   }
 
   get missing(): readonly MissingImage[] {
@@ -137,7 +137,7 @@ class Planner {
     const sourceOf = (name: string) => this.#sourceOf(name, stage);
     if (start === undefined) {
       for (const instruction of instructions) atLines(instruction.lines, () => originsOf(instruction).map(sourceOf));
-      return this.#note(index, { state: undefined, platform });
+      return this.#record(index, { state: undefined, platform });
     }
     const hasBase = base.kind === "image" || base.kind === "files";
     const stepCount = (hasBase ? 1 : 0) + triggers.length + stage.instructions.filter(isShown).length;
@@ -166,7 +166,7 @@ class Planner {
       const all = { index, platform, base: { kind: "scratch" }, task, start: settings } as const;
       this.stages.push({ ...all, steps: [copyOf(base, index, settings), ...steps] });
     } else this.stages.push({ index, platform, base, task, start: settings, steps });
-    return this.#note(index, { state, platform });
+    return this.#record(index, { state, platform });
   }
 
   /** Applies an instruction, and gives advice about it. */
@@ -180,24 +180,24 @@ class Planner {
   ): Applied {
     const { state, sourceOf, expansion } = place;
     const unset = new Set<string>();
-    const onTolerated = (warning: string) => this.#request.adviser.tell("RefusedByDocker", warning, instruction);
+    const onTolerated = (warning: string) => this.#request.adviser.report("RefusedByDocker", warning, instruction);
     const context = { ...this.#context, sourceOf, onTolerated, onUnset: (name: string) => void unset.add(name) };
     try {
       return atLines(instruction.lines, () => applyInstruction(instruction, state, context));
     } finally {
       const expand = (text: string) => expandIfPossible(text, expansion);
-      checkInstruction(instruction, { ...place, unset, expand }, this.#request.adviser.tell);
+      checkInstruction(instruction, { ...place, unset, expand }, this.#request.adviser.report);
     }
   }
 
-  #note(index: number, visited: Visited): Visited {
+  #record(index: number, visited: Visited): Visited {
     this.#visited.set(index, visited);
     return visited;
   }
 
   /** The files that a stage begins with. */
   #begin(stage: Stage): { readonly base: Source; readonly start: StageState | undefined; readonly platform: string } {
-    const { hostPlatform, platform: asked } = this.#request;
+    const { hostPlatform, platform: requested } = this.#request;
     const expansion = {
       escapeChar: this.#context.escapeChar,
       lookUp: (name: string) => {
@@ -212,7 +212,7 @@ class Planner {
     if (given === "" && stage.platform !== "") {
       throw new EngineError("invalid", `empty platform value from expression ${stage.platform}`);
     }
-    const wanted = given === "" ? asked : platformString(parsePlatform(given, hostPlatform));
+    const wanted = given === "" ? requested : platformString(parsePlatform(given, hostPlatform));
     const base = this.#baseOf(name, stage, wanted);
     if (base.kind === "stage") {
       const { state, platform } = this.visit(base.index);
@@ -257,7 +257,7 @@ class Planner {
       return outside;
     }
     const warning = `Docker takes '${name}' for an image and not for the stage: write '${otherCase.name}'`;
-    this.#request.adviser.tell("RefusedByDocker", warning, stage);
+    this.#request.adviser.report("RefusedByDocker", warning, stage);
     return { kind: "stage", index: otherCase.index };
   }
 

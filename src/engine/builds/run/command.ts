@@ -98,13 +98,13 @@ export async function runCommand(
     env: { ...deps.environment(), LIBMOUNT_FORCE_MOUNT2: "always" },
   });
   const stop = () => child.kill("SIGKILL");
-  const told = Promise.all(readers.map((reader, at) => forward(reader, outputs[at] ?? "stdout", onOutput)));
-  told.catch(stop);
+  const reported = Promise.all(readers.map((reader, at) => forward(reader, outputs[at] ?? "stdout", onOutput)));
+  reported.catch(stop);
   signal.addEventListener("abort", stop, { once: true });
   try {
     const code = await endOf(child);
     signal.throwIfAborted();
-    await told;
+    await reported;
     const refusal = code === 0 ? undefined : refusalIn(join(place, "log"));
     if (refusal !== undefined) throw new EngineError("internal", refusal);
     return code;
@@ -112,18 +112,22 @@ export async function runCommand(
     signal.removeEventListener("abort", stop);
     // The pipes end with the last process, unless nobody has ever opened them.
     const late = new AbortController();
-    await Promise.race([told, deps.clock.sleep(longestEndMs, late.signal)]).catch(() => {});
+    await Promise.race([reported, deps.clock.sleep(exitTimeoutMs, late.signal)]).catch(() => {});
     late.abort();
     for (const reader of readers) reader.destroy();
-    for (let waitedMs = 0; !removeUnusedCgroup(join(parent, id)) && waitedMs < longestEndMs; waitedMs += lookEveryMs) {
-      await deps.clock.sleep(lookEveryMs, new AbortController().signal);
+    for (
+      let waitedMs = 0;
+      !removeUnusedCgroup(join(parent, id)) && waitedMs < exitTimeoutMs;
+      waitedMs += pollIntervalMs
+    ) {
+      await deps.clock.sleep(pollIntervalMs, new AbortController().signal);
     }
   }
 }
 
 /** How long the processes of a command that was killed may take to end. */
-const longestEndMs = 2000;
-const lookEveryMs = 20;
+const exitTimeoutMs = 2000;
+const pollIntervalMs = 20;
 
 async function specOf(deps: CommandDeps, command: Command & RunContainer) {
   const { tree, user } = command;

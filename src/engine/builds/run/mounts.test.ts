@@ -22,8 +22,8 @@ test("a command that mounts a locked cache twice does not wait for itself", { ti
       path: "/",
       isReadOnly: false,
     };
-    const asked = ["/a", "/b"].map((target) => ({ ...cache, target }) as Mount);
-    await using opened = await openMounts(asked, deps, new AbortController().signal);
+    const requested = ["/a", "/b"].map((target) => ({ ...cache, target }) as Mount);
+    await using opened = await openMounts(requested, deps, new AbortController().signal);
     const [one, other] = opened.mounts;
     assert.equal(one?.source, other?.source);
     assert.deepEqual([one?.destination, other?.destination], ["/a", "/b"]);

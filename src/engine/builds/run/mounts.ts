@@ -31,21 +31,25 @@ export interface OpenMounts extends AsyncDisposable {
 }
 
 /** @throws {EngineError} `invalid` if something is not there that the command needs. */
-export async function openMounts(asked: readonly Mount[], deps: MountDeps, signal: AbortSignal): Promise<OpenMounts> {
+export async function openMounts(
+  requested: readonly Mount[],
+  deps: MountDeps,
+  signal: AbortSignal,
+): Promise<OpenMounts> {
   await using stack = new AsyncDisposableStack();
   stack.defer(() => rm(deps.secrets, { recursive: true, force: true }));
   const opening = new Opening(deps, stack, signal);
   // Caches are always locked in the same order, so that two commands never wait for each other.
   const order = (mount: Mount) => (mount.type === "cache" ? mount.id : "");
   const mounts = new Map<Mount, RunMount>();
-  for (const mount of asked.toSorted((a, b) => (order(a) < order(b) ? -1 : 1))) {
+  for (const mount of requested.toSorted((a, b) => (order(a) < order(b) ? -1 : 1))) {
     const opened = await opening.open(mount);
     if (opened !== undefined) mounts.set(mount, opened);
   }
   const { overlays, environment } = opening;
   const owned = stack.move();
   return {
-    ...{ overlays, environment, mounts: asked.flatMap((mount) => mounts.get(mount) ?? []) },
+    ...{ overlays, environment, mounts: requested.flatMap((mount) => mounts.get(mount) ?? []) },
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
 }
@@ -161,8 +165,8 @@ export const plainMount = {
   ...{ type: "bind" as const, name: "", source: "", driver: "", mode: "", readonly: false, propagation: "rprivate" },
 };
 
-function refuseIf(isRequired: boolean, fault: string, how: string): undefined {
-  if (isRequired) throw new EngineError("invalid", `${fault}: give it to the build with ${how}`);
+function refuseIf(isRequired: boolean, problem: string, how: string): undefined {
+  if (isRequired) throw new EngineError("invalid", `${problem}: give it to the build with ${how}`);
 }
 
 function nameOf(source: Source): string {

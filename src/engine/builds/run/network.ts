@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { EngineError } from "../../../base/errors.ts";
@@ -76,7 +77,6 @@ export class BuildNetworks implements AsyncDisposable {
     const shared = /^container:(.+)$/.exec(mode)?.[1];
     if (shared !== undefined) {
       if (extraHosts.length > 0) {
-        // compat:
         throw new EngineError("invalid", "conflicting options: custom host-to-IP mapping and the network mode");
       }
       return networkOf(shared);

@@ -7,7 +7,7 @@ import { type HttpTransport, readAll } from "./transport.ts";
 
 const maxTokenBytes = 1 << 20;
 const clientId = "docker";
-const tokenAnswer = z.object({ token: text, access_token: text, refresh_token: text });
+const tokenResponse = z.object({ token: text, access_token: text, refresh_token: text });
 
 export interface AuthorizerOptions {
   readonly transport: HttpTransport;
@@ -107,7 +107,7 @@ export class Authorizer {
     const identityToken = this.#auth?.identityToken ?? "";
     const basic = this.#basic();
     const url = new URL(realm);
-    const answer = await this.#transport.ask(
+    const response = await this.#transport.ask(
       identityToken === ""
         ? tokenByGet(url, {
             service,
@@ -119,9 +119,9 @@ export class Authorizer {
         : tokenByPost(url, { service, scopes, identityToken }),
       signal,
     );
-    const body = (await readAll(answer, maxTokenBytes)).toString("utf8");
-    if (answer.status !== 200) throw decodeRegistryError(answer.status, body);
-    const parsed = decodeTokenAnswer(body);
+    const body = (await readAll(response, maxTokenBytes)).toString("utf8");
+    if (response.status !== 200) throw decodeRegistryError(response.status, body);
+    const parsed = decodeTokenResponse(body);
     const token = parsed.token || parsed.access_token;
     if (token === "") throw new TransportError("authorization server did not include a token in the response", false);
     this.#refreshToken = parsed.refresh_token;
@@ -129,9 +129,9 @@ export class Authorizer {
   }
 }
 
-function decodeTokenAnswer(body: string): z.infer<typeof tokenAnswer> {
+function decodeTokenResponse(body: string): z.infer<typeof tokenResponse> {
   try {
-    return tokenAnswer.parse(withFieldNames(tokenAnswer, JSON.parse(body)));
+    return tokenResponse.parse(withFieldNames(tokenResponse, JSON.parse(body)));
   } catch {
     // The parser's error would quote the body, which may have a token.
     throw new TransportError("unable to decode token response: it is not the expected JSON", false);
@@ -140,7 +140,7 @@ function decodeTokenAnswer(body: string): z.infer<typeof tokenAnswer> {
 
 function tokenByGet(
   url: URL,
-  asked: {
+  requested: {
     service: string;
     scopes: readonly string[];
     account: string;
@@ -148,26 +148,30 @@ function tokenByGet(
     offline: boolean;
   },
 ): { method: "GET"; url: string; headers: Record<string, string> } {
-  if (asked.service !== "") url.searchParams.set("service", asked.service);
-  for (const scope of asked.scopes) url.searchParams.append("scope", scope);
-  if (asked.account !== "" && asked.basic !== undefined) url.searchParams.set("account", asked.account);
-  if (asked.offline) {
+  if (requested.service !== "") url.searchParams.set("service", requested.service);
+  for (const scope of requested.scopes) url.searchParams.append("scope", scope);
+  if (requested.account !== "" && requested.basic !== undefined) url.searchParams.set("account", requested.account);
+  if (requested.offline) {
     url.searchParams.set("offline_token", "true");
     url.searchParams.set("client_id", clientId);
   }
-  return { method: "GET", url: url.href, headers: asked.basic === undefined ? {} : { authorization: asked.basic } };
+  return {
+    method: "GET",
+    url: url.href,
+    headers: requested.basic === undefined ? {} : { authorization: requested.basic },
+  };
 }
 
 function tokenByPost(
   url: URL,
-  asked: { service: string; scopes: readonly string[]; identityToken: string },
+  requested: { service: string; scopes: readonly string[]; identityToken: string },
 ): { method: "POST"; url: string; headers: Record<string, string>; body: string } {
   const form = new URLSearchParams({
     grant_type: "refresh_token",
-    service: asked.service,
-    scope: asked.scopes.join(" "),
+    service: requested.service,
+    scope: requested.scopes.join(" "),
     client_id: clientId,
-    refresh_token: asked.identityToken,
+    refresh_token: requested.identityToken,
   });
   return {
     method: "POST",

@@ -7,7 +7,7 @@ import type { Reference } from "../reference.ts";
 import { Authorizer } from "./authorizer.ts";
 import { authorityOf, type Endpoint, endpointsFor, mirrorsFor, readRegistryTls } from "./endpoint.ts";
 import { decodeRegistryError, RegistryError, TransportError } from "./errors.ts";
-import { type HttpAnswer, type HttpAsk, HttpTransport, readAll } from "./transport.ts";
+import { type HttpRequest, type HttpResponse, HttpTransport, readAll } from "./transport.ts";
 
 export interface RegistryOptions {
   /** Hosts (`host[:port]`) and CIDRs that need no verified TLS, besides loopback. */
@@ -28,11 +28,11 @@ export interface FetchedManifest {
 }
 
 /** A request within a repository. `path` continues the repository's URL. The URL of an upload is complete. */
-export interface RepositoryAsk {
-  readonly method: HttpAsk["method"];
+export interface RepositoryRequest {
+  readonly method: HttpRequest["method"];
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Exclude<HttpAsk["body"], undefined>;
+  readonly body?: Exclude<HttpRequest["body"], undefined>;
 }
 
 /** One repository of a registry, with the credentials of one user request (distribution spec 1.1). */
@@ -43,9 +43,13 @@ export interface Repository extends Disposable {
   /**
    * Reads a blob from the byte `offset`. `start` is where the answer really begins: 0 if the registry ignores ranges.
    */
-  fetchBlob(digest: string, offset: number, signal: AbortSignal): Promise<{ start: number; body: HttpAnswer["body"] }>;
+  fetchBlob(
+    digest: string,
+    offset: number,
+    signal: AbortSignal,
+  ): Promise<{ start: number; body: HttpResponse["body"] }>;
   /** Any other request. The answer's body must be read or destroyed. */
-  ask(ask: RepositoryAsk, signal: AbortSignal): Promise<HttpAnswer>;
+  ask(request: RepositoryRequest, signal: AbortSignal): Promise<HttpResponse>;
   /** Makes a complete URL from a `Location` header, which may be relative. */
   resolve(location: string): string;
 }
@@ -144,13 +148,13 @@ export async function ping(
   authorizer: Authorizer,
   signal: AbortSignal,
 ): Promise<{ readonly status: number; readonly trustedOrigin: string }> {
-  const answer = await transport.ask({ method: "GET", url: `${endpoint.baseUrl}/v2/` }, signal);
+  const response = await transport.ask({ method: "GET", url: `${endpoint.baseUrl}/v2/` }, signal);
   // The body is not needed. If it is too long, the connection is closed.
-  await readAll(answer, maxErrorBytes).catch(() => signal.throwIfAborted());
-  const { status, origin } = answer;
+  await readAll(response, maxErrorBytes).catch(() => signal.throwIfAborted());
+  const { status, origin } = response;
   const isDowngrade = endpoint.baseUrl.startsWith("https:") && !origin.startsWith("https:");
   if (isDowngrade) return { status, trustedOrigin: new URL(endpoint.baseUrl).origin };
-  if (status === 401) authorizer.learn(answer.headers["www-authenticate"]);
+  if (status === 401) authorizer.learn(response.headers["www-authenticate"]);
   return { status, trustedOrigin: origin };
 }
 
@@ -172,22 +176,22 @@ class OpenRepository implements Repository {
   }
 
   async headManifest(tagOrDigest: string, signal: AbortSignal): Promise<string | undefined> {
-    const answer = await this.#ask("HEAD", `/manifests/${tagOrDigest}`, { accept: acceptedManifests }, signal);
-    answer.body.resume();
-    const digest = answer.headers["docker-content-digest"];
-    return answer.status === 200 && typeof digest === "string" ? digest : undefined;
+    const response = await this.#request("HEAD", `/manifests/${tagOrDigest}`, { accept: acceptedManifests }, signal);
+    response.body.resume();
+    const digest = response.headers["docker-content-digest"];
+    return response.status === 200 && typeof digest === "string" ? digest : undefined;
   }
 
   async fetchManifest(tagOrDigest: string, signal: AbortSignal): Promise<FetchedManifest> {
-    const answer = await this.#ask("GET", `/manifests/${tagOrDigest}`, { accept: acceptedManifests }, signal);
-    if (answer.status !== 200) throw await refusal(answer);
-    const bytes = await readAll(answer, maxManifestBytes);
+    const response = await this.#request("GET", `/manifests/${tagOrDigest}`, { accept: acceptedManifests }, signal);
+    if (response.status !== 200) throw await refusal(response);
+    const bytes = await readAll(response, maxManifestBytes);
     const digest = digestOf(bytes);
     if (tagOrDigest.startsWith("sha256:") && digest !== tagOrDigest) {
       // compat: dockerd's words
       throw new RegistryError(200, [], `manifest verification failed for digest ${tagOrDigest}`);
     }
-    const contentType = answer.headers["content-type"];
+    const contentType = response.headers["content-type"];
     return { bytes, digest, contentType: typeof contentType === "string" ? contentType.split(";")[0] : undefined };
   }
 
@@ -195,22 +199,22 @@ class OpenRepository implements Repository {
     digest: string,
     offset: number,
     signal: AbortSignal,
-  ): Promise<{ start: number; body: HttpAnswer["body"] }> {
+  ): Promise<{ start: number; body: HttpResponse["body"] }> {
     const range = offset === 0 ? {} : { range: `bytes=${offset}-` };
-    const answer = await this.#ask("GET", `/blobs/${digest}`, { accept: "*/*", ...range }, signal);
-    if (answer.status === 200) return { start: 0, body: answer.body };
-    const contentRange = answer.headers["content-range"];
+    const response = await this.#request("GET", `/blobs/${digest}`, { accept: "*/*", ...range }, signal);
+    if (response.status === 200) return { start: 0, body: response.body };
+    const contentRange = response.headers["content-range"];
     const start = typeof contentRange === "string" ? /^bytes (\d+)-/.exec(contentRange)?.[1] : undefined;
-    if (answer.status === 206 && Number(start) === offset) return { start: offset, body: answer.body };
-    throw await refusal(answer);
+    if (response.status === 206 && Number(start) === offset) return { start: offset, body: response.body };
+    throw await refusal(response);
   }
 
-  #ask(
+  #request(
     method: "GET" | "HEAD",
     path: string,
     headers: Readonly<Record<string, string>>,
     signal: AbortSignal,
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     return this.ask({ method, path, headers }, signal);
   }
 
@@ -218,8 +222,8 @@ class OpenRepository implements Repository {
     return new URL(location, this.#url).href;
   }
 
-  async ask(ask: RepositoryAsk, signal: AbortSignal): Promise<HttpAnswer> {
-    const { method, path, headers = {}, ...rest } = ask;
+  async ask(request: RepositoryRequest, signal: AbortSignal): Promise<HttpResponse> {
+    const { method, path, headers = {}, ...rest } = request;
     const url = /^https?:/.test(path) ? path : this.#url + path;
     // If an upload is redirected to another server, that server must not get our credentials.
     const trustedOrigin = this.#trustedOrigin;
@@ -229,7 +233,7 @@ class OpenRepository implements Repository {
     const isLong = method !== "HEAD" && !(method === "GET" && path.startsWith("/manifests/"));
     for (let attempt = 0; ; attempt++) {
       const authorization = isOwn ? await this.#authorizer.header({ method, url }, signal) : undefined;
-      const answer = await this.#transport.ask(
+      const response = await this.#transport.ask(
         {
           method,
           url,
@@ -242,19 +246,19 @@ class OpenRepository implements Repository {
       );
       // The token may have expired during a long pull, or the registry only asks for one here, so this is tried again
       // with a new one.
-      if (answer.status !== 401 || attempt > 0 || !isOwn || !ownOrigins.includes(answer.origin)) return answer;
-      const challenge = answer.headers["www-authenticate"];
-      if (challenge === undefined || !this.#authorizer.learn(challenge)) return answer;
-      answer.body.resume();
+      if (response.status !== 401 || attempt > 0 || !isOwn || !ownOrigins.includes(response.origin)) return response;
+      const challenge = response.headers["www-authenticate"];
+      if (challenge === undefined || !this.#authorizer.learn(challenge)) return response;
+      response.body.resume();
     }
   }
 }
 
 /** The error in a registry's answer. Reads the answer completely. */
-export async function refusal(answer: HttpAnswer): Promise<RegistryError> {
+export async function refusal(response: HttpResponse): Promise<RegistryError> {
   try {
-    return decodeRegistryError(answer.status, (await readAll(answer, maxErrorBytes)).toString("utf8"));
+    return decodeRegistryError(response.status, (await readAll(response, maxErrorBytes)).toString("utf8"));
   } catch (error) {
-    return new RegistryError(answer.status, [], messageOf(error));
+    return new RegistryError(response.status, [], messageOf(error));
   }
 }

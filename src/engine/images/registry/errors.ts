@@ -99,8 +99,8 @@ export function pullError(error: unknown, reference: Reference): unknown {
       return new EngineError("not-found", `repository ${name} not found: ${error.message}`, { cause: error });
     }
     if (error.status === 429) {
-      const told = error.message.replace(/^toomanyrequests: /, "");
-      return new EngineError("unavailable", `toomanyrequests: ${told}`, { cause: error });
+      const reported = error.message.replace(/^toomanyrequests: /, "");
+      return new EngineError("unavailable", `toomanyrequests: ${reported}`, { cause: error });
     }
     return new EngineError(error.status === 404 ? "not-found" : "internal", error.message, { cause: error });
   }

@@ -6,7 +6,7 @@ import { authorityOf, type Endpoint, endpointsFor, readRegistryTls } from "./end
 import { RegistryError, statusLine, TransportError } from "./errors.ts";
 import { HttpTransport, readAll } from "./transport.ts";
 
-const maxAnswerBytes = 64 << 10;
+const maxResponseBytes = 64 << 10;
 
 /** The answer to `docker login`. */
 export interface Login {
@@ -59,20 +59,20 @@ async function logInAt(
   using transport = new HttpTransport({ ...options, tls, verifyTls: endpoint.verifyTls });
   const authorizer = new Authorizer({ transport, auth, scopes: [], offline: true });
   const url = `${endpoint.baseUrl}/v2/`;
-  const asked = await ping(transport, endpoint, authorizer, signal);
-  let { status } = asked;
+  const requested = await ping(transport, endpoint, authorizer, signal);
+  let { status } = requested;
   if (status === 401) {
     const authorization = await tokenFor(authorizer, url, signal);
     const again = await transport.ask(
       {
         method: "GET",
         url,
-        trustedOrigin: asked.trustedOrigin,
+        trustedOrigin: requested.trustedOrigin,
         ...(authorization === undefined ? {} : { headers: { authorization } }),
       },
       signal,
     );
-    await readAll(again, maxAnswerBytes);
+    await readAll(again, maxResponseBytes);
     status = again.status;
   }
   if (status === 200) return { status: "Login Succeeded", identityToken: authorizer.refreshToken };

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, it } from "node:test";
 import { systemClock } from "../../../base/clock.ts";
-import { placeOfSearch, searchRegistry } from "./search.ts";
+import { registryOfSearch, searchRegistry } from "./search.ts";
 
 const signal = new AbortController().signal;
 const options = {
@@ -19,24 +19,24 @@ const auth = { username: "ann", password: "secret", identityToken: "", serverAdd
 /** Runs a registry on loopback. `answer` gives the status and body for a path, and `asked` collects the requests. */
 async function withRegistry(
   answer: (path: string) => readonly [number, unknown, Record<string, string>?],
-  body: (host: string, asked: readonly IncomingMessage[]) => Promise<void>,
+  body: (host: string, requested: readonly IncomingMessage[]) => Promise<void>,
 ): Promise<void> {
-  const asked: IncomingMessage[] = [];
+  const requested: IncomingMessage[] = [];
   const server = createServer((request, response) => {
-    asked.push(request);
+    requested.push(request);
     const [status, value, headers = {}] = answer(request.url ?? "");
     response.writeHead(status, { "content-type": "application/json", ...headers }).end(JSON.stringify(value));
   });
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
   try {
-    await body(`127.0.0.1:${(server.address() as AddressInfo).port}`, asked);
+    await body(`127.0.0.1:${(server.address() as AddressInfo).port}`, requested);
   } finally {
     server.closeAllConnections();
     await new Promise((done) => server.close(done));
   }
 }
 
-describe("placeOfSearch()", () => {
+describe("registryOfSearch()", () => {
   it("tells registries from words as dockerd does", () => {
     for (const [term, domain, word] of [
       ["nginx", "docker.io", "nginx"],
@@ -45,9 +45,9 @@ describe("placeOfSearch()", () => {
       ["localhost/app", "localhost", "app"],
       ["reg.lan:5000/team/app", "reg.lan:5000", "team/app"],
     ] as const) {
-      assert.deepEqual(placeOfSearch(term), { domain, word }, term);
+      assert.deepEqual(registryOfSearch(term), { domain, word }, term);
     }
-    assert.throws(() => placeOfSearch("https://reg.lan/x"), /should not have a scheme/);
+    assert.throws(() => registryOfSearch("https://reg.lan/x"), /should not have a scheme/);
   });
 });
 
@@ -59,27 +59,27 @@ describe("searchRegistry()", () => {
     ];
     await withRegistry(
       () => [200, { results }],
-      async (host, asked) => {
+      async (host, requested) => {
         const found = await searchRegistry({ term: `${host}/a b`, limit: 0, auth }, options, signal);
         assert.deepEqual(found, [
           { name: "loom", description: "Weaves", stars: 12, isOfficial: true },
           { name: "loom2", description: "", stars: 0, isOfficial: false },
         ]);
-        assert.equal(asked[0]?.url, "/v1/search?q=a+b&n=25");
-        assert.equal(asked[0]?.headers.authorization, `Basic ${Buffer.from("ann:secret").toString("base64")}`);
+        assert.equal(requested[0]?.url, "/v1/search?q=a+b&n=25");
+        assert.equal(requested[0]?.headers.authorization, `Basic ${Buffer.from("ann:secret").toString("base64")}`);
       },
     );
   });
 
   it("searches the list of repositories of others, over its pages", async () => {
-    const answer = (path: string) => {
+    const response = (path: string) => {
       if (path === "/v2/") return [200, {}] as const;
       if (path === "/v2/_catalog?n=1000")
         return [200, { repositories: ["a/loom"] }, { link: '</v2/_catalog?last=a>; rel="next"' }] as const;
       if (path === "/v2/_catalog?last=a") return [200, { repositories: ["b", "loom"] }] as const;
       return [404, {}] as const;
     };
-    await withRegistry(answer, async (host) => {
+    await withRegistry(response, async (host) => {
       const found = await searchRegistry({ term: `${host}/Loom`, limit: 5, auth: undefined }, options, signal);
       assert.deepEqual(
         found.map(({ name }) => name),

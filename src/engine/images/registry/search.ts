@@ -5,18 +5,18 @@ import { Authorizer } from "./authorizer.ts";
 import { ping, type RegistryOptions, refusal } from "./client.ts";
 import { authorityOf, type Endpoint, endpointsFor, readRegistryTls } from "./endpoint.ts";
 import { RegistryError, TransportError } from "./errors.ts";
-import { type HttpAnswer, HttpTransport, readAll } from "./transport.ts";
+import { type HttpResponse, HttpTransport, readAll } from "./transport.ts";
 
 const defaultLimit = 25;
 const maxLimit = 100;
-const maxAnswerBytes = 4 << 20;
+const maxResponseBytes = 4 << 20;
 const catalogPageEntries = 1000;
 const maxCatalogPages = 20;
 
 /** The host that searches Docker Hub. Its images are on another one. */
 const hubSearch = "https://index.docker.io";
 
-const searchAnswer = z.object({
+const searchResponse = z.object({
   results: z
     .array(
       z.object({
@@ -28,7 +28,7 @@ const searchAnswer = z.object({
     )
     .nullish(),
 });
-const catalogAnswer = z.object({ repositories: z.array(z.string()).nullish() });
+const catalogResponse = z.object({ repositories: z.array(z.string()).nullish() });
 
 export interface SearchRequest {
   /** A `word`, or `host[:port]/word` for a registry other than Docker Hub. */
@@ -47,7 +47,7 @@ interface Place {
  * The registry to search, and the word to search for. Pure.
  * @throws {EngineError} `invalid` in Docker's words.
  */
-export function placeOfSearch(term: string): Place {
+export function registryOfSearch(term: string): Place {
   if (/^https?:\/\//.test(term)) {
     throw new EngineError(
       "invalid",
@@ -79,7 +79,7 @@ export async function searchRegistry(
   if (limit < 1 || limit > maxLimit) {
     throw new EngineError("invalid", `limit ${limit} is outside the range of [1, ${maxLimit}]`);
   }
-  const place = placeOfSearch(term);
+  const place = registryOfSearch(term);
   let failure: unknown;
   for await (const endpoint of searchEndpoints(place.domain, options)) {
     const tls = readRegistryTls(options.certsDir, authorityOf(endpoint));
@@ -118,9 +118,9 @@ async function searchAt(
   const { username = "", password = "" } = auth ?? {};
   const basic = Buffer.from(`${username}:${password}`).toString("base64");
   const headers = username === "" ? {} : { authorization: `Basic ${basic}` };
-  const answer = await transport.ask({ method: "GET", url, headers }, signal);
-  if (answer.status === 200 && isJson(answer)) {
-    const { results } = parse(searchAnswer, await readText(answer));
+  const response = await transport.ask({ method: "GET", url, headers }, signal);
+  if (response.status === 200 && isJson(response)) {
+    const { results } = parse(searchResponse, await readText(response));
     return (results ?? []).slice(0, limit).map((one) => ({
       name: one.name,
       description: one.description ?? "",
@@ -128,8 +128,8 @@ async function searchAt(
       isOfficial: one.is_official ?? false,
     }));
   }
-  answer.body.resume();
-  if (domain === "docker.io") throw new RegistryError(answer.status, [], `Unexpected status code ${answer.status}`);
+  response.body.resume();
+  if (domain === "docker.io") throw new RegistryError(response.status, [], `Unexpected status code ${response.status}`);
   const found = (await listRepositories(registry, signal)).filter((name) => name.includes(word.toLowerCase()));
   return found
     .slice(0, limit)
@@ -148,10 +148,10 @@ async function listRepositories(
   for (let page = 0; url !== undefined && page < maxCatalogPages; page++) {
     const authorization = await authorizer.header({ method: "GET", url }, signal);
     const headers = authorization === undefined ? {} : { authorization };
-    const answer = await transport.ask({ method: "GET", url, headers }, signal);
-    if (answer.status !== 200) throw await refusal(answer);
-    names.push(...(parse(catalogAnswer, await readText(answer)).repositories ?? []));
-    const next = /<([^>]+)>;\s*rel="?next"?/.exec(String(answer.headers["link"] ?? ""))?.[1];
+    const response = await transport.ask({ method: "GET", url, headers }, signal);
+    if (response.status !== 200) throw await refusal(response);
+    names.push(...(parse(catalogResponse, await readText(response)).repositories ?? []));
+    const next = /<([^>]+)>;\s*rel="?next"?/.exec(String(response.headers["link"] ?? ""))?.[1];
     const following: string | undefined = next === undefined ? undefined : new URL(next, url).href;
     // The next page must be on the same server, because our credentials go nowhere else.
     url = following !== undefined && new URL(following).origin === new URL(url).origin ? following : undefined;
@@ -159,12 +159,12 @@ async function listRepositories(
   return names;
 }
 
-function isJson(answer: HttpAnswer): boolean {
-  return /json/i.test(String(answer.headers["content-type"] ?? "json"));
+function isJson(response: HttpResponse): boolean {
+  return /json/i.test(String(response.headers["content-type"] ?? "json"));
 }
 
-async function readText(answer: HttpAnswer): Promise<string> {
-  return (await readAll(answer, maxAnswerBytes)).toString("utf8");
+async function readText(response: HttpResponse): Promise<string> {
+  return (await readAll(response, maxResponseBytes)).toString("utf8");
 }
 
 function parse<T>(form: z.ZodType<T>, text: string): T {

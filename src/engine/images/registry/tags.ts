@@ -5,7 +5,7 @@ import { openRepository, type RegistryOptions, refusal } from "./client.ts";
 import { RegistryError } from "./errors.ts";
 import { readAll } from "./transport.ts";
 
-const maxAnswerBytes = 4 << 20;
+const maxResponseBytes = 4 << 20;
 const maxTags = 10_000;
 const listed = z.object({ tags: z.array(z.string()).nullish() });
 
@@ -19,11 +19,11 @@ export async function listTags(
   using repository = await openRepository(reference, auth, options, signal);
   const tags: string[] = [];
   for (let path: string | undefined = "/tags/list"; path !== undefined && tags.length < maxTags; ) {
-    const answer = await repository.ask({ method: "GET", path }, signal);
-    if (answer.status !== 200) throw await refusal(answer);
-    const text = (await readAll(answer, maxAnswerBytes)).toString("utf8");
+    const response = await repository.ask({ method: "GET", path }, signal);
+    if (response.status !== 200) throw await refusal(response);
+    const text = (await readAll(response, maxResponseBytes)).toString("utf8");
     tags.push(...parseTags(text));
-    const next = /<([^>]+)>;\s*rel="?next"?/.exec(String(answer.headers["link"] ?? ""))?.[1];
+    const next = /<([^>]+)>;\s*rel="?next"?/.exec(String(response.headers["link"] ?? ""))?.[1];
     path = next === undefined ? undefined : repository.resolve(next);
   }
   return tags;

@@ -9,7 +9,7 @@ import type { ProxyEnvironment } from "../../../base/proxy-variables.ts";
 import type { RegistryTls } from "./endpoint.ts";
 import { TransportError } from "./errors.ts";
 
-export interface HttpAnswer {
+export interface HttpResponse {
   /** The server that has answered, after redirects. */
   readonly origin: string;
   readonly status: number;
@@ -18,7 +18,7 @@ export interface HttpAnswer {
   readonly body: IncomingMessage;
 }
 
-export interface HttpAsk {
+export interface HttpRequest {
   readonly method: "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -33,7 +33,7 @@ export interface HttpAsk {
 const maxRedirects = 10;
 /** A registry that sends no data for this long counts as gone. */
 const idleTimeoutMs = 60_000;
-const longAnswerTimeoutMs = 3600_000;
+const longResponseTimeoutMs = 3600_000;
 /**
  * After this time without data the kernel asks whether the other side is still there, so that a long wait ends when it
  * is not.
@@ -48,7 +48,7 @@ export class HttpTransport implements Disposable {
   readonly #agents: HttpAgents;
   readonly #userAgent: string;
   readonly #clock: Clock;
-  #answersOpen = 0;
+  #openResponses = 0;
   #closed = false;
 
   constructor(options: {
@@ -81,7 +81,7 @@ export class HttpTransport implements Disposable {
   }
 
   #closeIfIdle(): void {
-    if (!this.#closed || this.#answersOpen > 0) return;
+    if (!this.#closed || this.#openResponses > 0) return;
     this.#agents[Symbol.dispose]();
   }
 
@@ -90,17 +90,18 @@ export class HttpTransport implements Disposable {
    *
    * @throws {TransportError} without an answer, in Go's words: `Get "https://…": dial tcp …`.
    */
-  async ask(ask: HttpAsk, signal: AbortSignal): Promise<HttpAnswer> {
-    let { url } = ask;
-    let headers: Record<string, string> = { "user-agent": this.#userAgent, ...ask.headers };
+  async ask(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    let { url } = request;
+    let headers: Record<string, string> = { "user-agent": this.#userAgent, ...request.headers };
     for (let hops = 0; ; hops++) {
-      const answer = await this.#once({ ...ask, url, headers }, signal);
-      const location = answer.headers["location"];
-      if (answer.status < 300 || answer.status >= 400 || typeof location !== "string") return answer;
-      answer.body.resume();
-      if (hops === maxRedirects) throw failure(ask.method, ask.url, `stopped after ${maxRedirects} redirects`, false);
+      const response = await this.#once({ ...request, url, headers }, signal);
+      const location = response.headers["location"];
+      if (response.status < 300 || response.status >= 400 || typeof location !== "string") return response;
+      response.body.resume();
+      if (hops === maxRedirects)
+        throw failure(request.method, request.url, `stopped after ${maxRedirects} redirects`, false);
       const next = new URL(location, url);
-      if (next.origin !== answer.origin && next.origin !== ask.trustedOrigin) {
+      if (next.origin !== response.origin && next.origin !== request.trustedOrigin) {
         const { authorization: _kept, ...others } = headers;
         headers = others;
       }
@@ -108,10 +109,10 @@ export class HttpTransport implements Disposable {
     }
   }
 
-  #once(ask: HttpAsk, signal: AbortSignal): Promise<HttpAnswer> {
-    const { promise, resolve, reject } = Promise.withResolvers<HttpAnswer>();
+  #once(ask: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    const { promise, resolve, reject } = Promise.withResolvers<HttpResponse>();
     const request = this.#agents.request(ask.url, { method: ask.method, headers: ask.headers ?? {}, signal });
-    request.setTimeout(ask.isLong ? longAnswerTimeoutMs : idleTimeoutMs, () =>
+    request.setTimeout(ask.isLong ? longResponseTimeoutMs : idleTimeoutMs, () =>
       request.destroy(new TimeoutError("net/http: timeout awaiting response")),
     );
     request.once("socket", (socket) => {
@@ -123,9 +124,9 @@ export class HttpTransport implements Disposable {
     });
     request.once("response", (message) => {
       request.setTimeout(idleTimeoutMs);
-      this.#answersOpen += 1;
+      this.#openResponses += 1;
       message.once("close", () => {
-        this.#answersOpen -= 1;
+        this.#openResponses -= 1;
         this.#closeIfIdle();
       });
       resolve({
@@ -161,9 +162,9 @@ function feed(request: ClientRequest, source: AsyncIterable<Uint8Array>): void {
   body.pipe(request);
 }
 
-function failure(method: string, url: string, why: string, retryable: boolean, cause?: unknown): TransportError {
+function failure(method: string, url: string, reason: string, retryable: boolean, cause?: unknown): TransportError {
   const verb = method[0] + method.slice(1).toLowerCase();
-  return new TransportError(`${verb} "${url}": ${why}`, retryable, { cause });
+  return new TransportError(`${verb} "${url}": ${reason}`, retryable, { cause });
 }
 
 interface SystemError extends Error {
@@ -222,10 +223,10 @@ function rootCause(error: unknown): unknown {
 }
 
 /** Reads a body completely. @throws {TransportError} above `maxBytes`. */
-export async function readAll(answer: HttpAnswer, maxBytes: number): Promise<Buffer> {
+export async function readAll(response: HttpResponse, maxBytes: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let length = 0;
-  for await (const chunk of answer.body as AsyncIterable<Buffer>) {
+  for await (const chunk of response.body as AsyncIterable<Buffer>) {
     length += chunk.length;
     if (length > maxBytes) throw new TransportError(`answer is longer than ${maxBytes} bytes`, false);
     chunks.push(chunk);

@@ -39,33 +39,33 @@ async function withRegistry(listener: RequestListener, use: (repository: Reposit
 
 /** A registry that requires tokens. The login may push to `b/app` and do nothing else. */
 function strictRegistry(options: { readonly refusesTokens: boolean; readonly asked: string[] }): RequestListener {
-  return (request, answer) => {
+  return (request, response) => {
     const url = new URL(request.url ?? "", `http://${request.headers.host}`);
     const refuse = (status: number) =>
-      answer.writeHead(status, { "www-authenticate": `Bearer realm="${url.origin}/token"` }).end();
+      response.writeHead(status, { "www-authenticate": `Bearer realm="${url.origin}/token"` }).end();
     if (url.pathname === "/token") {
       const scopes = url.searchParams.getAll("scope");
       options.asked.push(`token ${scopes.join(" ")}`);
       if (options.refusesTokens && scopes.length > 1) refuse(403);
-      else answer.end(JSON.stringify({ token: "t" }));
+      else response.end(JSON.stringify({ token: "t" }));
       return;
     }
     options.asked.push(`${request.method} ${url.pathname}${url.search === "" ? "" : " with a mount"}`);
     if (request.headers.authorization === undefined) refuse(401);
     else if (request.method !== "POST" || url.search !== "") refuse(403);
-    else answer.writeHead(202, { location: "/upload/1" }).end();
+    else response.writeHead(202, { location: "/upload/1" }).end();
   };
 }
 
 test("a layer that may not be mounted from another repository is uploaded", async () => {
   for (const refusesTokens of [false, true]) {
-    const asked: string[] = [];
-    await withRegistry(strictRegistry({ refusesTokens, asked }), async (repository) => {
+    const requested: string[] = [];
+    await withRegistry(strictRegistry({ refusesTokens, asked: requested }), async (repository) => {
       const place = await beginUpload(repository, { digest, from: "a/app" }, signal);
       assert.equal(place, repository.resolve("/upload/1"));
-      assert.equal(asked.at(-1), "POST /v2/b/app/blobs/uploads/");
-      assert.ok(asked.includes("token repository:b/app:pull,push"), asked.join("\n"));
-      assert.ok(asked.includes("token repository:b/app:pull,push repository:a/app:pull"), asked.join("\n"));
+      assert.equal(requested.at(-1), "POST /v2/b/app/blobs/uploads/");
+      assert.ok(requested.includes("token repository:b/app:pull,push"), requested.join("\n"));
+      assert.ok(requested.includes("token repository:b/app:pull,push repository:a/app:pull"), requested.join("\n"));
     });
   }
 });
@@ -82,9 +82,9 @@ test("a registry may be silent for an hour while it stores or fetches a layer, a
     last = (message as { request: ClientRequest }).request;
   };
   const limits: Record<string, number | undefined> = {};
-  const silent: RequestListener = (request, answer) => {
+  const silent: RequestListener = (request, response) => {
     if (request.url === "/v2/") {
-      answer.end();
+      response.end();
       return;
     }
     limits[`${request.method} ${request.url}`] = last?.socket?.timeout;

@@ -20,9 +20,9 @@ const progressPeriodMs = 100;
  * only push.
  */
 export async function hasBlob(repository: Repository, digest: string, signal: AbortSignal): Promise<boolean> {
-  const answer = await repository.ask({ method: "HEAD", path: `/blobs/${digest}` }, signal);
-  answer.body.resume();
-  return answer.status === 200;
+  const response = await repository.ask({ method: "HEAD", path: `/blobs/${digest}` }, signal);
+  response.body.resume();
+  return response.status === 200;
 }
 
 /**
@@ -46,17 +46,17 @@ export async function beginUpload(
 }
 
 async function begin(repository: Repository, query: string, signal: AbortSignal): Promise<string | undefined> {
-  const answer = await repository.ask(
+  const response = await repository.ask(
     { method: "POST", path: `/blobs/uploads/${query}`, headers: { "content-length": "0" } },
     signal,
   );
-  if (answer.status === 201) {
-    answer.body.resume();
+  if (response.status === 201) {
+    response.body.resume();
     return undefined;
   }
-  if (!isSuccess(answer)) throw await refusal(answer);
-  answer.body.resume();
-  return repository.resolve(locationOf(answer.headers));
+  if (!isSuccess(response)) throw await refusal(response);
+  response.body.resume();
+  return repository.resolve(locationOf(response.headers));
 }
 
 /** Sends all bytes and finishes the upload. If that is interrupted, the upload is cancelled. */
@@ -68,7 +68,7 @@ export async function uploadBlob(
 ): Promise<void> {
   let current = place;
   try {
-    const answer = await repository.ask(
+    const response = await repository.ask(
       {
         method: "PATCH",
         path: place,
@@ -77,9 +77,9 @@ export async function uploadBlob(
       },
       signal,
     );
-    if (!isSuccess(answer)) throw await refusal(answer);
-    answer.body.resume();
-    if (answer.headers["location"] !== undefined) current = repository.resolve(locationOf(answer.headers));
+    if (!isSuccess(response)) throw await refusal(response);
+    response.body.resume();
+    if (response.headers["location"] !== undefined) current = repository.resolve(locationOf(response.headers));
     const end = new URL(current);
     end.searchParams.set("digest", upload.digest);
     const closed = await repository.ask(
@@ -104,7 +104,7 @@ export async function putManifest(
   signal: AbortSignal,
 ): Promise<string> {
   const { name, mediaType, bytes } = manifest;
-  const answer = await repository.ask(
+  const response = await repository.ask(
     {
       method: "PUT",
       path: `/manifests/${name}`,
@@ -113,19 +113,19 @@ export async function putManifest(
     },
     signal,
   );
-  if (!isSuccess(answer)) throw await refusal(answer);
-  answer.body.resume();
+  if (!isSuccess(response)) throw await refusal(response);
+  response.body.resume();
   return digestOf(bytes);
 }
 
 async function* counted(upload: Upload): AsyncGenerator<Uint8Array> {
   let bytes = 0;
-  let saidAt = Number.NEGATIVE_INFINITY;
+  let reportedAt = Number.NEGATIVE_INFINITY;
   for await (const chunk of upload.open()) {
     yield chunk;
     bytes += chunk.length;
-    if (upload.clock.now() - saidAt < progressPeriodMs) continue;
-    saidAt = upload.clock.now();
+    if (upload.clock.now() - reportedAt < progressPeriodMs) continue;
+    reportedAt = upload.clock.now();
     upload.sent(bytes);
   }
 }

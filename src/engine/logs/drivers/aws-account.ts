@@ -35,8 +35,8 @@ export async function findCredentials(
   const url = relative ? atAgent(relative) : environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"];
   if (url) return served({ method: "GET", url, headers: word ? { Authorization: word } : {} }, signal);
   const roles = "iam/security-credentials/";
-  const [role] = (await askInstance(environment, roles, signal)).split("\n");
-  return credentialsIn(await askInstance(environment, `${roles}${role}`, signal));
+  const [role] = (await queryInstanceMetadata(environment, roles, signal)).split("\n");
+  return credentialsIn(await queryInstanceMetadata(environment, `${roles}${role}`, signal));
 }
 
 /** Without the slash the path could name another host. */
@@ -55,7 +55,11 @@ function credentialsIn(json: string): AwsCredentials {
 }
 
 /** Asks the metadata service of an EC2 instance, in its version 2. */
-export async function askInstance(environment: Environment, path: string, signal: AbortSignal): Promise<string> {
+export async function queryInstanceMetadata(
+  environment: Environment,
+  path: string,
+  signal: AbortSignal,
+): Promise<string> {
   if (environment["AWS_EC2_METADATA_DISABLED"]?.toLowerCase() === "true") {
     refuse("awslogs needs a region and credentials, and AWS_EC2_METADATA_DISABLED forbids asking the instance");
   }

@@ -1,5 +1,5 @@
 import { regularExpression } from "../attributes.ts";
-import { type AwsCredentials, askInstance, findCredentials, signed } from "./aws-account.ts";
+import { type AwsCredentials, findCredentials, queryInstanceMetadata, signed } from "./aws-account.ts";
 import { describe, fieldsOf, HttpClient, type HttpRequest } from "./http.ts";
 import { flagOf, type Options, refuse } from "./options.ts";
 import type { Destination, Message, Sink, SinkContext } from "./sink.ts";
@@ -36,8 +36,8 @@ export function openAwslogs({ options, tag }: Destination, context: SinkContext)
   const create = async (signal: AbortSignal) => {
     const exists = "ResourceAlreadyExistsException";
     const missing = flagOf(options, "awslogs-create-group") ? ["ResourceNotFoundException"] : [];
-    const fault = await call({ action: "CreateLogStream", input: stream, expected: [exists, ...missing] }, signal);
-    if (fault === undefined || fault.type === exists) return;
+    const problem = await call({ action: "CreateLogStream", input: stream, expected: [exists, ...missing] }, signal);
+    if (problem === undefined || problem.type === exists) return;
     await call({ action: "CreateLogGroup", input: { logGroupName: stream.logGroupName }, expected: [exists] }, signal);
     await call({ action: "CreateLogStream", input: stream, expected: [exists] }, signal);
   };
@@ -58,8 +58,8 @@ export function openAwslogs({ options, tag }: Destination, context: SinkContext)
       if (!isCreated) await create(signal);
       isCreated = true;
       const expected = ["InvalidParameterException"];
-      const fault = await call({ action: "PutLogEvents", input: { ...stream, logEvents }, expected }, signal);
-      if (fault !== undefined) context.onRefusal(fault.text);
+      const problem = await call({ action: "PutLogEvents", input: { ...stream, logEvents }, expected }, signal);
+      if (problem !== undefined) context.onRefusal(problem.text);
     },
     [Symbol.dispose]: () => client[Symbol.dispose](),
   };
@@ -104,7 +104,7 @@ function callerOf(options: Options, context: SinkContext & { readonly client: Ht
     { action, input, expected }: { readonly action: string; readonly input: object; readonly expected: string[] },
     signal: AbortSignal,
   ): Promise<{ readonly type: string; readonly text: string } | undefined> => {
-    region ||= await askInstance(environment, "placement/region", signal);
+    region ||= await queryInstanceMetadata(environment, "placement/region", signal);
     if (known === undefined || clock.now() > known.until) {
       known = {
         credentials: await findCredentials({ options, environment }, signal),
@@ -118,12 +118,12 @@ function callerOf(options: Options, context: SinkContext & { readonly client: Ht
     };
     const request: HttpRequest = { method: "POST", url, headers, body: JSON.stringify(input) };
     const by = { credentials: known.credentials, region, service: "logs", now: clock.wall() };
-    const answer = await client.ask(signed(request, by), signal);
+    const response = await client.ask(signed(request, by), signal);
     // CloudWatch accepts a request and leaves out the events that are too old or too new.
-    if (answer.text.includes('"rejectedLogEventsInfo":{')) context.onRefusal(describe(request, answer));
-    if (answer.status === 200) return undefined;
-    const type = fieldsOf(answer.text)["__type"]?.replace(/.*#/, "") ?? "";
-    const text = `${action}: ${describe(request, answer)}`;
+    if (response.text.includes('"rejectedLogEventsInfo":{')) context.onRefusal(describe(request, response));
+    if (response.status === 200) return undefined;
+    const type = fieldsOf(response.text)["__type"]?.replace(/.*#/, "") ?? "";
+    const text = `${action}: ${describe(request, response)}`;
     if (!expected.includes(type)) throw new Error(text);
     return { type, text };
   };

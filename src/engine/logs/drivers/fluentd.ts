@@ -40,10 +40,10 @@ export function openFluentd({ options, id, name, tag, attributes }: Destination,
 
 /** Waits for `{"ack": chunk}`. The chunk is random, so it is enough to find it in what the server says. */
 async function acknowledgement(socket: Socket, chunk: string, signal: AbortSignal): Promise<void> {
-  let said = "";
+  let output = "";
   for await (const [bytes] of on(socket, "data", { signal, close: ["close"] })) {
-    said = said.slice(-chunk.length) + (bytes as Buffer).toString("latin1");
-    if (said.includes(chunk)) return;
+    output = output.slice(-chunk.length) + (bytes as Buffer).toString("latin1");
+    if (output.includes(chunk)) return;
   }
   throw new Error("fluentd closed the connection before it acknowledged the messages");
 }

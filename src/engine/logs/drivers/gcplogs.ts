@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { createSign } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -15,7 +16,6 @@ export function openGcplogs(destination: Destination, context: SinkContext): Sin
   const environment = context.environment();
   const metadataHost = metadataHostOf(environment);
   if (metadataHost === undefined && !options["gcp-project"]) {
-    // compat:
     refuse("No project was specified and couldn't read project from the metadata server. Please specify a project");
   }
   const account = accountOf(environment);
@@ -28,13 +28,16 @@ export function openGcplogs(destination: Destination, context: SinkContext): Sin
     return direct.text({ method: "GET", url, headers: { "Metadata-Flavor": "Google" } }, signal);
   };
   const base = environment["CLOUDSDK_API_ENDPOINT_OVERRIDES_LOGGING"] || "https://logging.googleapis.com";
-  let place: Awaited<ReturnType<typeof placeOf>> | undefined;
+  let position: Awaited<ReturnType<typeof placeOf>> | undefined;
   let access: { readonly token: string; readonly until: number } | undefined;
   return {
     pauseMs: 1000,
     take: (messages) => Math.min(messages.length, 1000),
     async send(messages, signal) {
-      place ??= await placeOf(destination, metadataHost === undefined ? undefined : (path) => metadata(path, signal));
+      position ??= await placeOf(
+        destination,
+        metadataHost === undefined ? undefined : (path) => metadata(path, signal),
+      );
       if (access === undefined || clock.now() > access.until) {
         const { access_token: token, expires_in: seconds = "0" } = fieldsOf(
           account === undefined
@@ -44,7 +47,7 @@ export function openGcplogs(destination: Destination, context: SinkContext): Sin
         if (token === undefined) throw new Error("Google's answer contains no access token");
         access = { token, until: clock.now() + (Number(seconds) - 60) * 1000 };
       }
-      const { payload, ...log } = place;
+      const { payload, ...log } = position;
       const entries = messages.map(({ text, time }) => ({
         timestamp: time,
         jsonPayload: withoutZero({ ...payload, message: text }),
@@ -54,10 +57,11 @@ export function openGcplogs(destination: Destination, context: SinkContext): Sin
         headers: { Authorization: `Bearer ${access.token}`, "Content-Type": "application/json" },
         body: JSON.stringify({ ...log, entries, partialSuccess: true }),
       };
-      const answer = await client.ask(request, signal);
+      const response = await client.ask(request, signal);
       // With this detail the service has written all entries but those that it names.
-      if (answer.status === 400 && answer.text.includes("logEntryErrors")) context.onRefusal(describe(request, answer));
-      else if (answer.status !== 200) throw new Error(describe(request, answer));
+      if (response.status === 400 && response.text.includes("logEntryErrors"))
+        context.onRefusal(describe(request, response));
+      else if (response.status !== 200) throw new Error(describe(request, response));
     },
     [Symbol.dispose]() {
       client[Symbol.dispose]();
@@ -109,11 +113,11 @@ function tokenRequest(account: Account, now: Date): HttpRequest {
 }
 
 /** The log, the machine and the container that entries belong to. What the machine says of itself wins. */
-async function placeOf(destination: Destination, ask: ((path: string) => Promise<string>) | undefined) {
+async function placeOf(destination: Destination, request: ((path: string) => Promise<string>) | undefined) {
   const { options, id, name, imageName, imageId, createdAt, attributes } = destination;
-  const project = options["gcp-project"] || (await ask?.("project/project-id"));
+  const project = options["gcp-project"] || (await request?.("project/project-id"));
   const about = async (what: string) =>
-    (await ask?.(`instance/${what}`))?.replace(/.*\//, "") ?? options[`gcp-meta-${what}`];
+    (await request?.(`instance/${what}`))?.replace(/.*\//, "") ?? options[`gcp-meta-${what}`];
   const instance = withoutZero({ zone: await about("zone"), name: await about("name"), id: await about("id") });
   const command = options["gcp-log-cmd"] === "true" ? destination.command : "";
   const facts = { name: `/${name}`, id, imageName, imageId, created: shortTime(createdAt), command };

@@ -5,7 +5,7 @@ import { systemClock } from "../../../base/clock.ts";
 import { HttpAgents } from "../../../base/http-agents.ts";
 import type { Environment } from "./sink.ts";
 
-const maximumAnswerBytes = 64 << 10;
+const maxResponseBytes = 64 << 10;
 
 export interface HttpRequest {
   readonly method: "GET" | "POST" | "PUT";
@@ -14,7 +14,7 @@ export interface HttpRequest {
   readonly body?: string | Buffer;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   /** The beginning of the body. */
   readonly text: string;
@@ -31,24 +31,24 @@ export class HttpClient implements Disposable {
     this.#agents = new HttpAgents(environment, options, systemClock);
   }
 
-  async ask({ method, url, headers = {}, body }: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
+  async ask({ method, url, headers = {}, body }: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const answered = new Promise<IncomingMessage>((resolve, reject) => {
       this.#agents.request(url, { method, headers, signal }).on("response", resolve).on("error", reject).end(body);
     });
-    const answer = await withSignal(answered, signal);
+    const response = await withSignal(answered, signal);
     let text = "";
-    for await (const piece of answer.setEncoding("utf8")) {
+    for await (const piece of response.setEncoding("utf8")) {
       text += piece;
-      if (text.length > maximumAnswerBytes) break;
+      if (text.length > maxResponseBytes) break;
     }
-    return { status: answer.statusCode ?? 0, text };
+    return { status: response.statusCode ?? 0, text };
   }
 
   /** The body of a successful answer. @throws for any other. */
   async text(request: HttpRequest, signal: AbortSignal): Promise<string> {
-    const answer = await this.ask(request, signal);
-    if (answer.status !== 200) throw new Error(describe(request, answer));
-    return answer.text;
+    const response = await this.ask(request, signal);
+    if (response.status !== 200) throw new Error(describe(request, response));
+    return response.text;
   }
 
   [Symbol.dispose](): void {
@@ -56,7 +56,7 @@ export class HttpClient implements Disposable {
   }
 }
 
-export function describe({ method, url }: HttpRequest, { status, text }: HttpAnswer): string {
+export function describe({ method, url }: HttpRequest, { status, text }: HttpResponse): string {
   const { origin, pathname } = new URL(url);
   return `${method} ${origin}${pathname} was answered with ${status}: ${text.slice(0, 1024)}`;
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { existsSync } from "node:fs";
 import { newHexId, shortId } from "../../../base/ids.ts";
 import { openConnection } from "./connection.ts";
@@ -8,7 +9,7 @@ const socketPath = "/run/systemd/journal/socket";
 
 /** Speaks systemd's native journal protocol: one datagram of fields for each message. */
 export function openJournald({ id, name, tag, imageName, attributes }: Destination, context: SinkContext): Sink {
-  if (!existsSync(socketPath)) refuse("journald is not enabled on this host"); // compat:
+  if (!existsSync(socketPath)) refuse("journald is not enabled on this host");
   const chosen = Object.entries(attributes).map(([key, value]) => [fieldName(key), value]);
   const constant = encodeFields({
     ...{ CONTAINER_ID: shortId(id), CONTAINER_ID_FULL: id, CONTAINER_NAME: name, CONTAINER_TAG: tag },

@@ -95,8 +95,8 @@ export function flagOf(options: Options, name: string): boolean | undefined {
 }
 
 /** A whole number in this range; undefined for any other text. */
-export function integerIn(text: string, least: number, most = Number.MAX_SAFE_INTEGER): number | undefined {
-  return /^[+-]?\d+$/.test(text) && Number(text) >= least && Number(text) <= most ? Number(text) : undefined;
+export function integerIn(text: string, min: number, max = Number.MAX_SAFE_INTEGER): number | undefined {
+  return /^[+-]?\d+$/.test(text) && Number(text) >= min && Number(text) <= max ? Number(text) : undefined;
 }
 
 /** Splits `scheme://host:port/path`. `URL` would change the letters of a path, and refuse an address without a host. */
@@ -164,8 +164,8 @@ function fluentdAddress(text: string): Address {
 
 function durationOf(text: string | undefined, prefix: string): number {
   if (!text || text === "0") return 0;
-  const why = /^[\d.]+$/.test(text) ? "missing unit in duration" : "invalid duration";
-  return parseGoDuration(text) ?? refuse(`${prefix}time: ${why} "${text}"`);
+  const reason = /^[\d.]+$/.test(text) ? "missing unit in duration" : "invalid duration";
+  return parseGoDuration(text) ?? refuse(`${prefix}time: ${reason} "${text}"`);
 }
 
 export function parseGelf(options: Options) {

@@ -37,7 +37,7 @@ export interface SinkContext {
   /** weftd's variables, with the proxies of its configuration. */
   readonly environment: () => Environment;
   /** Reports output that the server will never accept. */
-  readonly onRefusal: (why: string) => void;
+  readonly onRefusal: (reason: string) => void;
 }
 
 /** A log driver for one container. Opening it only checks what is on this host: it connects when it first sends. */

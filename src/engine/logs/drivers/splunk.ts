@@ -50,11 +50,11 @@ export function openSplunk(destination: Destination, context: SinkContext): Sink
       };
       const body = isZipped ? await promisify(gzip)(events, { level }) : events;
       const request: HttpRequest = { method: "POST", url, headers, body };
-      const answer = await client.ask(request, signal);
-      if (answer.status === 200) return;
-      const isHopeless = answer.status === 413 || hopeless.includes(fieldsOf(answer.text)["code"] ?? "");
-      if (!isHopeless) throw new Error(describe(request, answer));
-      context.onRefusal(describe(request, answer));
+      const response = await client.ask(request, signal);
+      if (response.status === 200) return;
+      const isHopeless = response.status === 413 || hopeless.includes(fieldsOf(response.text)["code"] ?? "");
+      if (!isHopeless) throw new Error(describe(request, response));
+      context.onRefusal(describe(request, response));
     },
     [Symbol.dispose]: () => client[Symbol.dispose](),
   };
@@ -77,7 +77,7 @@ function encoderOf({ options, hostname, attributes, tag: usualTag }: Destination
   const attrs = sorted(attributes);
   const words = [...(tag === "" ? [] : [tag]), ...Object.entries(attrs).map(([name, value]) => `${name}=${value}`)];
   const { "splunk-source": source, "splunk-sourcetype": sourcetype, "splunk-index": index } = options;
-  const place = goJson({ host: hostname, ...withoutZero({ source, sourcetype, index }) }).slice(1);
+  const position = goJson({ host: hostname, ...withoutZero({ source, sourcetype, index }) }).slice(1);
   const eventOf = ({ text, stream }: Message) => {
     if (format === "raw") return goJson([...words, text].join(" "));
     const line = (format === "json" ? compacted(text) : undefined) ?? goJson(text);
@@ -86,7 +86,7 @@ function encoderOf({ options, hostname, attributes, tag: usualTag }: Destination
   return (message) => {
     if (format === "raw" && message.text.trim() === "") return "";
     const time = `${secondsOf(message.time)}.${fractionOf(message.time).slice(0, 6)}`;
-    return `{"event":${eventOf(message)},"time":"${time}",${place}`;
+    return `{"event":${eventOf(message)},"time":"${time}",${position}`;
   };
 }
 

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { readFileSync, statSync } from "node:fs";
 import { type ConnectionOptions, createSecureContext, getCACertificates } from "node:tls";
 import { openConnection } from "./connection.ts";
@@ -32,7 +33,7 @@ export function openSyslog({ options, hostname, tag: rawTag }: Destination, cont
 
 function localAddress(): Address {
   const path = ["/dev/log", "/var/run/syslog", "/var/run/log"].find((one) => isSocket(one));
-  return { scheme: "unixgram", path: path ?? refuse("Unix syslog delivery error") }; // compat:
+  return { scheme: "unixgram", path: path ?? refuse("Unix syslog delivery error") };
 }
 
 function isSocket(path: string): boolean {

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 import { parseCaUrl } from "../../../swarm/ca/external-cas.ts";
 import type { ClusterSpec } from "../../../wire/gen/swarm_specs_pb.ts";
@@ -16,11 +17,11 @@ const minHeartbeatNs = 100_000_000n;
  */
 export function checkClusterSpec(spec: ClusterSpec): void {
   const name = spec.annotations?.name ?? "";
-  if (name !== "" && name !== "default") throw new EngineError("invalid", `swarm spec must be named "default"`); // compat:
+  if (name !== "" && name !== "default") throw new EngineError("invalid", `swarm spec must be named "default"`);
   const expiryNs = nanosecondsOf(spec.caConfig?.nodeCertExpiry);
-  if (expiryNs !== 0n && expiryNs < nanosecondsPerHour) throw invalid("minimum certificate expiry time is: 1h0m0s"); // compat:
+  if (expiryNs !== 0n && expiryNs < nanosecondsPerHour) throw invalid("minimum certificate expiry time is: 1h0m0s");
   const heartbeatNs = nanosecondsOf(spec.dispatcher?.heartbeatPeriod);
-  if (heartbeatNs < 0n) throw invalid("heartbeat time period cannot be a negative duration"); // compat:
+  if (heartbeatNs < 0n) throw invalid("heartbeat time period cannot be a negative duration");
   if (heartbeatNs !== 0n && heartbeatNs < minHeartbeatNs) {
     throw invalid("heartbeat time period cannot be less than 100ms");
   }

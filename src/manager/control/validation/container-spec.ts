@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { Duration } from "@bufbuild/protobuf/wkt";
 import { parseImageReference } from "../../../engine/mod.ts";
 import type { ContainerSpec } from "../../../wire/gen/swarm_specs_pb.ts";
@@ -19,11 +20,11 @@ export function checkContainerSpec(container: ContainerSpec): void {
 }
 
 function checkImage(image: string): void {
-  if (image === "") throw invalid("ContainerSpec: image reference must be provided"); // compat:
+  if (image === "") throw invalid("ContainerSpec: image reference must be provided");
   try {
     parseImageReference(image);
   } catch {
-    throw invalid(`ContainerSpec: ${JSON.stringify(image)} is not a valid repository/tag`); // compat:
+    throw invalid(`ContainerSpec: ${JSON.stringify(image)} is not a valid repository/tag`);
   }
 }
 
@@ -31,7 +32,7 @@ function checkMounts({ mounts }: ContainerSpec): void {
   const targets = new Set<string>();
   for (const { target: template, type } of mounts) {
     const target = exampleOf(template);
-    if (targets.has(target)) throw invalid(`ContainerSpec: duplicate mount point: ${target}`); // compat:
+    if (targets.has(target)) throw invalid(`ContainerSpec: duplicate mount point: ${target}`);
     targets.add(target);
     if (type === Mount_Type.CLUSTER) {
       throw invalid(`ContainerSpec: cannot mount at ${JSON.stringify(target)}: this swarm has no cluster volumes`);
@@ -45,11 +46,11 @@ function checkHealth(health: HealthConfig | undefined): void {
   checkPeriod("Timeout", health.timeout);
   checkPeriod("StartPeriod", health.startPeriod);
   checkPeriod("StartInterval", health.startInterval);
-  if (health.retries < 0) throw invalid("ContainerSpec: Retries in HealthConfig cannot be negative"); // compat:
+  if (health.retries < 0) throw invalid("ContainerSpec: Retries in HealthConfig cannot be negative");
 }
 
 function checkPeriod(name: string, period: Duration | undefined): void {
   const nanoseconds = nanosecondsOf(period);
   if (nanoseconds === 0n || nanoseconds >= nanosecondsPerMs) return;
-  throw invalid(`ContainerSpec: ${name} in HealthConfig cannot be less than 1ms`); // compat:
+  throw invalid(`ContainerSpec: ${name} in HealthConfig cannot be less than 1ms`);
 }

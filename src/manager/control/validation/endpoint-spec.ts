@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { ClaimsView } from "../../../swarm/state/objects.ts";
 import { isIngressPort } from "../../../swarm/state/ports.ts";
 import { type EndpointSpec, EndpointSpec_ResolutionMode } from "../../../wire/gen/swarm_specs_pb.ts";
@@ -16,11 +17,11 @@ export function checkEndpointSpec(endpoint: EndpointSpec | undefined): void {
       throw invalid(`EndpointSpec: invalid port: target ${targetPort} and published ${publishedPort} ${range}`);
     }
     if (endpoint?.mode === EndpointSpec_ResolutionMode.DNSRR && isIngressPort(port)) {
-      throw invalid("EndpointSpec: port published with ingress mode can't be used with dnsrr mode"); // compat:
+      throw invalid("EndpointSpec: port published with ingress mode can't be used with dnsrr mode");
     }
     if (publishedPort === 0) continue;
     const key = `${protocol}/${publishedPort}`;
-    if (published.has(key)) throw invalid("EndpointSpec: duplicate published ports provided"); // compat:
+    if (published.has(key)) throw invalid("EndpointSpec: duplicate published ports provided");
     published.add(key);
   }
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { View } from "../../../swarm/state/objects.ts";
 import type { ContainerSpec, ServiceSpec } from "../../../wire/gen/swarm_specs_pb.ts";
 import { invalid } from "./refusals.ts";
@@ -37,14 +38,14 @@ export function referencesOfService(spec: ServiceSpec | undefined, kind: DataKin
 export function checkReferenceForms(kind: DataKind, references: readonly DataReference[]): void {
   const byTarget = new Map<string, string>();
   for (const { id, name, target } of references) {
-    if (id === "" || name === "") throw invalid(`malformed ${kind} reference`); // compat:
-    if (target === "none") throw invalid(`malformed ${kind} reference, no target provided`); // compat:
+    if (id === "" || name === "") throw invalid(`malformed ${kind} reference`);
+    if (target === "none") throw invalid(`malformed ${kind} reference, no target provided`);
     if (target === "runtime") continue;
     const { fileName } = target;
-    if (fileName === "") throw invalid(`malformed file ${kind} reference, invalid target file name provided`); // compat:
+    if (fileName === "") throw invalid(`malformed file ${kind} reference, invalid target file name provided`);
     const other = byTarget.get(fileName);
     if (other !== undefined) {
-      throw invalid(`${kind} references '${other}' and '${name}' have a conflicting target: '${fileName}'`); // compat:
+      throw invalid(`${kind} references '${other}' and '${name}' have a conflicting target: '${fileName}'`);
     }
     byTarget.set(fileName, name);
   }
@@ -60,6 +61,6 @@ export function checkReferencesExist(view: View, spec: ServiceSpec): void {
       .filter(({ id, name }) => view.get(kind, id)?.spec?.annotations?.name !== name)
       .map(({ name }) => name);
     if (missing.length === 0) continue;
-    throw invalid(`${missing.length > 1 ? `${kind}s` : kind} not found: ${missing.join(", ")}`); // compat:
+    throw invalid(`${missing.length > 1 ? `${kind}s` : kind} not found: ${missing.join(", ")}`);
   }
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { ServiceSpec, TaskSpec } from "../../../wire/gen/swarm_specs_pb.ts";
 import type { ResourceRequirements, Resources, UpdateConfig } from "../../../wire/gen/swarm_types_pb.ts";
 import { parseConstraints } from "../../scheduler/constraints.ts";
@@ -26,23 +27,23 @@ export function checkServiceSpec(spec: ServiceSpec): void {
 }
 
 function checkServiceName(name: string): void {
-  if (name === "") throw invalid("meta: name must be provided"); // compat:
+  if (name === "") throw invalid("meta: name must be provided");
   if (!/^[a-zA-Z0-9]+(?:[-_]+[a-zA-Z0-9]+)*$/.test(name)) {
-    throw invalid("name must be valid as a DNS name component"); // compat:
+    throw invalid("name must be valid as a DNS name component");
   }
-  if (name.length > 63) throw invalid("name must be 63 characters or fewer"); // compat:
+  if (name.length > 63) throw invalid("name must be 63 characters or fewer");
 }
 
 function checkTaskSpec(task: TaskSpec): void {
   checkResources(task.resources);
-  if (isNegative(task.restart?.delay)) throw invalid("TaskSpec: restart-delay cannot be negative"); // compat:
-  if (isNegative(task.restart?.window)) throw invalid("TaskSpec: restart-window cannot be negative"); // compat:
+  if (isNegative(task.restart?.delay)) throw invalid("TaskSpec: restart-delay cannot be negative");
+  if (isNegative(task.restart?.window)) throw invalid("TaskSpec: restart-window cannot be negative");
   try {
     parseConstraints(task.placement?.constraints ?? []);
   } catch (error) {
     throw unknown(error);
   }
-  if (task.runtime.case !== "container") throw invalid("TaskSpec: missing runtime"); // compat:
+  if (task.runtime.case !== "container") throw invalid("TaskSpec: missing runtime");
   checkContainerSpec(task.runtime.value);
 }
 
@@ -53,10 +54,10 @@ function checkResources(resources: ResourceRequirements | undefined): void {
 function checkAmounts({ nanoCpus, memoryBytes }: Resources): void {
   if (nanoCpus !== 0n && nanoCpus < minNanoCpus) {
     const cpus = shortFloat(Number(nanoCpus) / 1e9);
-    throw invalid(`invalid cpu value ${cpus}: Must be at least ${shortFloat(Number(minNanoCpus) / 1e9)}`); // compat:
+    throw invalid(`invalid cpu value ${cpus}: Must be at least ${shortFloat(Number(minNanoCpus) / 1e9)}`);
   }
   if (memoryBytes !== 0n && memoryBytes < minMemoryBytes) {
-    throw invalid(`invalid memory value ${memoryBytes}: Must be at least 4MiB`); // compat:
+    throw invalid(`invalid memory value ${memoryBytes}: Must be at least 4MiB`);
   }
 }
 
@@ -81,16 +82,16 @@ function checkMode({ mode, update }: ServiceSpec): void {
     case "global":
       return;
     default:
-      throw invalid("Unrecognized service mode"); // compat:
+      throw invalid("Unrecognized service mode");
   }
-  if (update !== undefined) throw invalid("Jobs may not have an update config"); // compat:
+  if (update !== undefined) throw invalid("Jobs may not have an update config");
 }
 
 function checkUpdate(config: UpdateConfig | undefined, which: "update" | "rollback"): void {
   if (config === undefined) return;
-  if (isNegative(config.delay)) throw invalid(`TaskSpec: ${which}-delay cannot be negative`); // compat:
-  if (isNegative(config.monitor)) throw invalid(`TaskSpec: ${which}-monitor cannot be negative`); // compat:
+  if (isNegative(config.delay)) throw invalid(`TaskSpec: ${which}-delay cannot be negative`);
+  if (isNegative(config.monitor)) throw invalid(`TaskSpec: ${which}-monitor cannot be negative`);
   if (config.maxFailureRatio < 0 || config.maxFailureRatio > 1) {
-    throw invalid(`TaskSpec: ${which}-maxfailureratio cannot be less than 0 or bigger than 1`); // compat:
+    throw invalid(`TaskSpec: ${which}-maxfailureratio cannot be less than 0 or bigger than 1`);
   }
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 import { familyOf, overlaps } from "../../../base/ip.ts";
 import type { Kernel } from "../../../kernel/mod.ts";
@@ -60,12 +61,12 @@ function checkBridge(spec: NetworkSpec): void {
   for (const family of [4, 6] as const) {
     const isEnabled = family === 4 ? spec.enableIpv4 : spec.enableIpv6;
     if (isEnabled && gatewayMode[family] === "isolated" && !spec.internal) {
-      throw new EngineError("invalid", "gateway mode 'isolated' can only be used for an internal network"); // compat:
+      throw new EngineError("invalid", "gateway mode 'isolated' can only be used for an internal network");
     }
     const count = spec.ipam.pools.filter(
       (pool) => pool.subnet !== undefined && familyOf(pool.subnet.address) === family,
     );
-    if (count.length > 1) throw new EngineError("forbidden", "bridge driver doesn't support multiple subnets"); // compat:
+    if (count.length > 1) throw new EngineError("forbidden", "bridge driver doesn't support multiple subnets");
   }
 }
 
@@ -79,7 +80,7 @@ function ownershipOf(kernel: Pick<Kernel, "links">, network: Network, defaults: 
   const device = requested === undefined ? undefined : kernel.links("host").find((link) => link.name === name);
   if (device === undefined || device.isOurs) return { isOurs: true, addresses: [] };
   if (device.type !== "bridge") {
-    throw new EngineError("forbidden", `existing interface ${name} is not a bridge`); // compat:
+    throw new EngineError("forbidden", `existing interface ${name} is not a bridge`);
   }
   return { isOurs: false, addresses: device.addresses };
 }

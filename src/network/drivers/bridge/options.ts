@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 import { notGoBool, parseGoBool } from "../../../base/go-values.ts";
 import { familyOf, type IpAddress, type IpFamily, tryParseIp } from "../../../base/ip.ts";
@@ -100,7 +101,6 @@ function parse(options: NetworkSpec["options"]): BridgeOptions {
 
 function parseGatewayMode(key: string, text: string | undefined): GatewayMode {
   const mode = text === undefined ? "nat" : gatewayModes.find((one) => one === text);
-  // compat:
   if (mode === undefined) throw parseFailure(key, text ?? "", `unknown gateway mode ${text}`);
   return mode;
 }
@@ -108,7 +108,6 @@ function parseGatewayMode(key: string, text: string | undefined): GatewayMode {
 function parseAddress(key: string, text: string | undefined, family: IpFamily): IpAddress | undefined {
   if (text === undefined) return undefined;
   const address = tryParseIp(text);
-  // compat:
   if (address === undefined || familyOf(address) !== family) throw parseFailure(key, text, "nil ip");
   return address;
 }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { Kernel } from "../../../kernel/mod.ts";
 import type { Driver } from "../driver.ts";
 import { parentDriver } from "../parent/driver.ts";
@@ -15,7 +16,7 @@ export function ipvlanDriver(options: { readonly kernel: Kernel }): Driver {
       parse: parseIpvlanOptions,
       conflict(requested, other) {
         const { parent } = parseIpvlanOptions(requested);
-        return `network ${dummyName("ipvlan", other.id)} is already using parent interface ${parent}`; // compat:
+        return `network ${dummyName("ipvlan", other.id)} is already using parent interface ${parent}`;
       },
       link(network, endpoint, parent) {
         const { mode, flag, mtuBytes } = parseIpvlanOptions(network.spec.options);

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 import type { IpvlanLink } from "../../../kernel/mod.ts";
 import type { NetworkSpec } from "../../model.ts";
@@ -23,13 +24,11 @@ export function parseIpvlanOptions(options: NetworkSpec["options"]): IpvlanOptio
   const requested = { mode: options["ipvlan_mode"] ?? "", flag: options["ipvlan_flag"] ?? "" };
   const mode = requested.mode === "" ? "l2" : modes.find((one) => one === requested.mode);
   if (mode === undefined) {
-    // compat:
     const text = `requested ipvlan mode '${requested.mode}' is not valid, 'l2' mode is the ipvlan driver default`;
     throw new EngineError("invalid", text);
   }
   const flag = requested.flag === "" ? "bridge" : flags.find((one) => one === requested.flag);
   if (flag === undefined) {
-    // compat:
     const text = `requested ipvlan flag '${requested.flag}' is not valid, 'bridge' is the ipvlan driver default`;
     throw new EngineError("invalid", text);
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 import type { MacvlanLink } from "../../../kernel/mod.ts";
 import type { NetworkSpec } from "../../model.ts";
@@ -26,7 +27,6 @@ export function parseMacvlanOptions(options: NetworkSpec["options"]): MacvlanOpt
   const requested = options["macvlan_mode"] ?? "";
   const mode = requested === "" ? "bridge" : modes.find((one) => one === requested);
   if (mode === undefined) {
-    // compat:
     const text = `requested macvlan mode '${requested}' is not valid, 'bridge' mode is the macvlan driver default`;
     throw new EngineError("invalid", text);
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { createHash } from "node:crypto";
 import { EngineError } from "../../../base/errors.ts";
 import {
@@ -33,11 +34,11 @@ export interface Subnet {
 /** @throws {EngineError} `invalid` when the manager gave fewer VNIs than there are IPv4 subnets. */
 export function subnetsOf(network: Network): readonly Subnet[] {
   const pools = network.pools.filter((pool) => familyOf(pool.subnet.address) === 4);
-  if (network.vnis.length === 0) throw new EngineError("invalid", "no VNI provided"); // compat:
+  if (network.vnis.length === 0) throw new EngineError("invalid", "no VNI provided");
   return pools.map((pool, i) => {
     const vni = network.vnis[i];
     if (vni === undefined) {
-      throw new EngineError("invalid", `insufficient vnis(${network.vnis.length}) passed to overlay`); // compat:
+      throw new EngineError("invalid", `insufficient vnis(${network.vnis.length}) passed to overlay`);
     }
     return { pool, vni, bridge: `br${i}`, tunnel: `vxlan${i}` };
   });
@@ -140,7 +141,7 @@ export function endpointObjects(
   const own = subnetFor(subnets, ipv4);
   if (own === undefined) {
     const message = `no matching subnet for IP ${JSON.stringify(formatCidr(ipv4))} in network ${JSON.stringify(network.id)}`;
-    throw new EngineError("invalid", message); // compat:
+    throw new EngineError("invalid", message);
   }
   const objects: KernelObject[] = [
     {

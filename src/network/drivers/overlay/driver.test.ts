@@ -75,7 +75,7 @@ const peer = (endpointId: string, ip: string, vtep = "192.0.2.2"): OverlayPeer =
 function world(options: { dataPath?: boolean; refuse?: (unit: string) => boolean } = {}) {
   const units = new Map<string, readonly KernelObject[]>();
   const calls: string[] = [];
-  const told: string[] = [];
+  const reported: string[] = [];
   let listener: Parameters<PeerTable["watchPeers"]>[1] | undefined;
   let synced = () => {};
   const timers: { readonly delayMs: number; run: () => void }[] = [];
@@ -104,10 +104,10 @@ function world(options: { dataPath?: boolean; refuse?: (unit: string) => boolean
     announce() {},
   } as Partial<Kernel> as Kernel;
   const peers: PeerTable = {
-    join: async (id) => void told.push(`join ${id.slice(0, 3)}`),
-    leave: (id) => void told.push(`leave ${id.slice(0, 3)}`),
-    publishPeer: (_id, p) => void told.push(`publish ${p.endpointId} ${p.address.address} ${p.vtep}`),
-    withdrawPeer: (_id, endpointId) => void told.push(`withdraw ${endpointId}`),
+    join: async (id) => void reported.push(`join ${id.slice(0, 3)}`),
+    leave: (id) => void reported.push(`leave ${id.slice(0, 3)}`),
+    publishPeer: (_id, p) => void reported.push(`publish ${p.endpointId} ${p.address.address} ${p.vtep}`),
+    withdrawPeer: (_id, endpointId) => void reported.push(`withdraw ${endpointId}`),
     publishName() {},
     withdrawName() {},
     watchPeers(_id, l) {
@@ -139,7 +139,7 @@ function world(options: { dataPath?: boolean; refuse?: (unit: string) => boolean
     clock,
     log: silentLog,
   });
-  const tell = async (endpointId: string, value: OverlayPeer | undefined) => {
+  const report = async (endpointId: string, value: OverlayPeer | undefined) => {
     listener?.(endpointId, value);
     await driver.settle();
   };
@@ -154,14 +154,14 @@ function world(options: { dataPath?: boolean; refuse?: (unit: string) => boolean
     return due.length;
   };
   const isWatched = () => listener !== undefined;
-  return { driver, host, units, calls, told, tell, keys, isWatched, synced: () => synced(), wait };
+  return { driver, host, units, calls, told: reported, report, keys, isWatched, synced: () => synced(), wait };
 }
 
 test("nothing is in the kernel before the first endpoint and after the last, and peers are kept meanwhile", async () => {
-  const { driver, units, told, tell, keys, isWatched } = world();
+  const { driver, units, told: reported, report, keys, isWatched } = world();
   const net = network();
   await driver.ensureNetwork(net, signal);
-  await tell("r1", peer("r1", "10.0.1.9/24"));
+  await report("r1", peer("r1", "10.0.1.9/24"));
   assert.equal(units.size, 0);
   await driver.join(net, endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
   await driver.settle();
@@ -183,7 +183,7 @@ test("nothing is in the kernel before the first endpoint and after the last, and
   assert.equal(keys("peer/").length, 2, "replayed");
   await driver.removeNetwork(net, signal);
   assert.equal(isWatched(), false);
-  assert.deepEqual(told, [
+  assert.deepEqual(reported, [
     "join abc",
     "publish e1 10.0.1.5 192.0.2.1",
     "publish e2 10.0.1.6 192.0.2.1",
@@ -196,14 +196,22 @@ test("nothing is in the kernel before the first endpoint and after the last, and
 
 test("tunnels follow this host's address, with their entries, and the others are told", async () => {
   let refusing = false;
-  const { driver, host, units, calls, told, tell, keys } = world({
+  const {
+    driver,
+    host,
+    units,
+    calls,
+    told: reported,
+    report,
+    keys,
+  } = world({
     refuse: (unit) => refusing && unit.startsWith("network/"),
   });
   const net = network();
   await driver.join(net, endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
   await driver.join(net, endpoint("e2", "10.0.1.6/24"), "/x/netns/t", signal);
   await driver.leave(net, endpoint("e2", "10.0.1.6/24"), signal);
-  await tell("r1", peer("r1", "10.0.1.9/24"));
+  await report("r1", peer("r1", "10.0.1.9/24"));
   const tunnel = () => {
     const found = units
       .get(`network/${net.id}`)
@@ -215,7 +223,7 @@ test("tunnels follow this host's address, with their entries, and the others are
   await driver.ensureNetwork(net, signal);
   assert.equal(calls.length, 0, "nothing to do");
   host.address = parseIp("192.0.2.77");
-  told.length = 0;
+  reported.length = 0;
   refusing = true;
   await assert.rejects(driver.ensureNetwork(net, signal), /refused/);
   refusing = false;
@@ -231,43 +239,43 @@ test("tunnels follow this host's address, with their entries, and the others are
     "peer/x/10.0.1.9 1",
     "peer/x/02:42:0a:00:01:09 1",
   ]);
-  assert.deepEqual(told, ["join abc", "join abc", "publish e1 10.0.1.5 192.0.2.77"]);
+  assert.deepEqual(reported, ["join abc", "join abc", "publish e1 10.0.1.5 192.0.2.77"]);
 });
 
 test("a peer's change costs two units, whatever else there is", async () => {
-  const { driver, calls, tell } = world();
+  const { driver, calls, report } = world();
   const net = network();
   await driver.join(net, endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
-  for (let i = 10; i < 60; i++) await tell(`r${i}`, peer(`r${i}`, `10.0.1.${i}/24`));
+  for (let i = 10; i < 60; i++) await report(`r${i}`, peer(`r${i}`, `10.0.1.${i}/24`));
   calls.length = 0;
-  await tell("r10", undefined);
+  await report("r10", undefined);
   assert.deepEqual(calls, [`peer/${net.id}/10.0.1.10 0`, `peer/${net.id}/02:42:0a:00:01:0a 0`]);
   calls.length = 0;
-  await tell("r11", peer("r11", "10.0.1.11/24"));
+  await report("r11", peer("r11", "10.0.1.11/24"));
   assert.deepEqual(calls, []);
 });
 
 test("records about this host, and records that cannot be programmed, are ignored", async () => {
-  const { driver, keys, tell } = world();
+  const { driver, keys, report } = world();
   await driver.join(network(), endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
-  await tell("own", peer("own", "10.0.1.9/24", "192.0.2.1"));
-  await tell("prefix", peer("prefix", "10.0.1.9/16"));
-  await tell("subnet", peer("subnet", "10.9.1.9/24"));
-  await tell("vtep", peer("vtep", "10.0.1.9/24", "0.0.0.0"));
-  await tell("family", peer("family", "10.0.1.9/24", "fd00::1"));
-  await tell("mac", { ...peer("mac", "10.0.1.9/24"), mac: parseMac("01:00:5e:00:00:01") });
+  await report("own", peer("own", "10.0.1.9/24", "192.0.2.1"));
+  await report("prefix", peer("prefix", "10.0.1.9/16"));
+  await report("subnet", peer("subnet", "10.9.1.9/24"));
+  await report("vtep", peer("vtep", "10.0.1.9/24", "0.0.0.0"));
+  await report("family", peer("family", "10.0.1.9/24", "fd00::1"));
+  await report("mac", { ...peer("mac", "10.0.1.9/24"), mac: parseMac("01:00:5e:00:00:01") });
   assert.deepEqual(keys("peer/"), []);
-  await tell("good", peer("good", "10.0.1.9/24"));
-  await tell("good", peer("good", "10.9.1.9/24"));
+  await report("good", peer("good", "10.0.1.9/24"));
+  await report("good", peer("good", "10.9.1.9/24"));
   assert.deepEqual(keys("peer/"), [], "a record that became bad takes its entries with it");
 });
 
 test("an entry that the kernel refuses is tried again, the others do not wait", async () => {
   let refusing = true;
-  const { driver, keys, tell } = world({ refuse: (unit) => refusing && unit.endsWith("10.0.1.9") });
+  const { driver, keys, report } = world({ refuse: (unit) => refusing && unit.endsWith("10.0.1.9") });
   await driver.join(network(), endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
-  await tell("r1", peer("r1", "10.0.1.9/24"));
-  await tell("r2", peer("r2", "10.0.1.10/24"));
+  await report("r1", peer("r1", "10.0.1.9/24"));
+  await report("r2", peer("r2", "10.0.1.10/24"));
   assert.equal(keys("peer/").length, 3);
   refusing = false;
   for (let i = 0; i < 600 && keys("peer/").length < 4; i++) {
@@ -330,13 +338,13 @@ test("what cannot be joined leaves nothing behind", async () => {
 });
 
 test("several subnets: a bridge and a tunnel each, and routes from one to the others", async () => {
-  const { driver, keys, tell } = world();
+  const { driver, keys, report } = world();
   const net = network({ subnets: ["10.0.1.0/24", "10.0.2.0/24"] });
   await driver.join(net, endpoint("e1", "10.0.2.5/24"), "/x/netns/s", signal);
   const ns = "/x/netns/1-abcdefghij";
   assert.ok(keys("endpoint/").includes("route /x/netns/s 254 10.0.1.0/24"));
   assert.ok(keys("network/").includes(`link ${ns} vxlan1`));
-  await tell("r1", peer("r1", "10.0.2.9/24"));
+  await report("r1", peer("r1", "10.0.2.9/24"));
   assert.deepEqual(keys("peer/"), [`neighbour ${ns} vxlan1 10.0.2.9`, `fdb ${ns} vxlan1 02:42:0a:00:02:09`]);
 });
 

@@ -1,10 +1,11 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { KeyedMutex } from "../../../base/async.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { crashPoint } from "../../../base/crash-point.ts";
 import { EngineError } from "../../../base/errors.ts";
 import { familyOf, formatCidr, isMulticast, isUnspecified, macToBytes } from "../../../base/ip.ts";
 import type { Log } from "../../../base/log.ts";
-import { seldom } from "../../../base/seldom.ts";
+import { rateLimitedWarn } from "../../../base/rate-limited-warn.ts";
 import type { Kernel, KernelObject } from "../../../kernel/mod.ts";
 import type { SourceGuard } from "../../firewall/source-guard.ts";
 import type { InheritedState } from "../../inherited-state.ts";
@@ -104,7 +105,7 @@ class Overlays implements OverlayDriver {
     parseOverlayOptions(spec.options);
     for (const vni of spec.options[overlayOptionKeys.vniList]?.split(",") ?? []) {
       if (!/^\d+$/.test(vni) || Number(vni) >= 2 ** 24) {
-        throw new EngineError("invalid", `invalid vxlan id value ${JSON.stringify(vni)} passed`); // compat:
+        throw new EngineError("invalid", `invalid vxlan id value ${JSON.stringify(vni)} passed`);
       }
     }
   }
@@ -175,7 +176,7 @@ class Overlays implements OverlayDriver {
     const peers = new PeerSet();
     const log = this.#deps.log.child({ network: network.id });
     // This log repeats warnings only seldom, because other nodes decide how many records there are.
-    const warn = seldom(log, this.#deps.clock);
+    const warn = rateLimitedWarn(log, this.#deps.clock);
     const { encrypted } = parseOverlayOptions(network.spec.options);
     const security = encrypted ? this.#encryption.open(network) : undefined;
     const programmer = new PeerProgrammer({

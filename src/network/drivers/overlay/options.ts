@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 
 /** Option keys, as the API and the manager spell them (reference: network-data-plane 2.2). */
@@ -37,7 +38,7 @@ export function parseOverlayOptions(options: Readonly<Record<string, string>>): 
 
 function parseMtu(text: string): number {
   if (!/^\+?\d{1,9}$/.test(text)) {
-    if (/^-\d+$/.test(text)) throw new EngineError("invalid", `invalid MTU value: ${Number(text)}`); // compat:
+    if (/^-\d+$/.test(text)) throw new EngineError("invalid", `invalid MTU value: ${Number(text)}`);
     throw new EngineError("invalid", `failed to parse ${JSON.stringify(text)}: not a whole number`);
   }
   const mtuBytes = Number(text);

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 import {
   type IpvlanLink,
@@ -105,7 +106,6 @@ function standingOf(kind: ParentDriverKind, network: Network, kernel: Pick<Kerne
   if (device !== undefined && !isMade) return { parent, objects: [] };
   const { master, vlanId } = parseSubInterface(parent);
   if (!links.some((link) => link.name === master)) {
-    // compat:
     const text = `failed to find master interface ${master} on the Docker host: Link not found`;
     throw new EngineError("not-found", text);
   }
@@ -120,7 +120,6 @@ async function standLate(kind: ParentDriverKind, network: Network, stand: () => 
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
     const { parent } = kind.parse(network.spec.options);
-    // compat:
     const text = `the requested parent interface ${parent} was not found on the Docker host`;
     throw new EngineError("not-found", text, { cause: error });
   }

@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 import type { NetworkSpec } from "../../model.ts";
 import { isInterfaceName } from "../bridge/options.ts";
@@ -19,7 +20,6 @@ export function dummyName(driver: ParentDriverName, networkId: string): string {
 export function parseParent(driver: ParentDriverName, options: NetworkSpec["options"]): string | undefined {
   const parent = options["parent"];
   if (parent === undefined || parent === "") return undefined;
-  // compat:
   if (parent === "lo") throw new EngineError("invalid", `loopback interface is not a valid ${driver} parent link`);
   if (!isInterfaceName(parent)) {
     throw new EngineError("invalid", `invalid parent interface name ${JSON.stringify(parent)}: not an interface name`);

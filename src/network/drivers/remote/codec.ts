@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
 import {
   type Cidr,
@@ -27,7 +28,6 @@ export function decodeCapabilities(plugin: string, json: unknown): Capabilities 
   const fields = json as Readonly<Record<string, unknown>>;
   const scope = fields["Scope"];
   if (scope !== "local" && scope !== "global") {
-    // compat:
     throw new EngineError("invalid", `invalid capability: expecting 'local' or 'global', got ${String(scope ?? "")}`);
   }
   const connectivity = fields["ConnectivityScope"];
@@ -119,7 +119,6 @@ export function decodeEndpoint(json: unknown, requested: EndpointResponse): Endp
     const text = fields[key];
     if (text === undefined || text === "" || text === null) return before;
     if (before !== undefined) {
-      // compat:
       throw new EngineError("internal", "driver attempted to replace existing interface data, a bug in the driver");
     }
     const value = typeof text === "string" ? parse(text) : undefined;

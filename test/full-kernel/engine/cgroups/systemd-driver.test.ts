@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { startHost } from "../../../../src/lab/mod.ts";
-import { command, eventually, patience, withLab } from "../../support.ts";
+import { command, eventually, scaledTimeout, withLab } from "../../support.ts";
 
 const isInside = process.env["UNDER_SYSTEMD"] !== undefined;
 
@@ -16,7 +16,7 @@ async function bootSystemd(): Promise<void> {
   const boot = ["--fork", "--pid", "--mount-proc", "--kill-child", "env", "container=weft"];
   const started = spawn("unshare", [...boot, "/lib/systemd/systemd", "--unit=sysinit.target"], { stdio: "ignore" });
   try {
-    await eventually("systemd answers", patience(30_000), async () => existsSync("/run/systemd/private"));
+    await eventually("systemd answers", scaledTimeout(30_000), async () => existsSync("/run/systemd/private"));
     const pid = (await command(["pgrep", "-P", String(started.pid)])).stdout.trim();
     const inside = [
       "nsenter",
@@ -51,7 +51,7 @@ async function upgradeToSystemd(): Promise<void> {
 
     const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
     process.kill(pid, "SIGKILL");
-    await eventually("weftd has ended", patience(10_000), async () => !existsSync(`/proc/${pid}`));
+    await eventually("weftd has ended", scaledTimeout(10_000), async () => !existsSync(`/proc/${pid}`));
     await startHost(lab.host(1), () => {}, { environment: { WEFT_CGROUP_DRIVER: "" } });
 
     assert.equal(await lab.ok(1, "info", "-f", "{{.CgroupDriver}} {{.CgroupVersion}}"), "systemd 2");

@@ -2,7 +2,7 @@
 // take the port.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { command, eventually, patience, withLab } from "../../support.ts";
+import { command, eventually, scaledTimeout, withLab } from "../../support.ts";
 
 /**
  * Linux has SCTP sockets in the kernel; the tools that use them are Python's, whose socket module knows the protocol
@@ -14,7 +14,7 @@ s.bind(("0.0.0.0", 3868)); s.listen(5); print("listening", flush=True)
 while True:
     c, a = s.accept(); c.send(("hello " + a[0]).encode()); c.close()`;
 const client = (address: string, port: number) => `import socket
-s = socket.socket(socket.AF_INET, socket.SOCK_STREAM, 132); s.settimeout(${patience(2)})
+s = socket.socket(socket.AF_INET, socket.SOCK_STREAM, 132); s.settimeout(${scaledTimeout(2)})
 s.connect(("${address}", ${port})); print(s.recv(99).decode())`;
 const holder = (port: number) => `import socket
 socket.socket(socket.AF_INET, socket.SOCK_STREAM, 132).bind(("0.0.0.0", ${port})); print("bound")`;
@@ -29,7 +29,7 @@ test("a published SCTP port leads to the container", async () => {
     const background = `nsenter -t ${pid} -n python3 -c '${server}' > /tmp/sctp.log 2>&1 & echo $! > /tmp/sctp.pid`;
     await command(["sh", "-c", background]);
     try {
-      await eventually("the server listens", patience(5000), async () =>
+      await eventually("the server listens", scaledTimeout(5000), async () =>
         (await command(["cat", "/tmp/sctp.log"])).stdout.includes("listening"),
       );
       const { address } = lab.host(1);

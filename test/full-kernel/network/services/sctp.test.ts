@@ -2,7 +2,7 @@
 // outside the swarm.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { command, eventually, joinSwarm, patience, type TestLab, withLab } from "../../support.ts";
+import { command, eventually, joinSwarm, scaledTimeout, type TestLab, withLab } from "../../support.ts";
 
 const published = 13868;
 
@@ -21,7 +21,7 @@ while True:
  * here.
  */
 const client = (address: string, port: number, wanted: number) => `import socket, sys, time
-seen = {}; end = time.time() + ${patience(40_000) / 1000}
+seen = {}; end = time.time() + ${scaledTimeout(40_000) / 1000}
 while len(seen) < ${wanted} and time.time() < end:
     try:
         s = socket.socket(socket.AF_INET, socket.SOCK_STREAM, 132); s.settimeout(10)
@@ -34,14 +34,14 @@ const pidOf = (lab: TestLab, host: number, container: string) =>
 
 async function startServer(lab: TestLab, host: number): Promise<void> {
   const label = "label=com.docker.swarm.service.name=diameter";
-  const id = await eventually(`host ${host} runs its task`, patience(30_000), async () => {
+  const id = await eventually(`host ${host} runs its task`, scaledTimeout(30_000), async () => {
     const found = await lab.ok(host, "ps", "-q", "--filter", label);
     return found !== "" && found;
   });
   const log = `/tmp/sctp-${host}.log`;
   const background = `nsenter -t ${await pidOf(lab, host, id)} -n python3 -c '${server(`task${host}`)}' >${log} 2>&1 & echo $! >>/tmp/sctp.pids`;
   await command(["sh", "-c", background]);
-  await eventually(`the server on host ${host} listens`, patience(5000), async () =>
+  await eventually(`the server on host ${host} listens`, scaledTimeout(5000), async () =>
     (await command(["cat", log])).stdout.includes("listening"),
   );
 }

@@ -1,7 +1,7 @@
 import { request } from "node:http";
 import type { ServiceRequest } from "./request-builders.ts";
 
-export interface Answer {
+export interface Response {
   readonly status: number;
   /** The error, with the daemon's own ids and addresses replaced; empty if the request was not refused. */
   readonly message: string;
@@ -13,8 +13,8 @@ const api = "/v1.48";
 export async function sendRequests(
   socket: string,
   requests: readonly ServiceRequest[],
-): Promise<ReadonlyMap<string, Answer>> {
-  const answers = new Map<string, Answer>();
+): Promise<ReadonlyMap<string, Response>> {
+  const answers = new Map<string, Response>();
   const info = JSON.parse((await send(socket, "GET", `${api}/info`)).text) as { Swarm: { NodeID: string } };
   const self = info.Swarm.NodeID;
   for (const { name, method, path, body } of requests) {

@@ -12,13 +12,13 @@ function inside(lab: TestLab, container: string, script: string): Promise<string
   return lab.ok(1, "exec", container, "sh", "-c", script);
 }
 
-interface Answer {
+interface Response {
   readonly status: number;
   readonly stat: Readonly<Record<string, unknown>> | undefined;
   readonly body: string;
 }
 
-function ask(lab: TestLab, method: string, path: string, body?: Uint8Array): Promise<Answer> {
+function ask(lab: TestLab, method: string, path: string, body?: Uint8Array): Promise<Response> {
   return new Promise((resolve, reject) => {
     const sent = request({ socketPath: lab.host(1).socket, method, path: `/v1.47${path}` }, (response) => {
       const header = response.headers["x-docker-container-path-stat"];

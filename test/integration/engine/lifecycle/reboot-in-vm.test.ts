@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { messageOf } from "../../../../src/base/errors.ts";
 import { toolboxArchive } from "../../../../src/lab/mod.ts";
 import { command, eventually, succeeds } from "../../../support/lab.ts";
-import { bootObedientMachine, type ObedientMachine } from "../../../support/machine.ts";
+import { bootControlledMachine, type ControlledMachine } from "../../../support/machine.ts";
 
 const home = fileURLToPath(new URL("../../../..", import.meta.url));
 const address = "10.30.10.111";
@@ -32,7 +32,7 @@ async function install(directory: string): Promise<void> {
 }
 
 interface Host extends AsyncDisposable {
-  readonly machine: ObedientMachine;
+  readonly machine: ControlledMachine;
   /** Runs a command that has to succeed. Returns its output. */
   readonly ok: (script: string) => Promise<string>;
   /** The number of seconds since weftd was started. */
@@ -44,7 +44,7 @@ async function bootHost(directory: string): Promise<Host> {
   const [installed, shared] = [join(directory, "installed"), join(directory, "shared")];
   const log = join(shared, "log");
   const options = ["-t", "1200", "-m", "3000", "-e", `NODE_COMPILE_CACHE=${installed}/compiled`];
-  const machine = bootObedientMachine(options, shared);
+  const machine = bootControlledMachine(options, shared);
   const ok = (script: string) => succeeds(script, () => machine.run(script));
   try {
     await ok(`set -e

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Dockerd, withDockerd } from "../../../support/dockerd.ts";
 import { command, withLab } from "../../../support/lab.ts";
-import { type Answer, sendRequests } from "../../api/differential/send-requests.ts";
+import { type Response, sendRequests } from "../../api/differential/send-requests.ts";
 import { serviceRequests } from "../../api/differential/service-requests.ts";
 
 const neverStarts = "dockerd stores it, and no task of it can ever start as asked";
@@ -78,7 +78,7 @@ test("requests about services are answered by weftd as by dockerd 28", { timeout
   });
 });
 
-function line(answer: Answer | undefined): string {
+function line(answer: Response | undefined): string {
   return answer === undefined ? "no answer" : `${answer.status} ${answer.message}`;
 }
 

@@ -8,7 +8,7 @@ import { type Random, seededRandom, shuffled } from "../../../../src/base/random
 import { weftdIn } from "../../../../src/base/weftd-process.ts";
 import { startHost } from "../../../../src/lab/mod.ts";
 import "../../../support/etcd.ts";
-import { askDocker } from "../../../support/ask-docker.ts";
+import { callDocker } from "../../../support/call-docker.ts";
 import { eventually, type TestLab, withLab } from "../../../support/lab.ts";
 import { votersOf } from "../../../support/managers.ts";
 
@@ -55,24 +55,24 @@ class Users implements AsyncDisposable {
   }
 
   async #addConfig(host: number, name: string): Promise<boolean> {
-    const { status } = await askDocker(this.#lab.host(host), "POST", "/configs/create", { Name: name, Data: "eA==" });
+    const { status } = await callDocker(this.#lab.host(host), "POST", "/configs/create", { Name: name, Data: "eA==" });
     if (status === 201) this.configs.push(name);
     return status === 201;
   }
 
   async #addService(host: number, name: string): Promise<boolean> {
-    const { status } = await askDocker(this.#lab.host(host), "POST", "/services/create", { Name: name, ...idle });
+    const { status } = await callDocker(this.#lab.host(host), "POST", "/services/create", { Name: name, ...idle });
     if (status === 201) this.services.push(name);
     return status === 201;
   }
 
   /** If two users have the same version, one of them is refused. */
   async #countUp(host: number): Promise<boolean> {
-    const { status, body } = await askDocker(this.#lab.host(host), "GET", "/services/counter");
+    const { status, body } = await callDocker(this.#lab.host(host), "GET", "/services/counter");
     if (status !== 200) return false;
     const { Index } = (body as { readonly Version: { readonly Index: number } }).Version;
     const spec = { Name: "counter", Labels: { count: String(countIn(body) + 1) }, ...idle };
-    const updated = await askDocker(this.#lab.host(host), "POST", `/services/counter/update?version=${Index}`, spec);
+    const updated = await callDocker(this.#lab.host(host), "POST", `/services/counter/update?version=${Index}`, spec);
     if (updated.status === 200) this.counted++;
     return updated.status === 200;
   }
@@ -205,7 +205,7 @@ test("five managers go on whatever happens to one or two of them", async (t) => 
       return found.every((ids) => /^\w{64}$/.test(ids)) && found;
     };
     await eventually("web runs once on each host", 90_000, isEverywhere);
-    assert.equal((await askDocker(lab.host(1), "POST", "/services/create", { Name: "counter", ...idle })).status, 201);
+    assert.equal((await callDocker(lab.host(1), "POST", "/services/create", { Name: "counter", ...idle })).status, 201);
 
     const random = seededRandom(seed);
     const users = new Users(lab);
@@ -238,8 +238,8 @@ test("five managers go on whatever happens to one or two of them", async (t) => 
       part.diagnostic(`${users.configs.length} configs, ${users.services.length} services, seed ${seed}`);
       assert.ok(users.configs.length > 0 && users.services.length > 0 && users.counted > 0);
       for (const number of all) {
-        const configs = new Set(namesIn((await askDocker(lab.host(number), "GET", "/configs")).body));
-        const services = new Set(namesIn((await askDocker(lab.host(number), "GET", "/services")).body));
+        const configs = new Set(namesIn((await callDocker(lab.host(number), "GET", "/configs")).body));
+        const services = new Set(namesIn((await callDocker(lab.host(number), "GET", "/services")).body));
         assert.deepEqual(
           users.configs.filter((name) => !configs.has(name)),
           [],
@@ -248,7 +248,7 @@ test("five managers go on whatever happens to one or two of them", async (t) => 
           users.services.filter((name) => !services.has(name)),
           [],
         );
-        const count = countIn((await askDocker(lab.host(number), "GET", "/services/counter")).body);
+        const count = countIn((await callDocker(lab.host(number), "GET", "/services/counter")).body);
         assert.ok(count >= users.counted, `the counter is at ${count}, and was counted up ${users.counted} times`);
       }
     });

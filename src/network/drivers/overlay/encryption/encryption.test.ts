@@ -233,7 +233,7 @@ test("the report names networks, peers and what they lack", async () => {
 
 type Act =
   | { readonly kind: "join" | "leave"; readonly network: number; readonly digit: number }
-  | { readonly kind: "tell"; readonly network: number; readonly endpoint: number; readonly host: number }
+  | { readonly kind: "report"; readonly network: number; readonly endpoint: number; readonly host: number }
   | { readonly kind: "silence"; readonly network: number; readonly endpoint: number }
   | { readonly kind: "rotate"; readonly by: number }
   | { readonly kind: "linger" }
@@ -259,7 +259,7 @@ const acts: fc.Arbitrary<Act> = fc.oneof(
   {
     weight: 5,
     arbitrary: fc.record({
-      kind: fc.constant("tell" as const),
+      kind: fc.constant("report" as const),
       network: fc.integer({ min: 1, max: 3 }),
       endpoint: fc.integer({ min: 20, max: 24 }),
       host: fc.integer({ min: 1, max: 4 }),
@@ -316,7 +316,7 @@ test("whatever comes in whatever order: never a device or entry without guards, 
           await world.leave(netOf(act.network), act.digit);
           joined.delete(`${act.network} ${act.digit}`);
           break;
-        case "tell": {
+        case "report": {
           const vtep = act.host === 1 ? here : other(act.host);
           keys.set(`${act.network} ${act.endpoint}`, [act.network, vtep]);
           await world.setPeer(netOf(act.network), `e${act.endpoint}`, parseIp(vtep), act.endpoint);

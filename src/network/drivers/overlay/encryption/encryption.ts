@@ -1,3 +1,4 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { deferred, withSignal } from "../../../../base/async.ts";
 import type { Clock } from "../../../../base/clock.ts";
 import { crashPoint } from "../../../../base/crash-point.ts";
@@ -122,7 +123,7 @@ export class Encryption {
       await withSignal(this.#haveKeys.promise, AbortSignal.any([signal, late])).catch(() => signal.throwIfAborted());
     }
     if (this.#ring !== undefined) return;
-    throw new EngineError("unavailable", "cannot join secure network: encryption keys not present"); // compat:
+    throw new EngineError("unavailable", "cannot join secure network: encryption keys not present");
   }
 
   #isThere(path: string, interfaceName: string): boolean {

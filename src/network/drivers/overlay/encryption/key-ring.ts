@@ -30,9 +30,9 @@ const maxLingeringKeys = 4;
  * The ring for a list of keys in any order. Sorted by Lamport time, the second oldest sends (reference:
  * network-data-plane 3.2). Undefined without a usable key.
  */
-export function ringOf(told: readonly EncryptionKey[]): KeyRing | undefined {
+export function ringOf(reported: readonly EncryptionKey[]): KeyRing | undefined {
   const byTag = new Map<number, RingKey>();
-  for (const { key, lamportTime } of told.toSorted((a, b) => Number(a.lamportTime - b.lamportTime))) {
+  for (const { key, lamportTime } of reported.toSorted((a, b) => Number(a.lamportTime - b.lamportTime))) {
     if (key.reveal().length === keyBytes) byTag.set(tagOf(lamportTime), { tag: tagOf(lamportTime), lamportTime, key });
   }
   const keys = [...byTag.values()];

@@ -15,7 +15,7 @@ const head =
   "# What dockerd answered. `WEFT_ASK_DOCKERD=1 ./weft test builds/against-dockerd` writes this file; see answers.ts.";
 
 /** The result of a build, as the lines that count. */
-export interface Answer {
+export interface Response {
   readonly one: BuildCase;
   readonly builder: Builder;
   readonly lines: readonly string[];
@@ -23,9 +23,9 @@ export interface Answer {
 
 export interface Answers {
   /** Whether dockerd has given exactly these lines for exactly this case. */
-  has(answer: Answer): boolean;
+  has(answer: Response): boolean;
   /** Notes an answer of dockerd in the place of its earlier one. */
-  note(answer: Answer): void;
+  note(answer: Response): void;
   save(): Promise<void>;
 }
 
@@ -34,7 +34,7 @@ export async function openAnswers(cases: readonly BuildCase[]): Promise<Answers>
   const version = await succeeds("dockerd --version", () => command([dockerd, "--version"]));
   const stored = (await readFile(file, "utf8")).split("\n");
   const digests = new Map(stored.map((line) => [line.replace(/ \S+$/, ""), line.replace(/.* /, "")]));
-  const digestOf = ({ one, builder, lines }: Answer) => {
+  const digestOf = ({ one, builder, lines }: Response) => {
     const asked = [version, imagesRecipe, servedRecipe, builder, one.flags, one.prepare, one.command, [...one.files]];
     const hash = createHash("sha256").update(JSON.stringify([asked, lines]));
     return hash.digest("hex").slice(0, 32);

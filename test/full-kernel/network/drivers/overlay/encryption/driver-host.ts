@@ -53,8 +53,8 @@ const nothing = { [Symbol.dispose]() {} };
 const peers: PeerTable = {
   join: async () => {},
   leave() {},
-  publishPeer: (networkId, peer) => tell({ kind: "peer", networkId, endpointId: peer.endpointId, peer }),
-  withdrawPeer: (networkId, endpointId) => tell({ kind: "peer", networkId, endpointId, peer: undefined }),
+  publishPeer: (networkId, peer) => report({ kind: "peer", networkId, endpointId: peer.endpointId, peer }),
+  withdrawPeer: (networkId, endpointId) => report({ kind: "peer", networkId, endpointId, peer: undefined }),
   publishName() {},
   withdrawName() {},
   watchPeers(networkId, listener) {
@@ -77,7 +77,7 @@ const driver = openOverlayDriver({
   log,
 });
 
-function tell(message: FromHost): void {
+function report(message: FromHost): void {
   process.send?.(message);
 }
 
@@ -143,9 +143,9 @@ async function perform(message: ToHost): Promise<string> {
 process.on("message", (message: ToHost) => {
   // Failures are part of the answer, so nothing is left to reject.
   void perform(message).then(
-    (output) => tell({ kind: "done", id: message.id, output }),
-    (error: unknown) => tell({ kind: "done", id: message.id, error: messageOf(error) }),
+    (output) => report({ kind: "done", id: message.id, output }),
+    (error: unknown) => report({ kind: "done", id: message.id, error: messageOf(error) }),
   );
 });
 process.on("disconnect", () => process.exit(0));
-tell({ kind: "done", id: 0 });
+report({ kind: "done", id: 0 });

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { spiOf } from "../../../../../../src/network/drivers/overlay/encryption/spi.ts";
 import type { Endpoint } from "../../../../../../src/network/mod.ts";
-import { eventually, patience } from "../../../../support.ts";
+import { eventually, scaledTimeout } from "../../../../support.ts";
 import { addressOf, cleartext, Host, keysAt, pingsFrom, testEndpoint, testNetwork, Wire } from "./driver-world.ts";
 
 const secret = testNetwork(1, { encrypted: "" });
@@ -58,7 +58,7 @@ const peerIn = async (host: Host, peer: Host) =>
 async function isHeard(host: Host, text: string, control: () => Promise<void>): Promise<boolean> {
   const before = (await host.heard()).filter((one) => one === "control").length;
   await control();
-  await eventually("the control is heard", patience(2000), async () => {
+  await eventually("the control is heard", scaledTimeout(2000), async () => {
     return (await host.heard()).filter((one) => one === "control").length > before;
   });
   return (await host.heard()).includes(text);
@@ -94,7 +94,7 @@ function dropsOf({ namespace }: Host): string {
   return execFileSync("nsenter", words, { encoding: "utf8" }).replace(/\s+/g, " ");
 }
 
-test("encrypted overlays", { timeout: patience(60_000) }, async (t) => {
+test("encrypted overlays", { timeout: scaledTimeout(60_000) }, async (t) => {
   for (const name of ["esp4", "veth", "bridge", "vxlan"]) execFileSync("modprobe", [name]);
   for (const host of hosts) mkdirSync(host.directory, { recursive: true });
   const world: World = { wire: await Wire.lay(hosts), time: 100 };
@@ -204,7 +204,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
     assert.ok(await reaches(two, b, a));
     // The first host does.
     await one.exec("nft", "flush", "chain", "ip", "weft-encrypted", "leading");
-    await eventually("the rule is back", patience(2000), () => reaches(one, a, b));
+    await eventually("the rule is back", scaledTimeout(2000), () => reaches(one, a, b));
     assert.equal(await clearOf(wire, secretVni), 0);
   });
 
@@ -220,7 +220,11 @@ async function checks(t: TestContext, world: World): Promise<void> {
     await load.goesOn();
     assert.equal(await clearOf(wire, secretVni), 0);
     assert.equal(await isHeard(one, text, control(world)), false);
-    await eventually("the guards are back", patience(1000), async () => (await networkIn(one))?.isGuarded === true);
+    await eventually(
+      "the guards are back",
+      scaledTimeout(1000),
+      async () => (await networkIn(one))?.isGuarded === true,
+    );
   });
 
   await t.test("a firewall that rejects what came out of ESP does not send it back in clear", async () => {
@@ -230,7 +234,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
     assert.equal(await reaches(two, b, a), false);
     assert.equal(await reaches(two, pb, pa), false);
     assert.match(await one.exec("nft", "list", "table", "inet", "others"), /counter packets [1-9]/);
-    await eventually("the plain network's frame is quoted", patience(1000), async () => {
+    await eventually("the plain network's frame is quoted", scaledTimeout(1000), async () => {
       return Object.hasOwn((await wire.seen()).clear, `${one.address} ${two.address} ${plainVni}`);
     });
     assert.equal(await clearOf(wire, secretVni), 0);
@@ -263,7 +267,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       bent[at] = (bent[at] as number) ^ 1;
       await wire.send(one, bent);
     }
-    await eventually("they are counted", patience(1000), async () => {
+    await eventually("they are counted", scaledTimeout(1000), async () => {
       return Number((await peerIn(one, two))?.unauthentic) === before + 3;
     });
     assert.equal((await peerIn(one, two))?.isEncrypted, true);
@@ -275,7 +279,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       const before = Number((await peerIn(one, two))?.receivedPackets);
       const frame = await wire.last(two, one);
       for (let i = 0; i < 3; i++) await wire.send(one, frame);
-      await eventually("they are counted", patience(1000), async () => {
+      await eventually("they are counted", scaledTimeout(1000), async () => {
         return Number((await peerIn(one, two))?.receivedPackets) === before + 3;
       });
       assert.equal(Number((await peerIn(one, two))?.replayed), 0);
@@ -287,13 +291,13 @@ async function checks(t: TestContext, world: World): Promise<void> {
     await wire.forget();
     await using there = pingsFrom(one, a, b, { everyS: 0.05 });
     await using back = pingsFrom(two, b, a, { everyS: 0.05 });
-    await pause(patience(100));
+    await pause(scaledTimeout(100));
     for (let round = 0; round < 6; round++) {
       const [early, late] = round % 2 === 0 ? [one, two] : [two, one];
       await rotate(world, early);
-      await pause(patience(40));
+      await pause(scaledTimeout(40));
       await late.keys(keysAt(world.time));
-      await pause(patience(40));
+      await pause(scaledTimeout(40));
     }
     for (const load of [there, back]) {
       const { sent, lost } = await load.lost();
@@ -310,12 +314,12 @@ async function checks(t: TestContext, world: World): Promise<void> {
     "a node that slept through one rotation loses nothing; through two it is back with the keys",
     async () => {
       await using load = pingsFrom(one, a, b, { everyS: 0.05 });
-      await pause(patience(50));
+      await pause(scaledTimeout(50));
       await rotate(world, one);
-      await pause(patience(200));
+      await pause(scaledTimeout(200));
       const slept = load.answered;
       await rotate(world, one);
-      await eventually("the sleeper does not understand any more", patience(2000), async () => {
+      await eventually("the sleeper does not understand any more", scaledTimeout(2000), async () => {
         const before = load.answered;
         await pause(500);
         return load.answered === before;
@@ -323,7 +327,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       assert.ok(slept > 10);
       await two.keys(keysAt(world.time));
       const before = load.answered;
-      await eventually("it is back", patience(1000), async () => load.answered > before);
+      await eventually("it is back", scaledTimeout(1000), async () => load.answered > before);
       const { sent, lost } = await load.lost();
       // Only one run of consecutive requests is lost, between the second rotation and the arrival of the keys.
       const gap = lost.length === 0 ? 0 : (lost.at(-1) as number) - (lost[0] as number) + 1;
@@ -338,7 +342,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       await two.keys(keysAt(world.time, 7));
       assert.equal(await reaches(one, a, b), false);
       assert.equal(await clearOf(wire, secretVni), 0);
-      await eventually("the report says so", patience(1000), async () => {
+      await eventually("the report says so", scaledTimeout(1000), async () => {
         const peer = await peerIn(two, one);
         return (
           Number(peer?.unauthentic) > 0 && !peer?.isEncrypted && /other keys than this host's/.test(peer?.reason ?? "")
@@ -353,11 +357,11 @@ async function checks(t: TestContext, world: World): Promise<void> {
     "a daemon that is killed while keys change loses nothing, and its next life takes over without keys",
     async () => {
       await using load = pingsFrom(one, a, b, { everyS: 0.05 });
-      await pause(patience(50));
+      await pause(scaledTimeout(50));
       await rotate(world, one);
       await one.kill();
       await two.keys(keysAt(world.time));
-      await pause(patience(30));
+      await pause(scaledTimeout(30));
       await one.start({ keeps: true });
       for (const [network, endpoint] of [
         [secret, a],
@@ -370,9 +374,9 @@ async function checks(t: TestContext, world: World): Promise<void> {
       assert.equal((await peerIn(one, two))?.isEncrypted, true, "with what the last life left");
       // The host has missed a rotation while it was away.
       await rotate(world, two);
-      await pause(patience(30));
+      await pause(scaledTimeout(30));
       await one.keys(keysAt(world.time));
-      await pause(patience(30));
+      await pause(scaledTimeout(30));
       const { sent, lost } = await load.lost();
       assert.deepEqual(lost, [], `of ${sent}`);
       assert.equal(await clearOf(wire, secretVni), 0);
@@ -396,7 +400,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       }
       assert.equal(await clearOf(wire, secretVni), 0);
       await three.leave(secret, c);
-      await eventually("nobody has states for it", patience(1000), async () => {
+      await eventually("nobody has states for it", scaledTimeout(1000), async () => {
         const states = await Promise.all(hosts.map((host) => host.exec("ip", "xfrm", "state")));
         return states[2] === "" && states.every((text) => !text.includes(three.address));
       });
@@ -407,7 +411,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
     await one.leave(secret, a);
     await two.leave(secret, b);
     for (const host of hosts) {
-      await eventually("nothing is left", patience(1000), async () => {
+      await eventually("nothing is left", scaledTimeout(1000), async () => {
         return (await host.exec("ip", "xfrm", "state")) + (await host.exec("ip", "xfrm", "policy")) === "";
       });
       assert.doesNotMatch(await host.exec("nft", "list", "tables"), /weft-encrypted/);

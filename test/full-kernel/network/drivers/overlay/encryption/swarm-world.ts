@@ -2,11 +2,11 @@
 // both must pass.
 import assert from "node:assert/strict";
 import { request } from "node:http";
-import type { EncryptionAnswer, KeyRotationReport } from "../../../../../../src/api/mod.ts";
+import type { EncryptionResponse, KeyRotationReport } from "../../../../../../src/api/mod.ts";
 import { Pings } from "../../../../../support/pings.ts";
 import { expectedSpi, type State, securityPolicies, securityStates } from "../../../../../support/security.ts";
 import type { WireFrame } from "../../../../../support/wire.ts";
-import { command, eventually, patience, type TestLab } from "../../../../support.ts";
+import { command, eventually, scaledTimeout, type TestLab } from "../../../../support.ts";
 
 /** A host of the swarm, with Weft or Docker. */
 export interface Host {
@@ -23,7 +23,7 @@ export const image = "toolbox:latest";
 /** Sends a request for one of Weft's own paths to the engine's socket. */
 function ask(host: Host, method: "GET" | "POST", path: string): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    const asking = request({ socketPath: host.socket, method, path, timeout: patience(40_000) }, (response) => {
+    const asking = request({ socketPath: host.socket, method, path, timeout: scaledTimeout(40_000) }, (response) => {
       let body = "";
       response.on("data", (chunk: Buffer) => (body += String(chunk)));
       response.on("end", () => {
@@ -38,7 +38,7 @@ function ask(host: Host, method: "GET" | "POST", path: string): Promise<unknown>
   });
 }
 
-export const encryptionOf = (host: Host) => ask(host, "GET", "/weft/encryption") as Promise<EncryptionAnswer>;
+export const encryptionOf = (host: Host) => ask(host, "GET", "/weft/encryption") as Promise<EncryptionResponse>;
 export const rotateKeys = (manager: Host) => ask(manager, "POST", "/weft/rotate-keys") as Promise<KeyRotationReport>;
 
 export function labHostAs(lab: TestLab, number: number): Host {
@@ -60,7 +60,7 @@ export function addressOf(host: Host, container: string, network: string): Promi
 /** Waits until a ping is answered. Earlier ones may be lost, because gossip has not told everything yet. */
 export async function reaches(host: Host, container: string, target: string): Promise<void> {
   const once = ["exec", container, "ping", "-c", "1", "-W", "2", target];
-  await eventually(`${container} reaches ${target}`, patience(20_000), async () => {
+  await eventually(`${container} reaches ${target}`, scaledTimeout(20_000), async () => {
     const done = await command(["docker", "-H", `unix://${host.socket}`, ...once]);
     return done.code === 0;
   });
@@ -156,7 +156,7 @@ function assertParameters(state: State, tags: readonly number[]): void {
 
 /** Waits until a host has no more states for the peers. They are removed a moment after the last endpoint. */
 export async function untilUnsecured(host: Host, peers: readonly Host[]): Promise<void> {
-  await eventually(`no states between ${host.address} and others`, patience(10_000), async () => {
+  await eventually(`no states between ${host.address} and others`, scaledTimeout(10_000), async () => {
     const [states, policies] = [await securityStates(host.namespace), await securityPolicies(host.namespace)];
     const ends = [...states, ...policies].flatMap(({ source, destination }) => [source, destination]);
     return !peers.some(({ address }) => ends.includes(address));

@@ -1,0 +1,233 @@
+import { createReadStream } from "node:fs";
+import { readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { createZstdCompress } from "node:zlib";
+import { EngineError, hasCode } from "../base/errors.ts";
+import { newHexId } from "../base/ids.ts";
+import { type ContainerRecord, isMountedVolume, type Volume } from "../engine/mod.ts";
+import { gatewayBridgeName, predefinedNames } from "../network/mod.ts";
+import { copySqliteStore } from "../store/mod.ts";
+import { formatUnlockKey, unlockKeyOf } from "../swarm/mod.ts";
+import { ArchiveWriter } from "./archive.ts";
+import type { BackupDeps, BackupRequest } from "./backups.ts";
+import type { BackupContents } from "./contents.ts";
+import { type BackupKey, sealed } from "./sealing.ts";
+import { temporaryStore } from "./staging.ts";
+import { packDirectory } from "./volume-files.ts";
+
+/** The objects that go into the backup, chosen before its first byte is written. */
+export interface Plan {
+  readonly volumes: readonly Volume[];
+  readonly withFiles: ReadonlySet<string>;
+  readonly images: boolean;
+  readonly key: BackupKey | undefined;
+}
+
+/**
+ * Chooses what goes into a backup.
+ * @throws {EngineError} if something is missing or the manager is locked.
+ */
+export async function planBackup(deps: BackupDeps, request: BackupRequest): Promise<Plan> {
+  const info = deps.swarm.info();
+  if (info.state === "locked") throw new EngineError("unavailable", info.error);
+  const unlockKey = info.cluster === undefined ? undefined : unlockKeyOf(info.cluster);
+  if (unlockKey !== undefined && request.passphrase !== undefined) {
+    const text = "autolock is on, so the backup is encrypted with the unlock key: leave the passphrase out";
+    throw new EngineError("invalid", text);
+  }
+  const volumes = await deps.volumes.list();
+  const { passphrase } = request;
+  return {
+    volumes,
+    withFiles: new Set(chooseVolumes(volumes, request.volumes)),
+    images: request.images,
+    key:
+      unlockKey !== undefined
+        ? { opener: "unlock-key", text: formatUnlockKey(unlockKey) }
+        : passphrase && { opener: "passphrase", text: passphrase },
+  };
+}
+
+function chooseVolumes(volumes: readonly Volume[], wanted: BackupRequest["volumes"]): readonly string[] {
+  const isElsewhere = ({ options }: Volume) => isMountedVolume(options);
+  if (wanted === "all") return volumes.filter((volume) => !isElsewhere(volume)).map(({ name }) => name);
+  for (const name of wanted) {
+    const volume = volumes.find((each) => each.name === name);
+    if (volume === undefined) throw new EngineError("not-found", `get ${name}: no such volume`);
+    if (isElsewhere(volume)) {
+      const text = `the files of volume ${name} are not on this host, but at ${volume.options["device"]}: back them up there`;
+      throw new EngineError("invalid", text);
+    }
+  }
+  return wanted;
+}
+
+/** Yields the bytes of the backup. Calls `done` with the contents after the last byte was read. */
+export async function* createBackup(
+  deps: BackupDeps,
+  plan: Plan,
+  done: (contents: Omit<BackupContents, "digests">) => void,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const archive = new ArchiveWriter();
+  const compressed = createZstdCompress();
+  const reading = new AbortController();
+  const until = AbortSignal.any([signal, reading.signal]);
+  const tar = archive.chunks;
+  tar.once("error", (error) => compressed.destroy(error));
+  const written = write(deps, plan, archive, until);
+  written.catch((error: unknown) => archive.fail(error));
+  try {
+    const chunks = tar.pipe(compressed) as AsyncIterable<Uint8Array>;
+    yield* plan.key === undefined ? chunks : sealed(chunks, plan.key);
+    done(await written);
+  } finally {
+    reading.abort(new Error("nobody reads the backup any more"));
+    tar.destroy();
+    compressed.destroy();
+    await written.catch(() => {});
+  }
+}
+
+async function write(
+  deps: BackupDeps,
+  plan: Plan,
+  archive: ArchiveWriter,
+  signal: AbortSignal,
+): Promise<Omit<BackupContents, "digests">> {
+  await archive.begin();
+  await writeRecords(deps, archive);
+  const containers = deps.containers.list().filter(isOwn);
+  const images = await writeImages(deps, { ...plan, containers }, archive, signal);
+  const here = new Set(images.map(({ id }) => id));
+  const written: BackupContents["containers"] = [];
+  for (const container of containers) {
+    const layer = await writeLayer(deps, container, { archive, isImageHere: here.has(container.imageId) }, signal);
+    if (layer !== undefined) written.push(layer);
+  }
+  const volumes: BackupContents["volumes"] = [];
+  for (const volume of plan.volumes) {
+    const { name } = volume;
+    const bytes = plan.withFiles.has(name) ? await writeVolume(volume, archive, signal) : null;
+    // A volume that exists but has lost its directory is listed among those whose files were not saved.
+    const isRemoved = bytes === undefined && !(await deps.volumes.list()).some((one) => one.name === name);
+    if (!isRemoved) volumes.push({ name, bytes: bytes ?? null });
+  }
+  const contents = {
+    weftVersion: deps.weftVersion,
+    hostname: deps.hostname,
+    createdAt: deps.clock.wall().toISOString(),
+    dataRoot: deps.dataRoot,
+    swarm: await swarmPart(deps),
+    containers: written,
+    images,
+    networks: (await deps.networks.list()).map(({ spec }) => spec.name).filter((name) => !predefined.has(name)),
+    volumes,
+  };
+  await archive.end(contents);
+  return contents;
+}
+
+/** The names of networks that exist on every host or in every swarm. */
+export const predefined: ReadonlySet<string> = new Set([...predefinedNames, gatewayBridgeName]);
+
+/**
+ * Whether a container belongs into the backup. The tasks of services do not, because the manager creates them again,
+ * and neither do containers that are being removed.
+ */
+function isOwn({ spec, state }: ContainerRecord): boolean {
+  return spec.task === undefined && state.kind !== "removing";
+}
+
+/** Writes a consistent copy of the database, the keys that decrypt it, and this node's certificates. */
+async function writeRecords(deps: BackupDeps, archive: ArchiveWriter): Promise<void> {
+  const own = join(deps.dataRoot, "weft");
+  const copy = temporaryStore(deps.dataRoot, newHexId(deps.random).slice(0, 12));
+  try {
+    await copySqliteStore(join(own, "weft.db"), copy);
+    await archive.add("weft/weft.db", createReadStream(copy));
+  } finally {
+    await rm(copy, { force: true });
+  }
+  for (const name of ["seal.key", "engine-id"]) await archive.add(`weft/${name}`, createReadStream(join(own, name)));
+  const certificates = join(deps.dataRoot, "swarm/certificates");
+  for (const name of await readdir(certificates).catch(() => [])) {
+    if (name.endsWith(".tmp")) continue;
+    await archive.add(`swarm/certificates/${name}`, createReadStream(join(certificates, name)));
+  }
+}
+
+/**
+ * Writes every image that has a name or a container. Its layers are included if no registry is known to have them, or
+ * if all layers were requested.
+ */
+async function writeImages(
+  deps: BackupDeps,
+  options: { readonly images: boolean; readonly containers: readonly ContainerRecord[] },
+  archive: ArchiveWriter,
+  signal: AbortSignal,
+): Promise<BackupContents["images"]> {
+  const used = new Set(options.containers.map(({ imageId }) => imageId));
+  const images = (await deps.images.list())
+    .filter(({ id, repoTags, repoDigests }) => {
+      return used.has(id) || repoTags.length > 0 || (options.images && repoDigests.length > 0);
+    })
+    .map(({ id, repoTags, repoDigests, sizeBytes }) => ({
+      id,
+      names: [...repoTags],
+      digests: [...repoDigests],
+      isWhole: options.images || repoDigests.length === 0,
+      bytes: sizeBytes,
+    }));
+  const terms = images.filter(({ isWhole }) => isWhole).flatMap(({ id, names }) => (names.length > 0 ? names : [id]));
+  if (terms.length > 0) await archive.add("images", await deps.images.save(terms, {}, signal));
+  return images;
+}
+
+/** Writes the files that a container has changed; undefined if it was removed meanwhile. */
+async function writeLayer(
+  deps: BackupDeps,
+  { id, name, spec, imageId }: ContainerRecord,
+  to: { readonly archive: ArchiveWriter; readonly isImageHere: boolean },
+  signal: AbortSignal,
+): Promise<BackupContents["containers"][number] | undefined> {
+  try {
+    // If the image was removed, the backup needs all of the container's files.
+    const parent = to.isImageHere ? await deps.layers.parentOf(id) : "";
+    const bytes = await deps.layers.read({ id, parent }, (chunks) => to.archive.add(`layers/${id}`, chunks), signal);
+    return { id, name, image: spec.image, imageId, parent, bytes };
+  } catch (error) {
+    if (hasCode(error, "not-found")) return undefined;
+    throw error;
+  }
+}
+
+/** Writes the files of a volume; undefined if its directory is gone. */
+async function writeVolume(
+  { name, mountpoint }: Volume,
+  archive: ArchiveWriter,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  try {
+    return await archive.add(`volumes/${name}`, packDirectory(mountpoint, signal));
+  } catch (error) {
+    if (hasCode(error, "not-found")) return undefined;
+    throw error;
+  }
+}
+
+async function swarmPart({ swarm }: BackupDeps): Promise<BackupContents["swarm"]> {
+  const { state, controlAvailable, cluster, nodes } = swarm.info();
+  const none = { isLocked: false, services: [], secrets: 0, configs: 0, nodes: 0 };
+  if (!controlAvailable) return { role: state === "inactive" ? "none" : "worker", ...none };
+  const control = swarm.control();
+  const [services, secrets, configs] = await Promise.all([control.services(), control.secrets(), control.configs()]);
+  return {
+    role: "manager",
+    isLocked: cluster !== undefined && unlockKeyOf(cluster) !== undefined,
+    services: services.map(({ spec }) => spec?.annotations?.name ?? ""),
+    secrets: secrets.length,
+    configs: configs.length,
+    nodes,
+  };
+}

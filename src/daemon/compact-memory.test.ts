@@ -1,0 +1,13 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { shouldCompact } from "./compact-memory.ts";
+
+const afterBurst = { heapBytes: 60 << 20, compactedBytes: 35 << 20, cpuShare: 0.01, runnablePerProcessor: 1 };
+
+test("the heap is compacted after a burst, but not if that gains little or would keep somebody waiting", () => {
+  assert.equal(shouldCompact(afterBurst), true);
+  assert.equal(shouldCompact({ ...afterBurst, compactedBytes: 55 << 20 }), false, "it has hardly grown");
+  assert.equal(shouldCompact({ ...afterBurst, cpuShare: 0.3 }), false, "the burst goes on");
+  assert.equal(shouldCompact({ ...afterBurst, runnablePerProcessor: 20 }), false, "the host is short of CPU");
+  assert.equal(shouldCompact({ ...afterBurst, heapBytes: 500 << 20 }), false, "the heap is large");
+});

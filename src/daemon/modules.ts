@@ -1,0 +1,171 @@
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { type Backups, openBackups } from "../backup/mod.ts";
+import { packageVersion } from "../base/installation.ts";
+import type { ClusterStore } from "../cluster-store/mod.ts";
+import { type Doctor, openDoctor } from "../doctor/mod.ts";
+import {
+  type Builds,
+  findMissingFiles,
+  type HostContainers,
+  type HostVolumes,
+  type Images,
+  openVolumes,
+  WrittenLayers,
+} from "../engine/mod.ts";
+import type { GossipMember } from "../gossip/mod.ts";
+import { ReceivedRoutes, withProxyImage } from "../http-routing/mod.ts";
+import { openKernel, openSocketStore, SocketFiles } from "../kernel/mod.ts";
+import {
+  type ContainerNetworks,
+  type NetworkModule,
+  type Networks,
+  openNetworks,
+  withdrawForwardRule,
+} from "../network/mod.ts";
+import type { OpenSwarm, TaskEngine } from "../node/mod.ts";
+import { aesSeal, openSqliteStore } from "../store/mod.ts";
+import { containerDefaults } from "./container-defaults.ts";
+import { openRuntime, type Runtime } from "./modules/containerd.ts";
+import type { ModuleContext, ModulesOptions } from "./modules/context.ts";
+import { openBuildModule, openEngine, openImageStore } from "./modules/engine.ts";
+import { openHttpRouting } from "./modules/http.ts";
+import { openNode, openStoreOfCluster } from "./modules/swarm.ts";
+import { MountedSockets } from "./mounted-sockets.ts";
+
+export interface OpenedModules extends AsyncDisposable {
+  readonly containers: HostContainers;
+  readonly images: Images;
+  readonly builds: Builds;
+  readonly volumes: HostVolumes;
+  readonly networks: Networks;
+  readonly swarm: OpenSwarm;
+  /** Used instead of a swarm if `--cluster-store` is set. */
+  readonly clusterStore: ClusterStore | undefined;
+  /** The nodes as gossip sees them. */
+  readonly members: () => readonly GossipMember[];
+  readonly backups: Backups;
+  readonly doctor: Doctor;
+  /** The unix sockets of the API. */
+  readonly socketFiles: SocketFiles;
+  readonly runtime: Pick<Runtime, "containerdAddress" | "runtimes">;
+}
+
+/**
+ * Opens the rooms in order: store, kernel and containerd in parallel, then images and volumes, networks, the swarm, and
+ * last the containers, because their recovery needs all others.
+ */
+export async function openModules(options: ModulesOptions, signal: AbortSignal): Promise<OpenedModules> {
+  const { config, clock, random, meter, engineId } = options;
+  const { dataRoot, execRoot } = config();
+  const log = (room: string) => options.log.child({ room });
+  await using stack = new AsyncDisposableStack();
+
+  /** Whether containers continue without this process. */
+  const outliving = { some: () => false };
+  const [store, kernel, containerd] = await openTogether(stack, [
+    openSqliteStore({ path: join(options.weftRoot, "weft.db"), log: log("store") }, signal),
+    openKernel({ log: log("kernel"), clock, meter, keeps: true, namespaceNotes: join(execRoot, "netns-made") }, signal),
+    openRuntime(options, outliving, signal),
+  ]);
+  const base = { store, seal: aesSeal(options.sealKey), clock, random };
+  const context: ModuleContext = { options, base, log };
+
+  const socketKeeper = stack.use(await openSocketStore({ directory: execRoot, log: log("kernel") }, signal));
+  const socketPaths = config().listeners.flatMap((listener) => (listener.kind === "unix" ? listener.path : []));
+  const socketFiles = stack.use(new SocketFiles(socketKeeper, socketPaths));
+  const mountedSockets = stack.use(new MountedSockets(socketFiles));
+  const volumes = await openVolumes({ ...base, dataRoot, log: log("volumes") }, signal);
+  const images = stack.use(await openImageStore(context, containerd.client, signal));
+
+  // The node needs rooms that are opened after it, and gets them by these.
+  const engine = Promise.withResolvers<TaskEngine>();
+  const opened = Promise.withResolvers<Doctor>();
+  const routes = new ReceivedRoutes(log("http"));
+  const later = { engine: engine.promise, doctor: opened.promise, networks: () => network.node };
+  const swarm = stack.use(await openNode(context, { ...later, kernel, routes }, signal));
+  const clusterStore = stack.use(await openStoreOfCluster(context, { ...later, kernel, swarm }));
+  const cluster = clusterStore ?? swarm;
+
+  // This runs after the networks are closed, because closing them restores the rule.
+  stack.defer(async () => {
+    if (config().liveRestore || outliving.some()) return;
+    await withdrawForwardRule({ chains: kernel.foreignChains, log: log("network") }, new AbortController().signal);
+  });
+  const network: NetworkModule = stack.use(
+    await openNetworks(
+      {
+        ...base,
+        ...{ kernel, socketKeeper, meter, execRoot, engineId, log: log("network") },
+        config: config().networks,
+        swarm: () => cluster.networks,
+        peerTable: cluster.peerTable,
+      },
+      signal,
+    ),
+  );
+  const { networks } = network;
+  // The swarm comes before the containers: to recover one on an overlay, the node's data path address must be known.
+  await swarm.resume(signal);
+
+  const parts = { images, volumes, containerd: containerd.client, networks: network.containers };
+  const onStarting = mountedSockets.starting.bind(mountedSockets);
+  const containers = stack.use(await openEngine(context, { ...parts, onStarting }, signal));
+  mountedSockets.follow(containers);
+  const builds = stack.use(await openBuildModule(context, { images, containers, networks: network.containers }));
+  outliving.some = () => containers.list().some(({ state }) => state.kind === "running");
+  engine.resolve({
+    ...{ containers, images: withProxyImage(images), volumes },
+    filesDirectory: join(execRoot, "tasks"),
+    defaults: () => containerDefaults(config()),
+  });
+  stack.use(openHttpRouting(context, { containers, network, swarm, routes }));
+  await cluster.networks.keepOnly(attachmentsInUse(containers, network.containers));
+
+  const backupDependencies = { containerd: containerd.client, clock, random, log: log("backup") };
+  const backups = openBackups({
+    ...{ ...backupDependencies, dataRoot, containers, images, volumes, networks, swarm, restart: options.restart },
+    ...{ weftVersion: packageVersion(), hostname: hostname() },
+    layers: new WrittenLayers({ ...backupDependencies, engineId }),
+  });
+  const doctor = stack.use(
+    openDoctor({
+      ...{ node: hostname(), dataRoot, kernel, networks, swarm, clock, random, containers, log: log("doctor") },
+      ...{ runtimes: containerd.runtimes, examiner: network.examiner, gossip: () => swarm.gossip() },
+      missingFiles: (until) => findMissingFiles({ containerd: containerd.client, containers, images, volumes }, until),
+      dnsServers: () => config().networks.dns.servers,
+      dataPath: () => swarm.networks.dataPath,
+      slowestWriteMs: () => store.slowestWriteMs(),
+    }),
+  );
+  opened.resolve(doctor);
+
+  const owned = stack.move();
+  return {
+    ...{ containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor, runtime: containerd },
+    socketFiles,
+    members: () => swarm.gossip()?.members() ?? [],
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
+}
+
+/**
+ * The attachments of running containers. The swarm releases all others, which an earlier weftd requested and did not
+ * use.
+ */
+function attachmentsInUse(containers: HostContainers, network: ContainerNetworks): ReadonlySet<string> {
+  const sandboxes = containers.list().flatMap((record) => record.sandboxId ?? []);
+  const endpoints = sandboxes.flatMap((id) => network.sandbox(id)?.endpoints ?? []);
+  return new Set(endpoints.flatMap((endpoint) => endpoint.attachmentId ?? []));
+}
+
+/** Waits for all. If one fails, those that have opened are closed. */
+async function openTogether<T extends readonly AsyncDisposable[]>(
+  stack: AsyncDisposableStack,
+  opening: { readonly [K in keyof T]: Promise<T[K]> },
+): Promise<T> {
+  const results = await Promise.allSettled(opening as readonly Promise<AsyncDisposable>[]);
+  for (const result of results) if (result.status === "fulfilled") stack.use(result.value);
+  for (const result of results) if (result.status === "rejected") throw result.reason;
+  return results.map((result) => (result as PromiseFulfilledResult<AsyncDisposable>).value) as unknown as T;
+}

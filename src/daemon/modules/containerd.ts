@@ -1,0 +1,52 @@
+import { join } from "node:path";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import { type Containerd, type ContainerdProcess, openContainerd, startContainerd } from "../../engine/mod.ts";
+import { runtimesOf } from "../runtimes.ts";
+import type { ModulesOptions } from "./context.ts";
+
+export interface Runtime extends AsyncDisposable {
+  readonly client: Containerd;
+  readonly containerdAddress: string;
+  readonly runtimes: ReturnType<typeof runtimesOf>;
+}
+
+/**
+ * Connects to the outside containerd if one is given. Otherwise it starts our own, which survives weftd unless
+ * everything stops.
+ */
+export async function openRuntime(
+  options: ModulesOptions,
+  outliving: { readonly some: () => boolean },
+  signal: AbortSignal,
+): Promise<Runtime> {
+  const { containerdAddress, containerdNamespace, dataRoot, execRoot } = options.config();
+  await using stack = new AsyncDisposableStack();
+  let address = containerdAddress;
+  let own: ContainerdProcess | undefined;
+  if (address === undefined) {
+    const started = await startContainerd(
+      {
+        root: join(dataRoot, "containerd"),
+        state: join(execRoot, "containerd"),
+        log: options.log.child({ room: "containerd" }),
+        clock: options.clock,
+      },
+      signal,
+    );
+    stack.use(started);
+    stack.defer(async () => {
+      if (!options.config().liveRestore && !outliving.some()) await started.stop();
+    });
+    own = started;
+    address = started.socketPath;
+  }
+  const client = stack.use(openContainerd({ socketPath: address, namespace: containerdNamespace }));
+  try {
+    await client.version.version({}, { signal });
+  } catch (cause) {
+    throw new EngineError("unavailable", `cannot reach containerd at ${address}: ${messageOf(cause)}`, { cause });
+  }
+  const owned = stack.move();
+  const runtimes = runtimesOf(client, () => own?.pid);
+  return { client, containerdAddress: address, runtimes, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}

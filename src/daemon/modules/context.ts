@@ -1,0 +1,24 @@
+import type { Clock } from "../../base/clock.ts";
+import type { Log } from "../../base/log.ts";
+import type { Meter } from "../../base/meter.ts";
+import type { Random } from "../../base/random.ts";
+import type { Seal, Store } from "../../store/mod.ts";
+import type { DaemonOptions } from "../daemon.ts";
+
+export interface ModulesOptions extends DaemonOptions {
+  /** The directory `<data root>/weft`. */
+  readonly weftRoot: string;
+  readonly sealKey: Uint8Array;
+  readonly engineId: string;
+  readonly meter: Meter;
+  /** Resolves when the API can be reached. */
+  readonly listening: Promise<void>;
+}
+
+/** The functions in this folder open the rooms with this. */
+export interface ModuleContext {
+  readonly options: ModulesOptions;
+  /** Nearly every room takes these parts. */
+  readonly base: { readonly store: Store; readonly seal: Seal; readonly clock: Clock; readonly random: Random };
+  readonly log: (room: string) => Log;
+}

@@ -1,0 +1,39 @@
+import { Scope } from "../../base/scope.ts";
+import type { HostContainers } from "../../engine/mod.ts";
+import { HttpProxy, ordersSwarm, type ReceivedRoutes, runOrders } from "../../http-routing/mod.ts";
+import type { NetworkModule } from "../../network/mod.ts";
+import type { OpenSwarm } from "../../node/mod.ts";
+import type { ModuleContext } from "./context.ts";
+
+/** Opens the proxy for HTTP requests to services, and on managers what orders its certificates. */
+export function openHttpRouting(
+  { base: { clock }, log }: ModuleContext,
+  {
+    containers,
+    network,
+    swarm,
+    routes,
+  }: {
+    readonly containers: HostContainers;
+    readonly network: NetworkModule;
+    readonly swarm: OpenSwarm;
+    readonly routes: ReceivedRoutes;
+  },
+): AsyncDisposable {
+  const stack = new AsyncDisposableStack();
+  stack.use(new HttpProxy({ containers, networks: network.node, routes, clock, log: log("http") }));
+  const orders = stack.use(new Scope({ clock, log: log("http") }));
+  const ordering = ordersSwarm({
+    control: () => swarm.control(),
+    nodes: () => swarm.nodes(),
+    ownNodeId: () => swarm.info().nodeId,
+    networkOf: async () => {
+      const known = new Map((await network.networks.list()).map(({ id, spec }) => [id, spec]));
+      return (id) => known.get(id);
+    },
+    onChange: (listener) => swarm.changes(listener),
+    nowMs: () => clock.wall().getTime(),
+  });
+  orders.keep("http-certificates", (until) => runOrders({ swarm: ordering, clock, log: log("http") }, until));
+  return stack;
+}

@@ -1,0 +1,92 @@
+// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { dockerVersion } from "../../api/mod.ts";
+import { withSignal } from "../../base/async.ts";
+import { EngineError } from "../../base/errors.ts";
+import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts";
+import type { Doctor } from "../../doctor/mod.ts";
+import { FullDisk } from "../../engine/mod.ts";
+import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
+import { ableLabel, hasHaproxy, type ReceivedRoutes } from "../../http-routing/mod.ts";
+import type { HostKernel } from "../../kernel/mod.ts";
+import type { NodeNetworks } from "../../network/mod.ts";
+import { type OpenSwarm, openSwarm, type TaskEngine } from "../../node/mod.ts";
+import { meteredStore } from "../../store/mod.ts";
+import { fullDiskLabel, probeHost } from "../../swarm/mod.ts";
+import { openTunnels } from "../../underlay/mod.ts";
+import type { ModuleContext } from "./context.ts";
+
+/** This host's node. It is opened before the rooms that these promises and functions lead to. */
+export function openNode(
+  { options, base, log }: ModuleContext,
+  later: {
+    readonly kernel: HostKernel;
+    readonly networks: () => NodeNetworks;
+    readonly engine: Promise<TaskEngine>;
+    readonly doctor: Promise<Doctor>;
+    readonly routes: ReceivedRoutes;
+  },
+  signal: AbortSignal,
+): Promise<OpenSwarm> {
+  const { config, meter } = options;
+  const { dataRoot, execRoot } = config();
+  const { clock, random } = base;
+  const disk = new FullDisk(dataRoot);
+  return openSwarm(
+    {
+      ...base,
+      ...{ dataRoot, kernel: later.kernel, networks: later.networks, log: log("swarm") },
+      store: meteredStore(base.store, meter),
+      engine: () => later.engine,
+      openGossip: (gossipOptions: GossipOptions) =>
+        // Gossip must not end with the stop signal: the swarm room closes it later, and tells the other nodes first.
+        openGossip({ clock, random, log: log("gossip") }, gossipOptions, new AbortController().signal),
+      openTunnels: (start) => {
+        const runDirectory = join(execRoot, "wireguard");
+        return openTunnels({ kernel: later.kernel, runDirectory, clock, random, log: log("underlay") }, start);
+      },
+      continuity: {
+        directory: join(execRoot, "gossip"),
+        recovered: later.engine,
+        probe: async (host, until) => (await probeHost(host, until)) !== "silent",
+      },
+      handleQuery: async (question, until) => (await withSignal(later.doctor, until)).handleQuery(question, until),
+      hostname: hostname(),
+      engineVersion: dockerVersion,
+      get labels() {
+        const able = hasHaproxy() ? { [ableLabel.name]: ableLabel.value } : {};
+        const full = disk.isFull ? { [fullDiskLabel.name]: fullDiskLabel.value } : {};
+        return { ...engineLabels(config().labels), ...able, ...full };
+      },
+      genericResources: config().genericResources,
+      routeListener: later.routes,
+    },
+    signal,
+  );
+}
+
+/** Parses labels of the form `key=value`, which this node reports to managers. */
+function engineLabels(labels: readonly string[]): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    labels.map((label) => [label.slice(0, label.indexOf("=")), label.slice(label.indexOf("=") + 1)]),
+  );
+}
+
+/** The cluster store, if `--cluster-store` is set. @throws {EngineError} `conflict` if the host is in a swarm. */
+export async function openStoreOfCluster(
+  { options, base, log }: ModuleContext,
+  modules: { readonly kernel: HostKernel; readonly networks: () => NodeNetworks; readonly swarm: OpenSwarm },
+): Promise<ClusterStore | undefined> {
+  const { clusterStore: settings } = options.config();
+  if (settings === undefined) return undefined;
+  if (modules.swarm.info().state !== "inactive") {
+    const text = "--cluster-store and --cluster-advertise daemon configurations are incompatible with swarm mode";
+    throw new EngineError("conflict", `${text}: remove these settings, then leave the swarm`);
+  }
+  return openClusterStore({
+    ...{ ...base, settings, log: log("cluster-store"), environment: process.env },
+    links: () => modules.kernel.links("host"),
+    networks: modules.networks,
+  });
+}

@@ -1,0 +1,83 @@
+import { createHash } from "node:crypto";
+import { closeSync, constants, readFileSync, readSync, renameSync, writeFileSync } from "node:fs";
+import * as z from "zod";
+import { field, parseStored, schemaOf } from "../../../base/stored-json.ts";
+import { openSync } from "../../files/disk.ts";
+
+/** A file as its sender describes it. */
+export interface Described {
+  readonly kind: "file" | "directory" | "symlink" | "link";
+  readonly mode: number;
+  readonly modifiedNs: string;
+  readonly size: number;
+  /** Where a symbolic link leads, or the earlier file that a hard link is the same as. */
+  readonly target: string;
+}
+
+/** A file in a directory that is kept. */
+export interface CachedFile extends Described {
+  /** The digests of its parts. */
+  readonly digests: readonly string[];
+}
+
+type Index = ReadonlyMap<string, CachedFile>;
+
+const { string, strings, number, stringAs } = field;
+const fileSchema = schemaOf<CachedFile>({
+  kind: stringAs(),
+  mode: number,
+  modifiedNs: string,
+  size: number,
+  target: string,
+  digests: strings,
+});
+const indexSchema = z.object({ boot: string, files: z.array(z.tuple([string, fileSchema])) });
+
+/** The size of the parts by which files are compared. */
+export const partBytes = 1 << 20;
+
+export function isSame(one: Described, other: Described): boolean {
+  const fields = ["kind", "mode", "modifiedNs", "size", "target"] as const;
+  return fields.every((field) => one[field] === other[field]);
+}
+
+/** After a power cut the index may be there and its files not, so it only counts until the machine stops. */
+const boot = () => readFileSync("/proc/sys/kernel/random/boot_id", "utf8");
+
+/** The files by their paths; undefined if the directory is new, or was not finished. */
+export function readIndex(path: string): Index | undefined {
+  try {
+    const found = parseStored(indexSchema, readFileSync(path, "utf8"), path);
+    return found.boot === boot() ? new Map(found.files) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function writeIndex(path: string, files: Index): void {
+  writeFileSync(`${path}.new`, JSON.stringify({ boot: boot(), files: [...files] }));
+  renameSync(`${path}.new`, path);
+}
+
+/** The digests of a file's parts. */
+export function digestsOf(path: string): readonly string[] {
+  const fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW);
+  const digests: string[] = [];
+  const part = Buffer.allocUnsafe(partBytes);
+  try {
+    for (;;) {
+      let length = 0;
+      for (let got = -1; got !== 0 && length < partBytes; length += got) {
+        got = readSync(fd, part, length, partBytes - length, null);
+      }
+      if (length > 0) digests.push(digestOf(part.subarray(0, length)));
+      if (length < partBytes) return digests;
+    }
+  } finally {
+    closeSync(fd);
+  }
+}
+
+export function digestOf(bytes: Uint8Array): string {
+  return createHash("sha256").update(bytes).digest("base64");
+}

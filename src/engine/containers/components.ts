@@ -1,0 +1,290 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { Hub } from "../../base/async.ts";
+import { cgroupParentOf } from "../../base/cgroup.ts";
+import type { Clock } from "../../base/clock.ts";
+import { newHexId } from "../../base/ids.ts";
+import type { Log } from "../../base/log.ts";
+import { type Meter, noMeter } from "../../base/meter.ts";
+import type { Random } from "../../base/random.ts";
+import { Scope } from "../../base/scope.ts";
+import { FileWatch } from "../../kernel/spool/mod.ts";
+import type { ContainerNetworks } from "../../network/mod.ts";
+import { Collection, type Seal, type Store } from "../../store/mod.ts";
+import { type Containerd, isNotFound } from "../containerd/mod.ts";
+import type { EngineEvent, Images } from "../engine.ts";
+import { Execs } from "../exec/execs.ts";
+import { Probes } from "../health/probes.ts";
+import { LiveContainer } from "../lifecycle/container.ts";
+import { storeRecord, updateRecord } from "../lifecycle/context.ts";
+import { ContainerDirectory } from "../lifecycle/directory.ts";
+import { ImageViews } from "../lifecycle/image-views.ts";
+import { Lifecycle } from "../lifecycle/lifecycle.ts";
+import { watchOom } from "../lifecycle/oom.ts";
+import { containerCodec } from "../lifecycle/record.ts";
+import { sandboxRequest } from "../lifecycle/sandbox-request.ts";
+import { environmentOf, type StepContext, StepRunner } from "../lifecycle/steps.ts";
+import type { Environment } from "../logs/drivers/sink.ts";
+import { Forwarders } from "../logs/forwarders.ts";
+import type { ContainerRecord } from "../model.ts";
+import { observeHost } from "../runtime-spec/host.ts";
+import { cgroupDriverFor, type RuntimeSettings } from "../runtime-spec/settings.ts";
+import type { FifoPool } from "../streams/fifos.ts";
+import { holdMounts, releaseMounts } from "../volumes/hold.ts";
+import { volumesAmong } from "../volumes/model.ts";
+import type { HostVolumes } from "../volumes/open.ts";
+import { Files } from "./container-files.ts";
+import { type CreateContext, intentCodec } from "./create.ts";
+import { LinkUpdater } from "./link-updater.ts";
+import { Usage } from "./usage.ts";
+
+export interface ContainersOptions {
+  /** An id that distinguishes this data root from others that use the same containerd. */
+  readonly engineId: string;
+  /** The files of containers are in `<data root>/containers/<id>/`. */
+  readonly dataRoot: string;
+  /** A directory that may be lost in a reboot, for pipes. */
+  readonly execRoot: string;
+  readonly containerd: Containerd;
+  readonly store: Store;
+  readonly seal: Seal;
+  /**
+   * Resolves when the daemon listens. The starts of restart policies wait for it, because containers may have its socket
+   * as a mount.
+   */
+  readonly listening?: Promise<void>;
+  /** Called before a container's process is created, when the sources of its binds exist. */
+  readonly onStarting?: StepContext["onStarting"];
+  readonly networks: ContainerNetworks;
+  readonly images: Pick<Images, "toRun">;
+  readonly volumes: HostVolumes;
+  readonly log: Log;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly meter?: Meter;
+  /** The variables in which log drivers find proxies and credentials; by default none. */
+  readonly environment?: () => Environment;
+  /** The containerd snapshotter; by default `overlayfs`. */
+  readonly snapshotter?: string;
+  /** Without it: cgroup files below our own group, the built-in seccomp filter, no AppArmor. */
+  readonly runtime?: Partial<RuntimeSettings>;
+}
+
+/** Programs for `docker run --init`. Static ones come first, because a dynamic one needs the C library in the image. */
+const initPaths = ["/usr/bin/docker-init", "/usr/libexec/docker/docker-init", "/usr/bin/tini-static", "/usr/bin/tini"];
+
+const plainRuntime: RuntimeSettings = {
+  cgroupDriver: "cgroupfs",
+  cgroupParent: undefined,
+  takesAnyParent: true,
+  initPath: undefined,
+  seccompProfile: undefined,
+  apparmorProfile: () => Promise.resolve(undefined),
+  runtimes: () => ({}),
+  crun: () => undefined,
+  cdiDirectories: [],
+  stopTimeoutSeconds: () => 10,
+};
+
+function defaultParentOf(driver: "cgroupfs" | "systemd", execRoot: string): string {
+  return driver === "systemd" ? "system.slice" : cgroupParentOf(execRoot);
+}
+
+/** The directories for the files of all containers. */
+export interface ContainerPaths {
+  readonly data: string;
+  readonly exec: string;
+}
+
+export type EngineComponents = ReturnType<typeof openComponents>;
+
+/** Creates the parts of this room and connects them. Nothing runs yet except the watch for killed processes. */
+export function openComponents(options: ContainersOptions, fifos: FifoPool, paths: ContainerPaths) {
+  const { containerd, networks, volumes, images, clock, random, log, meter = noMeter } = options;
+  const runtime = { ...plainRuntime, ...options.runtime };
+  const directory = new ContainerDirectory();
+  const records = new Collection<ContainerRecord>({ ...options, prefix: "container", codec: containerCodec });
+  const scope = new Scope({ clock, log });
+  const events = new Hub<EngineEvent>();
+  const watch = FileWatch.open();
+  const { environment = () => ({}) } = options;
+  const forwarders = new Forwarders(join(options.dataRoot, "unsent-logs"), { clock, random, log, environment });
+
+  const emit = ({ record }: LiveContainer, action: string, attributes: Readonly<Record<string, string>> = {}) =>
+    events.emit({
+      type: "container",
+      action,
+      id: record.id,
+      attributes: { ...record.spec.labels, ...attributes, image: record.spec.image, name: record.name },
+      scope: "local",
+      timeMs: clock.wall().getTime(),
+    });
+  const save = (container: LiveContainer, change: (record: ContainerRecord) => ContainerRecord) =>
+    storeRecord({ records, directory }, container, change);
+  const live = (record: ContainerRecord) => makeLive(record, { ...options, paths, watch, forwarders });
+
+  const stepContext = stepContextOf(options, { fifos, records, runtime, directory });
+  const steps = new StepRunner(stepContext);
+  const execs: Execs = new Execs({
+    containerd,
+    fifos,
+    clock,
+    random,
+    host: observeHost,
+    findContainer: (id) => directory.find(id),
+    emit,
+    environmentOf: ({ record }) => environmentOf(record, stepContext),
+    yieldNetwork: (container) => lifecycle.yieldNetwork(container),
+  });
+  const lifecycle: Lifecycle = new Lifecycle({
+    containerd,
+    steps,
+    records,
+    directory,
+    clock,
+    random,
+    log,
+    scope,
+    emit,
+    stopTimeoutSeconds: runtime.stopTimeoutSeconds,
+    onGone: ({ id, record }) => {
+      execs.forget(id);
+      volumes.unclaim(volumesAmong(record.mounts), id);
+    },
+  });
+  const taskCalls = containerd.taskCalls.listen((id) => directory.get(id)?.throttle.lift());
+  const probes = new Probes({
+    execs,
+    save: (container, health) =>
+      lifecycle.exclusively(container, async () => {
+        await updateRecord({ records, directory, log }, container, { health });
+      }),
+    emit,
+    meter,
+    clock,
+    scope,
+    log,
+  });
+  const links = new LinkUpdater({ networks, directory, save, scope, log });
+  events.listen(({ action, id }) => {
+    if (action !== "start") return;
+    links.started(id);
+    const container = directory.get(id);
+    if (container !== undefined) probes.follow(container, false);
+  });
+  const files = new Files({
+    directory,
+    scratch: stepContext.scratchDirectory,
+    rootfs: (container) => steps.rootfsOf(container),
+    exclusively: (container, act) => lifecycle.exclusively(container, act),
+    withMounts: async (record, act) => {
+      const holder = { record, user: newHexId(random), isRun: false };
+      try {
+        return await act(await holdMounts(stepContext, holder));
+      } finally {
+        await releaseMounts(stepContext, holder);
+      }
+    },
+    emit,
+  });
+  const creation: CreateContext = {
+    images,
+    networks,
+    volumes,
+    directory,
+    steps,
+    ending: lifecycle.ending,
+    intents: new Collection({ ...options, prefix: "container-intent", codec: intentCodec }),
+    host: observeHost,
+    cgroupDriverFor: (ownParent) => cgroupDriverFor(runtime, ownParent),
+    dataRoot: options.dataRoot,
+    now: () => clock.wall().toISOString(),
+    newId: () => newHexId(random),
+    live,
+  };
+  scope.keep("oom-events", (signal) => watchOom({ containerd, clock, log }, (id) => lifecycle.markOom(id), signal));
+  const usage = new Usage({ directory, networks, containerd });
+  return {
+    options,
+    paths,
+    records,
+    directory,
+    events,
+    scope,
+    watch,
+    forwarders,
+    meter,
+    stepContext,
+    steps,
+    lifecycle,
+    execs,
+    files,
+    usage,
+    creation,
+    links,
+    probes,
+    taskCalls,
+    emit,
+    save,
+    live,
+  };
+}
+
+function stepContextOf(
+  options: ContainersOptions,
+  kept: Pick<StepContext, "fifos" | "records" | "runtime"> & { readonly directory: ContainerDirectory },
+): StepContext {
+  const { runtime, directory } = kept;
+  const { engineId, containerd, networks, volumes, log, snapshotter = "overlayfs" } = options;
+  return {
+    store: options.store,
+    onStarting: options.onStarting,
+    ...kept,
+    imageViews: new ImageViews({ containerd, snapshotter, engineId }),
+    engineId,
+    containerd,
+    log,
+    networks,
+    volumes,
+    snapshotter,
+    host: observeHost,
+    initPath: runtime.initPath ?? initPaths.find((path) => existsSync(path)),
+    cgroupParent: runtime.cgroupParent ?? defaultParentOf(runtime.cgroupDriver, options.execRoot),
+    scratchDirectory: join(options.execRoot, "files"),
+    subpathDirectory: join(options.execRoot, "subpaths"),
+    sandboxRequest: (container) => sandboxRequest(container, networks, directory),
+  };
+}
+
+/** Makes a container with its streams and its log. */
+function makeLive(
+  record: ContainerRecord,
+  context: Pick<ContainersOptions, "containerd" | "clock" | "log"> & {
+    readonly paths: ContainerPaths;
+    readonly watch: FileWatch;
+    readonly forwarders: Forwarders;
+  },
+): LiveContainer {
+  const { containerd, paths, clock, watch, forwarders, log } = context;
+  const live = new LiveContainer({
+    record,
+    paths,
+    clock,
+    watch,
+    forwarders,
+    onLogTrouble: (id, error) =>
+      log.warn("cannot rotate or compress a container's log: it takes more space", { container: id, error }),
+    onLoss: (id, error) => log.error("cannot write a container's log: this output is lost", { container: id, error }),
+    closeInput: async (id) => {
+      try {
+        await containerd.tasks.closeIO({ containerId: id, stdin: true });
+      } catch (error) {
+        // If the process is not found, it has ended and its input with it.
+        if (!isNotFound(error)) log.warn("cannot close a container's input", { container: id, error });
+      }
+    },
+  });
+  const size = record.spec.host.consoleSize;
+  if (size !== undefined) live.consoleSize = { height: size.rows, width: size.columns };
+  return live;
+}

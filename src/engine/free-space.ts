@@ -1,0 +1,98 @@
+import { type StatsFs, statfsSync } from "node:fs";
+import type { Clock } from "../base/clock.ts";
+import { EngineError } from "../base/errors.ts";
+
+/**
+ * An archive of kilobytes can unpack to terabytes. Unpacking must leave this many bytes free for running containers.
+ */
+const spareBytes = 1 << 30;
+/**
+ * On a small disk less must stay free: this share of the whole disk, and this share of what was free at the beginning.
+ */
+const spareShare = 0.01;
+const spareShareOfFree = 0.1;
+const pollIntervalMs = 100;
+
+type Disk = Pick<StatsFs, "bsize" | "blocks" | "bavail">;
+
+interface FreeSpaceOptions {
+  /** Any path on the disk that is watched. */
+  readonly path: string;
+  readonly clock: Clock;
+  readonly readDisk?: (path: string) => Disk | Promise<Disk>;
+}
+
+/**
+ * Runs work that writes more than is known before, such as what containerd unpacks. Its signal aborts when the disk is
+ * nearly full. The work removes what it has made.
+ *
+ * @throws {EngineError} `exhausted`
+ */
+export async function reserveFreeSpace<T>(
+  { path, clock, readDisk = statfsSync }: FreeSpaceOptions,
+  act: (signal: AbortSignal) => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  const spare = spareOf(await readDisk(path));
+  const full = new AbortController();
+  const done = new AbortController();
+  const watch = async () => {
+    while (!done.signal.aborted) {
+      await clock.sleep(pollIntervalMs, done.signal);
+      if (freeOf(await readDisk(path)) < spare) full.abort(noSpaceError(path));
+    }
+  };
+  const watching = watch().catch(() => {}); // the work itself reports a disk that is gone
+  try {
+    return await act(AbortSignal.any([signal, full.signal]));
+  } catch (error) {
+    throw full.signal.aborted ? full.signal.reason : error;
+  } finally {
+    done.abort("done");
+    await watching;
+  }
+}
+
+/**
+ * Checks whether a file of this size fits into a directory, for callers that cannot wait.
+ * @throws {EngineError} `exhausted`
+ */
+export function checkFreeSpace(directory: string, fileBytes: number): void {
+  const disk = statfsSync(directory);
+  // Some file systems do not tell their size.
+  if (disk.blocks > 0 && freeOf(disk) - fileBytes < spareOf(disk)) throw noSpaceError(directory);
+}
+
+/** Tells whether a host's disk has no room for more containers. It is asked now and then, so it must be cheap. */
+export class FullDisk {
+  readonly #path: string;
+  readonly #readDisk: (path: string) => Disk;
+  #isFull = false;
+
+  constructor(path: string, readDisk: (path: string) => Disk = statfsSync) {
+    this.#path = path;
+    this.#readDisk = readDisk;
+  }
+
+  get isFull(): boolean {
+    const disk = this.#readDisk(this.#path);
+    // A disk that was full needs twice the room, so that the answer does not change with every log line.
+    const wanted = (this.#isFull ? 2 : 1) * Math.min(spareBytes, disk.blocks * disk.bsize * spareShare);
+    this.#isFull = freeOf(disk) < wanted;
+    return this.#isFull;
+  }
+}
+
+function spareOf(disk: Disk): number {
+  return Math.min(spareBytes, disk.blocks * disk.bsize * spareShare, freeOf(disk) * spareShareOfFree);
+}
+
+function freeOf({ bavail, bsize }: Disk): number {
+  return bavail * bsize;
+}
+
+function noSpaceError(path: string): EngineError {
+  // compat: scripts look for the first words.
+  const reason = `no space left on device: the disk of ${path} would be full`;
+  return new EngineError("exhausted", `${reason}; docker system df shows what takes the space`);
+}

@@ -1,0 +1,60 @@
+import type { EntryOptions, Stickiness } from "../model.ts";
+import { LabelError, parseDuration, parseFlag, parseToken, refuseUnknown } from "./values.ts";
+
+const prefix = "weft.http.";
+const stickyLabel = `${prefix}sticky`;
+const tlsLabel = `${prefix}tls`;
+const plainLabel = `${prefix}plain`;
+const protocolLabel = `${prefix}protocol`;
+export const drainLabel = `${prefix}drain`;
+const known = ["sticky", "tls", "plain", "protocol", "drain"];
+const maxDrainMs = 24 * 3_600_000;
+
+/** Reads Weft's own labels. They add to the labels that give the service its routes, and win over them. */
+export function readWeftLabels(labels: Readonly<Record<string, string>>): EntryOptions {
+  refuseUnknown(labels, prefix, known);
+  const sticky = labels[stickyLabel];
+  const protocol = labels[protocolLabel] ?? "http1";
+  if (protocol !== "http1" && protocol !== "h2c") {
+    throw new LabelError(protocolLabel, `${JSON.stringify(protocol)} is neither http1 nor h2c`);
+  }
+  const tls = labels[tlsLabel] ?? "auto";
+  if (tls !== "auto" && tls !== "off") throw new LabelError(tlsLabel, `${JSON.stringify(tls)} is neither auto nor off`);
+  return {
+    ...(tls === "off" && { hasNoTls: true }),
+    ...(sticky !== undefined && { sticky: stickinessOf(sticky) }),
+    ...(protocol === "h2c" && { protocol }),
+    ...(parseFlag(plainLabel, labels[plainLabel]) && { isPlain: true }),
+  };
+}
+
+/**
+ * How long a task that is about to stop may finish its requests; undefined if it gets no more time than without HTTP
+ * routing.
+ * @throws for anything but a time up to a day.
+ */
+export function readDrainMs(labels: Readonly<Record<string, string>>): number | undefined {
+  const text = labels[drainLabel];
+  if (text === undefined) return undefined;
+  const ms = parseDuration(drainLabel, text);
+  if (ms <= maxDrainMs) return ms;
+  throw new LabelError(drainLabel, `${JSON.stringify(text)} is more than 24h`);
+}
+
+/** Like `readDrainMs`, but ignores an invalid label: a task's service may have been accepted with any text. */
+export function drainMsOf(labels: Readonly<Record<string, string>>): number | undefined {
+  try {
+    return readDrainMs(labels);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Parses `cookie`, `cookie:NAME`, `header:NAME` or `address`. */
+function stickinessOf(text: string): Stickiness {
+  const [kind = "", name = ""] = text.split(/:(.*)/s);
+  if (text === "cookie" || text === "address") return { kind: text };
+  if (kind === "cookie") return { kind: "application-cookie", name: parseToken(stickyLabel, name) };
+  if (kind === "header") return { kind: "header", name: parseToken(stickyLabel, name) };
+  throw new LabelError(stickyLabel, `${JSON.stringify(text)} is not cookie, cookie:NAME, header:NAME or address`);
+}

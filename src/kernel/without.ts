@@ -1,4 +1,0 @@
-/** For tests: with `WEFT_WITHOUT=esp,wireguard,nft-bridge` weftd behaves as if this host lacked them. */
-export function isWithout(what: "esp" | "wireguard" | "nft-bridge"): boolean {
-  return process.env["WEFT_WITHOUT"]?.split(",").includes(what) === true;
-}

@@ -1,0 +1,83 @@
+import type { NodeView } from "../model.ts";
+import { Cell, State, type Tone } from "./components.tsx";
+import { linkTo } from "./route.ts";
+import type { Index, Placed } from "./state.ts";
+
+export function nodeState({ state, availability }: NodeView): { readonly tone: Tone; readonly text: string } {
+  if (state !== "ready") return { tone: "trouble", text: state };
+  if (availability === "drain") return { tone: "off", text: "drained" };
+  return availability === "pause" ? { tone: "off", text: "paused" } : { tone: "good", text: "ready" };
+}
+
+/** With more tasks than this, each is shown as a square with a letter. */
+const namedUpTo = 80;
+
+/** Shows every node with its tasks. They are sorted by name, so that nothing moves when one is added or removed. */
+export function NodeGrid({ index }: { readonly index: Index }) {
+  const tasks = [...index.current.values()].flat();
+  const waiting = tasks.filter(({ task }) => task.node === "");
+  const shared = { hues: index.hues, isNamed: tasks.length <= namedUpTo };
+  return (
+    <div class="rack" onPointerOver={(event) => dimOthers(event.target)} onPointerLeave={() => dimOthers(null)}>
+      {waiting.length > 0 && (
+        <section class="node waiting">
+          <h3>No node yet</h3>
+          <Cells all={waiting} {...shared} />
+        </section>
+      )}
+      {index.nodes.map((node) => (
+        <NodeCard key={node.id} node={node} all={index.onNode.get(node.id) ?? []} {...shared} />
+      ))}
+    </div>
+  );
+}
+
+interface Tasks {
+  readonly all: readonly Placed[];
+  readonly hues: Index["hues"];
+  readonly isNamed: boolean;
+}
+
+function NodeCard({ node, ...tasks }: Tasks & { readonly node: NodeView }) {
+  const { all } = tasks;
+  const { tone, text } = nodeState(node);
+  return (
+    <section class={`node ${tone}`}>
+      <h3>
+        <a href={linkTo("nodes", node.name)}>{node.name}</a>
+        {tone === "good" ? (
+          <small>
+            {all.length === 0 ? "" : all.length}
+            <span class="unseen"> tasks</span>
+          </small>
+        ) : (
+          <State tone={tone}>{text}</State>
+        )}
+      </h3>
+      <Cells {...tasks} />
+    </section>
+  );
+}
+
+function Cells({ all, hues, isNamed }: Tasks) {
+  return (
+    <div class="cells" aria-hidden="true">
+      {all.map((placed) => (
+        <Cell key={placed.task.id} placed={placed} hue={hues.get(placed.task.service) ?? 0} isNamed={isNamed} />
+      ))}
+      {all.length === 0 && <span class="none">no tasks</span>}
+    </div>
+  );
+}
+
+const dimming = new CSSStyleSheet();
+document.adoptedStyleSheets.push(dimming);
+
+/** Shows where a service runs while the pointer is on one of its tasks, without drawing the page again. */
+export function dimOthers(target: EventTarget | null): void {
+  const service =
+    target instanceof HTMLElement ? target.closest<HTMLElement>("[data-service]")?.dataset["service"] : undefined;
+  const rule =
+    service === undefined ? "" : `.rack .cell:not([data-service="${CSS.escape(service)}"]) { opacity: 0.18 }`;
+  dimming.replaceSync(rule);
+}

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { nodeView, taskView } from "../docker.ts";
+import { nodeOf } from "../fake.ts";
+import { applyMessage, emptyState, indexOf } from "./state.ts";
+
+const id = "3f1c0d5be0a7".padEnd(64, "0");
+
+/** A plain container of another host, as its manager knows it. */
+function attachment(aliases?: readonly string[]) {
+  return taskView({
+    ...{ ID: "t1", NodeID: "n2", DesiredState: "running", Status: { State: "running" } },
+    Spec: { NetworkAttachmentSpec: { ContainerID: id }, Networks: [{ Aliases: aliases ?? null }] },
+    NetworksAttachments: [{ Network: { ID: "net" }, Addresses: ["10.0.1.7/24"] }],
+  });
+}
+
+function namesOf(task: ReturnType<typeof attachment>): readonly string[] {
+  const messages = [
+    { kind: "all", of: "nodes", items: [nodeView(nodeOf("n2", "warp"))] },
+    { kind: "all", of: "tasks", items: [task] },
+  ] as const;
+  return indexOf(messages.reduce(applyMessage, emptyState)).members.map(({ name }) => name);
+}
+
+test("a container of another host has its name, and its id if the host has not told it", () => {
+  assert.deepEqual(namesOf(attachment(["guest"])), ["guest on warp"]);
+  assert.deepEqual(namesOf(attachment()), ["3f1c0d5be0a7 on warp"]);
+});
