@@ -246,6 +246,14 @@ export interface MountPoint {
   readonly isOtherwiseMade?: true;
 }
 
+/** A user's request to end a run. It is stored before the signal is sent, so that the next weftd can complete it. */
+export interface PendingStop {
+  readonly kind: "stop" | "restart" | "kill";
+  readonly signal: number;
+  /** Undefined for the container's own timeout. */
+  readonly timeoutSeconds?: number | undefined;
+}
+
 export type ContainerState =
   /** The container has never run. `failure` says why the last start failed. */
   | { readonly kind: "created"; readonly failure?: { readonly exitCode: number; readonly error: string } }
@@ -256,6 +264,7 @@ export type ContainerState =
       readonly paused?: true;
       /** The end of the previous run. */
       readonly finishedAt?: string;
+      readonly pendingStop?: PendingStop;
     }
   | {
       readonly kind: "exited";
@@ -266,6 +275,8 @@ export type ContainerState =
       readonly error: string;
       /** Set when the restart policy will start the container again. */
       readonly willRestart?: boolean;
+      /** Set between the two halves of `docker restart`. */
+      readonly restartRequested?: true;
     }
   | {
       readonly kind: "dead";

@@ -175,6 +175,11 @@ const state = z.discriminatedUnion("kind", [
     startedAt: string,
     paused: mark,
     finishedAt: string.optional(),
+    pendingStop: schemaOf<model.PendingStop>({
+      kind: stringAs(),
+      signal: number,
+      timeoutSeconds: number.optional(),
+    }).optional(),
   }),
   schemaOf<State<"exited">>({
     kind: z.literal("exited"),
@@ -182,6 +187,7 @@ const state = z.discriminatedUnion("kind", [
     oomKilled: boolean,
     error: string,
     willRestart: boolean.optional(),
+    restartRequested: mark,
   }),
   schemaOf<State<"dead">>({ kind: z.literal("dead"), ...ended, error: string }),
   schemaOf<State<"removing">>({ kind: z.literal("removing"), ...ended }),

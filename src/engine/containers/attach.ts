@@ -18,9 +18,9 @@ function outputOf(container: LiveContainer, stream: "stdout" | "stderr", options
   // The live stream is attached before the log's length is read, without an `await` in between, so no byte is missing
   // or doubled.
   const live = options.stream ? container.io.attach(stream) : undefined;
-  if (!options.logs || !container.hasLog) return live ?? Readable.from([]);
-  const source = container.logSource("now");
-  const unlogged = container.unloggedOutput(stream);
+  if (!options.logs || !container.log.isReadable) return live ?? Readable.from([]);
+  const source = container.log.source("now");
+  const unlogged = container.log.incompleteLine(stream);
   const wanted: LogOptions = {
     stdout: stream === "stdout",
     stderr: stream === "stderr",

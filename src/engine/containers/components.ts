@@ -15,13 +15,14 @@ import { type Containerd, isNotFound } from "../containerd/mod.ts";
 import type { EngineEvent, Images } from "../engine.ts";
 import { Execs } from "../exec/execs.ts";
 import { Probes } from "../health/probes.ts";
+import { BackgroundRetries } from "../lifecycle/background-retry.ts";
 import { LiveContainer } from "../lifecycle/container.ts";
-import { storeRecord, updateRecord } from "../lifecycle/context.ts";
 import { ContainerDirectory } from "../lifecycle/directory.ts";
 import { ImageViews } from "../lifecycle/image-views.ts";
 import { Lifecycle } from "../lifecycle/lifecycle.ts";
 import { watchOom } from "../lifecycle/oom.ts";
 import { containerCodec } from "../lifecycle/record.ts";
+import { RecordWriter } from "../lifecycle/record-writer.ts";
 import { sandboxRequest } from "../lifecycle/sandbox-request.ts";
 import { environmentOf, type StepContext, StepRunner } from "../lifecycle/steps.ts";
 import type { Environment } from "../logs/drivers/sink.ts";
@@ -103,8 +104,10 @@ export function openComponents(options: ContainersOptions, fifos: FifoPool, path
   const { containerd, networks, volumes, images, clock, random, log, meter = noMeter } = options;
   const runtime = { ...plainRuntime, ...options.runtime };
   const directory = new ContainerDirectory();
-  const records = new Collection<ContainerRecord>({ ...options, prefix: "container", codec: containerCodec });
+  const collection = new Collection<ContainerRecord>({ ...options, prefix: "container", codec: containerCodec });
   const scope = new Scope({ clock, log });
+  const retries = new BackgroundRetries({ scope, clock, log });
+  const records = new RecordWriter({ store: options.store, collection, directory, retries, log });
   const events = new Hub<EngineEvent>();
   const watch = FileWatch.open();
   const { environment = () => ({}) } = options;
@@ -120,8 +123,17 @@ export function openComponents(options: ContainersOptions, fifos: FifoPool, path
       timeMs: clock.wall().getTime(),
     });
   const save = (container: LiveContainer, change: (record: ContainerRecord) => ContainerRecord) =>
-    storeRecord({ records, directory }, container, change);
-  const live = (record: ContainerRecord) => makeLive(record, { ...options, paths, watch, forwarders });
+    records.store(container, change);
+  const closeInput = async (id: string) => {
+    try {
+      await containerd.tasks.closeIO({ containerId: id, stdin: true });
+    } catch (error) {
+      // If the process is not found, it has ended and its input with it.
+      if (!isNotFound(error)) log.warn("cannot close a container's input", { container: id, error });
+    }
+  };
+  const live = (record: ContainerRecord) =>
+    new LiveContainer(record, { paths, clock, watch, forwarders, log, closeInput });
 
   const stepContext = stepContextOf(options, { fifos, records, runtime, directory });
   const steps = new StepRunner(stepContext);
@@ -140,6 +152,7 @@ export function openComponents(options: ContainersOptions, fifos: FifoPool, path
     containerd,
     steps,
     records,
+    retries,
     directory,
     clock,
     random,
@@ -157,7 +170,7 @@ export function openComponents(options: ContainersOptions, fifos: FifoPool, path
     execs,
     save: (container, health) =>
       lifecycle.exclusively(container, async () => {
-        await updateRecord({ records, directory, log }, container, { health });
+        await records.update(container, { health });
       }),
     emit,
     meter,
@@ -207,6 +220,7 @@ export function openComponents(options: ContainersOptions, fifos: FifoPool, path
   return {
     options,
     paths,
+    collection,
     records,
     directory,
     events,
@@ -237,7 +251,6 @@ function stepContextOf(
   const { runtime, directory } = kept;
   const { engineId, containerd, networks, volumes, log, snapshotter = "overlayfs" } = options;
   return {
-    store: options.store,
     onStarting: options.onStarting,
     ...kept,
     imageViews: new ImageViews({ containerd, snapshotter, engineId }),
@@ -254,37 +267,4 @@ function stepContextOf(
     subpathDirectory: join(options.execRoot, "subpaths"),
     sandboxRequest: (container) => sandboxRequest(container, networks, directory),
   };
-}
-
-/** Makes a container with its streams and its log. */
-function makeLive(
-  record: ContainerRecord,
-  context: Pick<ContainersOptions, "containerd" | "clock" | "log"> & {
-    readonly paths: ContainerPaths;
-    readonly watch: FileWatch;
-    readonly forwarders: Forwarders;
-  },
-): LiveContainer {
-  const { containerd, paths, clock, watch, forwarders, log } = context;
-  const live = new LiveContainer({
-    record,
-    paths,
-    clock,
-    watch,
-    forwarders,
-    onLogTrouble: (id, error) =>
-      log.warn("cannot rotate or compress a container's log: it takes more space", { container: id, error }),
-    onLoss: (id, error) => log.error("cannot write a container's log: this output is lost", { container: id, error }),
-    closeInput: async (id) => {
-      try {
-        await containerd.tasks.closeIO({ containerId: id, stdin: true });
-      } catch (error) {
-        // If the process is not found, it has ended and its input with it.
-        if (!isNotFound(error)) log.warn("cannot close a container's input", { container: id, error });
-      }
-    },
-  });
-  const size = record.spec.host.consoleSize;
-  if (size !== undefined) live.consoleSize = { height: size.rows, width: size.columns };
-  return live;
 }

@@ -114,7 +114,7 @@ export async function createContainer(
     sandboxOwner: undefined,
     restartCount: 0,
   });
-  container.isReleased = true;
+  container.markReleased();
   try {
     // A record that the next weftd could not read would keep it from starting.
     checkStored(containerSchema, container.record);

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { deferred, KeyedMutex } from "../../base/async.ts";
 import type { EndpointRequest } from "../../network/mod.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
-import { storeRecord } from "../lifecycle/context.ts";
 import { ContainerDirectory } from "../lifecycle/directory.ts";
+import { writerTo } from "../lifecycle/testing.ts";
 import type { ContainerRecord } from "../model.ts";
 import type { EngineComponents } from "./components.ts";
 import { EngineContainers } from "./host-containers.ts";
@@ -19,8 +19,7 @@ function memory() {
   const directory = new ContainerDirectory();
   const mutex = new KeyedMutex();
   const stored = new Map<string, ContainerRecord>();
-  const records = { put: async (id: string, record: ContainerRecord) => void stored.set(id, record) };
-  const context = { directory, records } as unknown as Parameters<typeof storeRecord>[0];
+  const records = writerTo(async (record) => void stored.set(record.id, record), { directory });
   const record = { id: "1".repeat(64), name: "web", spec: { host: { links: [] } } } as unknown as ContainerRecord;
   const sizes: object[] = [];
   const tasks = { resizePty: async (size: object) => void sizes.push(size) };
@@ -34,7 +33,7 @@ function memory() {
     lifecycle: { exclusively: (one: LiveContainer, act: () => Promise<void>) => mutex.run(one.id, act) },
     links: { renamed: async () => {} },
     options: { networks: {}, containerd: { tasks } },
-    save: (one: LiveContainer, change: Parameters<typeof storeRecord>[2]) => storeRecord(context, one, change),
+    save: (one: LiveContainer, change: (record: ContainerRecord) => ContainerRecord) => records.store(one, change),
     emit: () => {},
   };
   const containers = new EngineContainers(components as unknown as EngineComponents);
@@ -44,7 +43,7 @@ function memory() {
   };
   return {
     containers,
-    context,
+    records,
     directory,
     process,
     sizes,
@@ -101,19 +100,19 @@ test("a resize during the start waits for it", async () => {
 });
 
 test("the record of a removed container is not written again", async () => {
-  const { context, stored, web, remove } = memory();
-  await storeRecord(context, web, (latest) => ({ ...latest, restartCount: 1 }));
+  const { records, stored, web, remove } = memory();
+  await records.store(web, (latest) => ({ ...latest, restartCount: 1 }));
   assert.equal(stored.get(web.id)?.restartCount, 1);
   remove();
-  await storeRecord(context, web, (latest) => ({ ...latest, restartCount: 2 }));
+  await records.store(web, (latest) => ({ ...latest, restartCount: 2 }));
   assert.deepEqual([...stored], []);
 });
 
 test("a container's links and its state can change at once", async () => {
-  const { context, stored, web } = memory();
+  const { records, stored, web } = memory();
   await Promise.all([
-    storeRecord(context, web, (latest) => ({ ...latest, restartCount: 3 })),
-    storeRecord(context, web, (latest) => ({ ...latest, name: "shop" })),
+    records.store(web, (latest) => ({ ...latest, restartCount: 3 })),
+    records.store(web, (latest) => ({ ...latest, name: "shop" })),
   ]);
   for (const record of [web.record, stored.get(web.id)]) {
     assert.deepEqual([record?.restartCount, record?.name], [3, "shop"]);

@@ -19,7 +19,6 @@ import type {
 import { isNotFound, rawMessage } from "../containerd/mod.ts";
 import type { EngineEvent } from "../engine.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
-import { updateRecord } from "../lifecycle/context.ts";
 import { readLog } from "../logs/reader.ts";
 import type { ContainerRecord, ContainerSpec, TaskIdentity } from "../model.ts";
 import { volumeWarnings } from "../volumes/model.ts";
@@ -95,17 +94,17 @@ export class EngineContainers implements HostContainers {
   }
 
   stop(id: string, options: StopOptions, signal: AbortSignal): Promise<void> {
-    return this.#components.lifecycle.stop(this.#components.directory.find(id), options, signal);
+    return this.#components.lifecycle.stopping.stop(this.#components.directory.find(id), options, signal);
   }
 
   async restart(id: string, options: StopOptions, signal: AbortSignal): Promise<void> {
     const container = this.#components.directory.find(id);
-    await this.#components.lifecycle.restart(container, options, signal);
+    await this.#components.lifecycle.stopping.restart(container, options, signal);
     this.#components.emit(container, "restart");
   }
 
   kill(id: string, signal: number): Promise<void> {
-    return this.#components.lifecycle.kill(this.#components.directory.find(id), signal);
+    return this.#components.lifecycle.stopping.kill(this.#components.directory.find(id), signal);
   }
 
   remove(
@@ -146,9 +145,8 @@ export class EngineContainers implements HostContainers {
 
   adopt(id: string, task: TaskIdentity): Promise<void> {
     return this.#exclusively(id, async (container) => {
-      const { records, directory, options, emit } = this.#components;
-      const context = { records, directory, log: options.log };
-      await updateRecord(context, container, ({ spec }) => ({ spec: { ...spec, task } }));
+      const { records, emit } = this.#components;
+      await records.update(container, ({ spec }) => ({ spec: { ...spec, task } }));
       emit(container, "update");
     });
   }
@@ -185,10 +183,10 @@ export class EngineContainers implements HostContainers {
 
   logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<LogLine> {
     const container = this.#components.directory.find(id);
-    if (!container.hasLog) {
+    if (!container.log.isReadable) {
       throw new EngineError("unsupported", "configured logging driver does not support reading");
     }
-    return readLog(container.logSource(options.follow ? "end" : "now"), options, signal);
+    return readLog(container.log.source(options.follow ? "end" : "now"), options, signal);
   }
 
   connect(id: string, request: EndpointRequest, signal: AbortSignal): Promise<void> {
@@ -245,7 +243,7 @@ export class EngineContainers implements HostContainers {
     this.#components.links[Symbol.dispose]();
     await this.#components.scope[Symbol.asyncDispose]();
     for (const container of this.#components.directory.all()) {
-      container.closeLog();
+      container.log.close();
       await container.io.release();
       container.throttle.resume();
     }

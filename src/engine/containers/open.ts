@@ -30,7 +30,7 @@ export async function openContainers(options: ContainersOptions, signal: AbortSi
 /** Restores the state of all containers. Must run once, before anything else. */
 async function recoverAll(components: EngineComponents, signal: AbortSignal): Promise<void> {
   const { directory, lifecycle, live, probes, options } = components;
-  const records = (await components.records.list()).map(({ value }) => value);
+  const records = (await components.collection.list()).map(({ value }) => value);
   const isLeaving = (record: ContainerRecord) => record.state.kind === "removing";
   for (const { id, mounts } of records) options.volumes.claim(volumesAmong(mounts), id);
   // Containers that stay are added first, so that they get their names even if one that is being removed has the same.

@@ -159,7 +159,7 @@ export class Execs implements ContainerExecs {
       void this.#follow(exec, io, exited);
       return attached;
     } catch (error) {
-      const failure = failureOf(container.id, run?.hasExited !== false, error);
+      const failure = failureOf(container.id, run?.phase !== "started", error);
       exec.state = {
         ...exec.state,
         running: false,

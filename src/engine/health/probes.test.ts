@@ -6,8 +6,8 @@ import { type Clock, systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { noMeter } from "../../base/meter.ts";
 import { Scope } from "../../base/scope.ts";
-import { LiveContainer } from "../lifecycle/container.ts";
-import { ExecGate } from "../lifecycle/exec-gate.ts";
+import { LiveContainer, type LiveContainerDeps } from "../lifecycle/container.ts";
+import type { ContainerRecord } from "../model.ts";
 import type { HealthSpec, HealthStatus } from "./model.ts";
 import { Probes, type ProbesOptions } from "./probes.ts";
 
@@ -16,9 +16,10 @@ test("a check that fails because a commit has frozen the container does not coun
     ...{ test: ["CMD", "check"], retries: 1, intervalMs: 1 },
     ...{ timeoutMs: 0, startPeriodMs: 0, startIntervalMs: 0 },
   };
-  const record = { id: "c", state: { kind: "running", pid: 1, startedAt: "" }, spec: { healthcheck } };
-  const parts = { record, execGate: new ExecGate(), run: { finished: deferred<number>() } };
-  const container: LiveContainer = Object.assign(Object.create(LiveContainer.prototype), parts);
+  const record = { id: "c", state: { kind: "running", pid: 1, startedAt: "" }, spec: { healthcheck, host: {} } };
+  const deps = { paths: { data: "/nowhere", exec: "/nowhere" }, clock: systemClock } as LiveContainerDeps;
+  const container = new LiveContainer(record as unknown as ContainerRecord, deps);
+  container.beginRun();
   const [committed, reported] = [deferred<void>(), deferred<HealthStatus>()];
   const commit = container.execGate.close(() => committed.promise);
   let checks = 0;
@@ -89,7 +90,7 @@ async function unhealthyAfterMs(setByMs: number, ranForMs?: number): Promise<num
     save: async () => {
       unhealthy.resolve(nowMs);
       run.finished.resolve(0);
-      container.run = undefined;
+      Object.assign(container, { run: undefined });
     },
     emit: () => {},
     ...{ meter: noMeter, clock, scope, log: silentLog },

@@ -9,8 +9,10 @@ test("a container's output is read after a restart also if its log cannot be ope
   const opened: string[] = [];
   const container = {
     id: "x",
-    openLog: () => {
-      throw new Error("no space left on device");
+    log: {
+      open: () => {
+        throw new Error("no space left on device");
+      },
     },
     io: { openOutputs: () => opened.push("outputs"), openInput: () => opened.push("input") },
   } as unknown as LiveContainer;

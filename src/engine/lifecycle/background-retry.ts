@@ -1,34 +1,52 @@
-import type { LiveContainer } from "./container.ts";
-import type { LifecycleContext } from "./context.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { Log } from "../../base/log.ts";
+import { type Backoff, backoffMs } from "../../base/retry.ts";
+import type { Scope } from "../../base/scope.ts";
 
-/** The pauses between attempts. Each is twice as long as the one before. */
-const pausesMs = { first: 500, longest: 60_000 };
+const backoff: Backoff = { firstMs: 500, maxMs: 60_000 };
 
-/**
- * Repeats failed work in the background until it succeeds, or `maxAttempts` times. The container may be gone by then.
- * `what` completes "cannot …".
- */
-export function retryInBackground(
-  { scope, clock, log }: LifecycleContext,
-  { id, retried }: LiveContainer,
-  what: string,
-  act: (signal: AbortSignal) => Promise<void>,
-  maxAttempts = Number.POSITIVE_INFINITY,
-): void {
-  if (retried.has(what)) return;
-  retried.add(what);
-  scope.run(`again-${id}`, async (signal) => {
-    for (let tries = 0; tries < maxAttempts; tries++) {
-      await clock.sleep(Math.min(pausesMs.first * 2 ** tries, pausesMs.longest), signal);
-      try {
-        await act(signal);
-        retried.delete(what);
-        return;
-      } catch (error) {
-        signal.throwIfAborted();
-        const next = tries + 1 < maxAttempts ? ", trying again" : "; the next start of weftd does";
-        log.warn(`cannot ${what}${next}`, { container: id, error });
+interface RetryDeps {
+  readonly scope: Scope;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+interface FailedWork {
+  readonly containerId: string;
+  /** Completes "cannot …". */
+  readonly action: string;
+  readonly maxAttempts?: number;
+}
+
+/** Repeats failed work on containers in the background. */
+export class BackgroundRetries {
+  readonly #deps: RetryDeps;
+  readonly #pending = new Set<string>();
+
+  constructor(deps: RetryDeps) {
+    this.#deps = deps;
+  }
+
+  /** Calls `attempt` until it succeeds, unless this work is being repeated already. The container may be gone by then. */
+  add(work: FailedWork, attempt: (signal: AbortSignal) => Promise<void>): void {
+    const { scope, clock, log } = this.#deps;
+    const { containerId, action, maxAttempts = Number.POSITIVE_INFINITY } = work;
+    const key = `${containerId} ${action}`;
+    if (this.#pending.has(key)) return;
+    this.#pending.add(key);
+    scope.run(`again-${containerId}`, async (signal) => {
+      for (let retries = 0; retries < maxAttempts; retries++) {
+        await clock.sleep(backoffMs(backoff, retries), signal);
+        try {
+          await attempt(signal);
+          break;
+        } catch (error) {
+          signal.throwIfAborted();
+          const next = retries + 1 < maxAttempts ? ", trying again" : "; the next start of weftd does";
+          log.warn(`cannot ${action}${next}`, { container: containerId, error });
+        }
       }
-    }
-  });
+      this.#pending.delete(key);
+    });
+  }
 }

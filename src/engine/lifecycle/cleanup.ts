@@ -1,12 +1,11 @@
 import { EngineError, joinFailures, messageOf } from "../../base/errors.ts";
 import type { ContainerRecord, ContainerState } from "../model.ts";
-import { retryInBackground } from "./background-retry.ts";
 import type { LiveContainer, Run } from "./container.ts";
-import { type LifecycleContext, updateRecord } from "./context.ts";
+import type { LifecycleContext } from "./context.ts";
 import { type Exit, forgetExit, saveExit } from "./exit.ts";
 import { planForget, planLeave, planRelease, planRemove } from "./plan.ts";
 import { exitCodeOf, finishedAtOf, startedAtOf } from "./record.ts";
-import { restartsAfterExit } from "./restart.ts";
+import { restartsAfterExit, withoutRestart } from "./restart.ts";
 import { isSandboxShared } from "./shared-sandbox.ts";
 import type { StartFailure } from "./start-failure.ts";
 
@@ -48,7 +47,7 @@ export class ContainerCleanup {
     const finishedAt = exit.exitedAt ?? this.#context.clock.wall().toISOString();
     const restarts = mayRestart() && restartsAfterExit(container.record, exit.exitCode);
     await this.#notifyReaders(container, async () => {
-      const isStored = await updateRecord(this.#context, container, {
+      const isStored = await this.#context.records.update(container, {
         ...withoutSandbox,
         restartCount: container.record.restartCount + (restarts ? 1 : 0),
         state: {
@@ -60,6 +59,7 @@ export class ContainerCleanup {
           oomKilled: run.oomKilled,
           error: "",
           ...(restarts ? { willRestart: true } : {}),
+          ...(run.afterExit === "restart" ? { restartRequested: true } : {}),
         },
       });
       if (isStored) forgetExit(container);
@@ -78,11 +78,11 @@ export class ContainerCleanup {
     const signal = new AbortController().signal;
     const leaving = steps.applyAll(planLeave(container.record), { container }, signal);
     const withoutSandbox = await this.#withoutSandbox(container, leaving);
-    container.closeLog();
+    container.log.close();
     const finishedAt = exit.exitedAt ?? clock.wall().toISOString();
     const startedAt = startedAtOf(container.record.state);
     await this.#notifyReaders(container, async () => {
-      await updateRecord(this.#context, container, {
+      await this.#context.records.update(container, {
         ...withoutSandbox,
         removeVolumes: true,
         state: { kind: "removing", exitCode: exit.exitCode, startedAt, finishedAt },
@@ -113,7 +113,10 @@ export class ContainerCleanup {
       await undo(this.#context.scope.signal);
       return cause;
     } catch (error) {
-      retryInBackground(this.#context, container, "undo the creation of a container", undo, triesToUndo);
+      this.#context.retries.add(
+        { containerId: container.id, action: "undo the creation of a container", maxAttempts: triesToUndo },
+        undo,
+      );
       return joinFailures(`cannot create container ${container.record.name}`, [cause, error]);
     }
   }
@@ -126,7 +129,7 @@ export class ContainerCleanup {
     const withoutSandbox = await this.#withoutSandbox(container, this.#release(container, false));
     const { state } = container.record;
     await this.#notifyReaders(container, () =>
-      updateRecord(this.#context, container, {
+      this.#context.records.update(container, {
         ...withoutSandbox,
         ...(failed && { state: failedState(state, failed.failure), stoppedByUser: failed.stoppedByUser }),
       }),
@@ -139,7 +142,7 @@ export class ContainerCleanup {
     if (state.kind !== "removing") {
       const finishedAt = finishedAtOf(state);
       const exitCode = exitCodeOf(state);
-      await updateRecord(this.#context, container, {
+      await this.#context.records.update(container, {
         state: { kind: "removing", exitCode, startedAt: startedAtOf(state), finishedAt },
         removeVolumes: volumes,
       });
@@ -166,7 +169,7 @@ export class ContainerCleanup {
    * containerd was restarting, the disk was full, or the client hung up.
    */
   #removeLater(container: LiveContainer): void {
-    retryInBackground(this.#context, container, "remove a container", (signal) =>
+    this.#context.retries.add({ containerId: container.id, action: "remove a container" }, (signal) =>
       this.#actions.exclusively(container, async () => {
         if (this.#context.directory.get(container.id) !== undefined) await this.#removeRest(container, signal);
       }),
@@ -201,12 +204,12 @@ export class ContainerCleanup {
 
   /** Repeats a failed clean-up, unless a new run or the removal has taken over what was left. */
   #releaseLater(container: LiveContainer): void {
-    retryInBackground(this.#context, container, "clean up after a run", async () => {
+    this.#context.retries.add({ containerId: container.id, action: "clean up after a run" }, async () => {
       const { sandboxOwner } = container.record;
       await this.#actions.exclusively(container, async () => {
         if (container.isRunning || container.record.state.kind === "removing") return;
         if ((await this.#release(container, false)) === "closed")
-          await updateRecord(this.#context, container, noSandbox);
+          await this.#context.records.update(container, noSandbox);
       });
       await this.#actions.closeUnusedSandbox(sandboxOwner);
     });
@@ -253,10 +256,10 @@ export class ContainerCleanup {
     const steps = planRelease(container.record, ran).filter(({ kind }) => !isKept || kind !== "sandbox.close");
     try {
       await this.#context.steps.applyAll(steps, { container }, signal);
-      container.isReleased = !isKept;
+      if (!isKept) container.markReleased();
       return isKept ? "kept" : "closed";
     } finally {
-      container.closeLog();
+      container.log.close();
     }
   }
 }
@@ -265,5 +268,5 @@ export class ContainerCleanup {
 function failedState(before: ContainerState, failure: StartFailure): ContainerState {
   const { exitCode, message: error } = failure;
   if (before.kind !== "exited") return { kind: "created", failure: { exitCode, error } };
-  return { ...before, exitCode, oomKilled: false, error, willRestart: false };
+  return { ...withoutRestart(before), exitCode, oomKilled: false, error };
 }

@@ -1,13 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { KeyedMutex } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { LiveContainer } from "./container.ts";
 import { linksOf } from "./links.ts";
 
 /** The containers of this host by id and name. Names have no leading slash. */
 export class ContainerDirectory {
-  /** Held for a container while its record is written. */
-  readonly writes = new KeyedMutex();
   readonly #byId = new Map<string, LiveContainer>();
   /** The containers that were created with links. There are few, and every start looks at them. */
   readonly #linking = new Set<LiveContainer>();

@@ -10,10 +10,12 @@ import { systemRandom } from "../../base/random.ts";
 import { Scope } from "../../base/scope.ts";
 import { FullDisk } from "../free-space.ts";
 import type { ContainerRecord, HostSpec } from "../model.ts";
-import { LiveContainer } from "./container.ts";
+import { BackgroundRetries } from "./background-retry.ts";
+import { LiveContainer, type LiveContainerDeps } from "./container.ts";
 import { ContainerDirectory } from "./directory.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import type { Step } from "./plan.ts";
+import { writerTo } from "./testing.ts";
 
 const id = "a".repeat(64);
 const never = new AbortController().signal;
@@ -41,15 +43,21 @@ async function onFullDisk(
   const full = async () => {
     throw new Error("the disk is full");
   };
-  const records = { put: async (_id: string, _record: ContainerRecord): Promise<void> => full() };
+  let put = async (_record: ContainerRecord): Promise<void> => full();
   const makeRoom = () =>
     new Promise<ContainerRecord>((resolve) => {
-      records.put = async (_id, record) => resolve(record);
+      put = async (record) => resolve(record);
     });
   const scope = new Scope({ clock: systemClock, log: silentLog });
   const directory = new ContainerDirectory();
+  const retries = new BackgroundRetries({ scope, clock: systemClock, log: silentLog });
   const context = {
-    ...{ directory, scope, clock: systemClock, random: systemRandom, log: silentLog },
+    directory,
+    scope,
+    retries,
+    clock: systemClock,
+    random: systemRandom,
+    log: silentLog,
     containerd: {
       tasks: {
         wait: () => ending.promise,
@@ -64,21 +72,20 @@ async function onFullDisk(
       applyAll: (steps: readonly Step[]) =>
         steps.some(({ kind }) => kind === "volumes.remove") ? full() : Promise.resolve(),
     },
-    records,
+    records: writerTo((record) => put(record), { directory, retries }),
     emit: (_: unknown, action: string) => void events.push(action),
     stopTimeoutSeconds: () => 10,
     onGone: () => {},
   };
   const lifecycle = new Lifecycle(context as unknown as ConstructorParameters<typeof Lifecycle>[0]);
-  const container = new LiveContainer({
-    record: recordOf(host),
+  const container = new LiveContainer(recordOf(host), {
     paths: { data: join(root, "data"), exec: join(root, "exec") },
     clock: systemClock,
-  } as unknown as ConstructorParameters<typeof LiveContainer>[0]);
+  } as LiveContainerDeps);
   directory.add(container);
   lifecycle.follow(container, container.beginRun());
   const fillAfterNextStart = async () => {
-    await lifecycle.stop(container, {}, never);
+    await lifecycle.stopping.stop(container, {}, never);
     ending = Promise.withResolvers();
     context.steps.apply = async () => 2;
   };
@@ -112,7 +119,7 @@ const always = { restartPolicy: { name: "always", maximumRetryCount: 0 } } as co
 
 test("on a full disk a container can be stopped, and stays so", () =>
   onFullDisk(always, async ({ lifecycle, container, events }) => {
-    await lifecycle.stop(container, {}, never);
+    await lifecycle.stopping.stop(container, {}, never);
     assert.deepEqual(events, ["kill", "die", "stop"]);
     const { state } = container.record;
     assert.equal(state.kind === "exited" && state.exitCode, 143);
@@ -124,7 +131,7 @@ test("a stop on a full disk is stored when there is room, so that the next daemo
     { restartPolicy: { name: "unless-stopped", maximumRetryCount: 0 } },
     async ({ lifecycle, container, makeRoom }) => {
       t.mock.getter(FullDisk.prototype, "isFull", () => true);
-      await lifecycle.stop(container, {}, never);
+      await lifecycle.stopping.stop(container, {}, never);
       const { stoppedByUser, state } = await makeRoom();
       assert.deepEqual([stoppedByUser, state.kind], [true, "exited"]);
     },
@@ -148,7 +155,7 @@ test("without a restart policy, a start that is not stored is acknowledged", () 
 
 test("on a full disk a container can be killed", () =>
   onFullDisk(always, async ({ lifecycle, container }) => {
-    await lifecycle.kill(container, 9);
+    await lifecycle.stopping.kill(container, 9);
     assert.equal(container.record.state.kind, "exited");
     assert.equal(container.nextStart, undefined);
   }));

@@ -1,13 +1,13 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { KeyedMutex } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
-import { EngineError, hasCode } from "../../base/errors.ts";
+import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { ContainerRecord } from "../model.ts";
-import { sigkill, stopSignalOf } from "../signals.ts";
+import { sigkill } from "../signals.ts";
 import { ContainerCleanup } from "./cleanup.ts";
 import type { LiveContainer, Run } from "./container.ts";
-import { type LifecycleContext, storeRecord, updateRecord } from "./context.ts";
+import type { LifecycleContext } from "./context.ts";
 import { awaitExit, type Exit, lostExit, type PendingExit } from "./exit.ts";
 import { Pausing } from "./pausing.ts";
 import { planStart } from "./plan.ts";
@@ -15,22 +15,21 @@ import { PolicyStarts } from "./policy-starts.ts";
 import { finishedAtOf } from "./record.ts";
 import { mayControlNetwork } from "./sandbox-request.ts";
 import { isSandboxShared, sandboxOwnerOf } from "./shared-sandbox.ts";
-import { finishedWithin, killRun, killWaitMs, runKilled, signalTask } from "./signalling.ts";
+import { runKilled } from "./signalling.ts";
 import { startFailure } from "./start-failure.ts";
+import { pendingStopOf, Stopping } from "./stopping.ts";
 import { type ContainerUpdate, updatedRecord, updateTask } from "./updating.ts";
-
-interface StopOptions {
-  readonly timeoutSeconds?: number;
-  readonly signal?: number;
-}
 
 /** Starts, follows, stops and removes containers. Only one operation at a time for each container. */
 export class Lifecycle {
   readonly ending: ContainerCleanup;
   readonly pausing: Pausing;
+  readonly stopping: Stopping;
   readonly #context: LifecycleContext;
   readonly #mutex = new KeyedMutex();
   readonly #policyStarts: PolicyStarts;
+  /** Resolves when recovery is complete and containers may start. */
+  readonly #ready = Promise.withResolvers<unknown>();
 
   constructor(context: LifecycleContext) {
     this.#context = context;
@@ -42,6 +41,12 @@ export class Lifecycle {
     this.#policyStarts = new PolicyStarts(context, {
       exclusively: (container, act) => this.exclusively(container, act),
       start: (container, changes, signal) => this.#start(container, changes, signal),
+    });
+    this.stopping = new Stopping(context, {
+      pausing: this.pausing,
+      policyStarts: this.#policyStarts,
+      exclusively: (container, act) => this.exclusively(container, act),
+      start: (container, signal) => this.start(container, signal),
     });
   }
 
@@ -64,8 +69,8 @@ export class Lifecycle {
       if (state.kind === "removing" || state.kind === "dead") {
         throw new EngineError("conflict", "container is marked for removal and cannot be started");
       }
-      const wasPending = this.#policyStarts.callOff(container);
-      container.restartDelayMs = 0;
+      const wasPending = container.cancelStart();
+      this.#policyStarts.resetDelay(container);
       try {
         await this.#start(container, { restartCount: 0, stoppedByUser: false }, signal);
       } catch (error) {
@@ -76,118 +81,19 @@ export class Lifecycle {
     });
   }
 
-  /** Sends the stop signal, and SIGKILL after the timeout. Resolves when the run is cleaned up. */
-  async stop(container: LiveContainer, options: StopOptions, signal: AbortSignal): Promise<void> {
-    const run = await this.exclusively(container, async () => {
-      if (await this.#staysDown(container)) return undefined;
-      if (!container.isRunning) {
-        // An earlier stop may not be on disk yet.
-        await this.#policyStarts.storeStop(container);
-        throw new EngineError("not-modified", `container ${container.id} is not running`);
-      }
-      return await this.#signalStop(container, options.signal, this.#policyStarts.hasEnded ? "weftd" : "user");
-    });
-    if (run !== undefined) await this.#awaitEnd(container, { ...options, run }, signal);
-    await this.#policyStarts.storeStop(container);
-  }
-
-  /**
-   * Stops and starts a container. This is no stop by the user: if the start fails or the daemon dies before it, the
-   * restart policy starts the container with the next daemon. compat: a `--rm` container survives the stop, and is
-   * removed if it cannot start again.
-   */
-  async restart(container: LiveContainer, options: StopOptions, signal: AbortSignal): Promise<void> {
-    const { run } = container;
-    if (container.isRunning && run !== undefined) {
-      run.isRestarted = true;
-      try {
-        const requested = await this.exclusively(container, async () =>
-          container.isRunning ? await this.#signalStop(container, options.signal, "weftd") : undefined,
-        );
-        if (requested !== undefined) await this.#awaitEnd(container, { ...options, run: requested }, signal);
-      } catch (error) {
-        run.isRestarted = false;
-        throw error;
-      }
-    }
-    await this.start(container, signal).catch((error: unknown) => {
-      // "not-modified" means that somebody else has started it.
-      if (!hasCode(error, "not-modified")) throw error;
-    });
-  }
-
-  /**
-   * Sends a running container a signal that should end it. If the user wants that, its restart policy is switched off
-   * first, and on again if the signal cannot be sent. The caller holds its lock.
-   */
-  async #signalStop(
-    container: LiveContainer,
-    number: number | undefined,
-    by: "user" | "weftd",
-  ): Promise<Run | undefined> {
-    const { spec, stoppedByUser = false } = container.record;
-    if (by === "user") await updateRecord(this.#context, container, { stoppedByUser: true });
-    try {
-      await signalTask(this.#context, container, number ?? stopSignalOf(spec));
-    } catch (error) {
-      if (by === "user") await updateRecord(this.#context, container, { stoppedByUser });
-      throw error;
-    }
-    // compat: a frozen process only reacts when it is thawed.
-    await this.pausing.thaw(container);
-    return container.run;
-  }
-
-  /** Waits until a run that was asked to end is cleaned up, and kills it after the timeout. */
-  async #awaitEnd(
-    container: LiveContainer,
-    { run, timeoutSeconds }: StopOptions & { readonly run: Run },
-    signal: AbortSignal,
-  ): Promise<void> {
-    const seconds = timeoutSeconds ?? container.record.spec.stopTimeoutSeconds ?? this.#context.stopTimeoutSeconds();
-    const timeoutMs = seconds < 0 ? undefined : seconds * 1000;
-    const finishedInTime = await finishedWithin(this.#context.clock, { run, timeoutMs }, signal);
-    if (!finishedInTime) await killRun(this.#context, { container, run }, signal);
-    this.#context.emit(container, "stop");
-  }
-
-  async kill(container: LiveContainer, number: number): Promise<void> {
-    const stops = number === sigkill || number === stopSignalOf(container.record.spec);
-    const run = await this.exclusively(container, async () => {
-      // compat: a container that waits for a restart has no process to signal, so only the restart is cancelled.
-      if (container.nextStart !== undefined) {
-        if (stops) await this.#staysDown(container);
-        return undefined;
-      }
-      if (!container.isRunning) {
-        throw new EngineError(
-          "conflict",
-          `cannot kill container: ${container.record.name}: container ${container.id} is not running`,
-        );
-      }
-      if (stops) return await this.#signalStop(container, number, "user");
-      await signalTask(this.#context, container, number);
-      return undefined;
-    });
-    // As in Docker, this returns after a SIGKILL has taken effect.
-    if (number === sigkill && run !== undefined)
-      await finishedWithin(this.#context.clock, { run, timeoutMs: killWaitMs }, this.#context.scope.signal);
-    if (stops) await this.#policyStarts.storeStop(container);
-  }
-
   /** `docker update`: stores the new limits first, so that after a crash the next start applies them. */
   async update(container: LiveContainer, update: ContainerUpdate): Promise<readonly string[]> {
     return this.exclusively(container, async () => {
       const before = container.record;
       const { record, warnings } = updatedRecord(before, update);
-      await storeRecord(this.#context, container, (latest) => updatedRecord(latest, update).record);
+      await this.#context.records.store(container, (latest) => updatedRecord(latest, update).record);
       crashPoint("limits.stored");
       try {
         if (container.isRunning) await updateTask(this.#context.containerd, container.id, record.spec.host.resources);
       } catch (error) {
         // The kernel has refused the new limits, so both the record and the task get the old ones.
         const { resources, restartPolicy } = before.spec.host;
-        await updateRecord(this.#context, container, ({ spec }) => ({
+        await this.#context.records.update(container, ({ spec }) => ({
           spec: { ...spec, host: { ...spec.host, resources, restartPolicy } },
         }));
         await updateTask(this.#context.containerd, container.id, before.spec.host.resources).catch(() => {});
@@ -227,13 +133,13 @@ export class Lifecycle {
       );
     }
     if (!container.isRunning) {
-      this.#policyStarts.callOff(container);
+      container.cancelStart();
       await this.ending.remove(container, volumes, signal);
       return undefined;
     }
     // Output that still waits for the log need not be read, because the log is removed too.
-    if (container.throttle.isBehind && !container.isLogSent) container.io.discard();
-    return await this.#signalStop(container, sigkill, "user");
+    if (container.throttle.isBehind && !container.log.isForwarded) container.io.discard();
+    return await this.stopping.request(container, { kind: "kill", signal: sigkill });
   }
 
   /**
@@ -242,7 +148,7 @@ export class Lifecycle {
    */
   adoptStreams(container: LiveContainer, process: "runs" | "ended"): void {
     try {
-      container.openLog("resumed");
+      container.log.open("resumed");
     } catch (error) {
       this.#context.log.warn("cannot open a container's log: its output is lost", { container: container.id, error });
     }
@@ -262,7 +168,7 @@ export class Lifecycle {
       await this.pausing.record(container, isPaused);
       return;
     }
-    await updateRecord(this.#context, container, {
+    await this.#context.records.update(container, {
       state: {
         kind: "running",
         pid,
@@ -275,6 +181,7 @@ export class Lifecycle {
   /** Follows a running task after a restart of the daemon. */
   follow(container: LiveContainer, run: Run): void {
     const exited = this.#context.containerd.tasks.wait({ containerId: container.id });
+    this.stopping.resume(container, run, this.#ready.promise);
     this.#watch(container, run, exited);
   }
 
@@ -284,8 +191,12 @@ export class Lifecycle {
    * failure.
    */
   async finishEarlier(container: LiveContainer, exit: Exit | undefined): Promise<void> {
-    if (exit === undefined) await updateRecord(this.#context, container, { restartCount: 0 });
-    await this.#finishRun(container, { run: container.beginRun(), exit: exit ?? lostExit, mayRestart: false });
+    if (exit === undefined) await this.#context.records.update(container, { restartCount: 0 });
+    const run = container.beginRun();
+    run.phase = "exited";
+    const { autoRemove } = container.record.spec.host;
+    if (pendingStopOf(container.record)?.kind === "restart" && !autoRemove) run.afterExit = "restart";
+    await this.#finishRun(container, { run, exit: exit ?? lostExit, mayRestart: false });
   }
 
   /** Cleans up after a run and records its end; then restarts or removes the container if necessary. */
@@ -293,7 +204,7 @@ export class Lifecycle {
     container: LiveContainer,
     { run, exit, mayRestart }: { readonly run: Run; readonly exit: Exit; readonly mayRestart: boolean },
   ): Promise<void> {
-    const isLast = container.record.spec.host.autoRemove && !run.isRestarted;
+    const isLast = container.record.spec.host.autoRemove && run.afterExit === "policy";
     const { sandboxOwner } = container.record;
     if (isLast && !this.#context.scope.signal.aborted) {
       await this.exclusively(container, () => this.ending.finishLast(container, exit));
@@ -304,7 +215,7 @@ export class Lifecycle {
       const restarts = await this.ending.finish(container, {
         run,
         exit,
-        mayRestart: () => mayRestart && !run.isRestarted && !this.#policyStarts.hasEnded,
+        mayRestart: () => mayRestart && run.afterExit === "policy" && !this.#policyStarts.hasEnded,
       });
       if (restarts) this.#policyStarts.schedule(container, this.#context.clock.now() - run.startedMs);
     });
@@ -320,8 +231,8 @@ export class Lifecycle {
       const { sandboxId, state } = owner.record;
       if (sandboxId === undefined || state.kind === "running" || isSandboxShared(owner, directory)) return;
       await steps.applyAll([{ kind: "sandbox.close", phase: 0 }], { container: owner }, new AbortController().signal);
-      await updateRecord(this.#context, owner, { sandboxId: undefined });
-      owner.isReleased = true;
+      await this.#context.records.update(owner, { sandboxId: undefined });
+      owner.markReleased();
     });
   }
 
@@ -335,7 +246,7 @@ export class Lifecycle {
       this.#context.directory.all().map(async (container) => {
         if (!container.isRunning || isKept(container.record)) return;
         try {
-          await this.stop(container, {}, signal);
+          await this.stopping.stop(container, {}, signal);
         } catch (error) {
           this.#context.log.warn("cannot stop a container", { container: container.id, error });
         }
@@ -346,6 +257,7 @@ export class Lifecycle {
   /** Begins the starts that restart policies want when the daemon starts. Does not wait for them. */
   startWithDaemon(containers: readonly LiveContainer[], ready: Promise<unknown>): void {
     this.#policyStarts.beginAll(containers, ready);
+    this.#ready.resolve(ready);
   }
 
   /** Called when the daemon stops and leaves containers running. From now on restart policies do nothing. */
@@ -404,7 +316,7 @@ export class Lifecycle {
     }
     const finishedAt = finishedAtOf(container.record.state);
     const state = { kind: "running", pid, startedAt, finishedAt } as const;
-    run.isUnstored = !(await updateRecord(this.#context, container, { state }));
+    await this.#context.records.update(container, { state });
     this.#context.emit(container, "start");
     this.#watch(container, run, exited);
   }
@@ -421,7 +333,7 @@ export class Lifecycle {
       // The owner may have ended while this waited for the lock, so it is checked again.
       sandboxOwnerOf(container.record, directory);
       const { sandboxId } = owner.record;
-      await storeRecord(this.#context, container, (record) => ({ ...record, sandboxId, sandboxOwner: owner.id }));
+      await this.#context.records.store(container, (record) => ({ ...record, sandboxId, sandboxOwner: owner.id }));
       return owner;
     });
   }
@@ -441,7 +353,7 @@ export class Lifecycle {
   #yieldNetwork(owner: LiveContainer, signal: AbortSignal): Promise<void> {
     return this.exclusively(owner, async () => {
       if (!owner.isRunning || owner.record.networkControlled === true) return;
-      await storeRecord(this.#context, owner, (record) => ({ ...record, networkControlled: true }));
+      await this.#context.records.store(owner, (record) => ({ ...record, networkControlled: true }));
       crashPoint("network.yield");
       await this.#context.steps.yieldNetwork(owner, signal);
     });
@@ -451,7 +363,7 @@ export class Lifecycle {
     this.#context.scope.run(`container-${container.id}`, async (signal) => {
       const exit = await awaitExit(this.#context, { containerId: container.id, first }, signal);
       if (exit === undefined) return;
-      run.hasExited = true;
+      run.phase = "exited";
       try {
         await this.#finishRun(container, { run, exit, mayRestart: true });
       } catch (error) {
@@ -459,18 +371,6 @@ export class Lifecycle {
         this.#context.log.error("cannot clean up after a container", { container: container.id, error });
       }
     });
-  }
-
-  /**
-   * Cancels a pending restart, which counts as a stop.
-   * @returns false if there was none.
-   */
-  async #staysDown(container: LiveContainer): Promise<boolean> {
-    if (!this.#policyStarts.callOff(container)) return false;
-    const { state } = container.record;
-    const settled = state.kind === "exited" ? { state: { ...state, willRestart: false } } : {};
-    if (!this.#policyStarts.hasEnded) await updateRecord(this.#context, container, { stoppedByUser: true, ...settled });
-    return true;
   }
 }
 

@@ -1,9 +1,8 @@
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import { isNotFrozen, rawMessage } from "../containerd/mod.ts";
-import { retryInBackground } from "./background-retry.ts";
 import type { LiveContainer } from "./container.ts";
-import { type LifecycleContext, updateRecord } from "./context.ts";
+import type { LifecycleContext } from "./context.ts";
 import { queryTask } from "./observed.ts";
 
 /** Runs `act` while the container is locked. */
@@ -56,7 +55,7 @@ export class Pausing {
     const { state } = container.record;
     if (state.kind !== "running" || container.isPaused === isPaused) return;
     const { paused: _paused, ...running } = state;
-    await updateRecord(this.#context, container, { state: isPaused ? { ...running, paused: true } : running });
+    await this.#context.records.update(container, { state: isPaused ? { ...running, paused: true } : running });
   }
 
   async #announce(container: LiveContainer, isPaused: boolean): Promise<void> {
@@ -78,7 +77,7 @@ export class Pausing {
 
   /** Asks containerd whether the container is paused, because a call that has failed may have had its effect. */
   #checkLater(container: LiveContainer): void {
-    retryInBackground(this.#context, container, "see whether a container is paused", (signal) =>
+    this.#context.retries.add({ containerId: container.id, action: "see whether a container is paused" }, (signal) =>
       this.#withGateClosed(container, async () => {
         const task = await queryTask(this.#context.containerd, container.id, signal);
         if (task.kind === "running" && task.isPaused !== container.isPaused)

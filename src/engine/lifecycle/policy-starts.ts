@@ -2,9 +2,8 @@ import { withSignal } from "../../base/async.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { FullDisk } from "../free-space.ts";
 import type { ContainerRecord } from "../model.ts";
-import { retryInBackground } from "./background-retry.ts";
 import type { LiveContainer } from "./container.ts";
-import { type LifecycleContext, storeRecord, updateRecord } from "./context.ts";
+import type { LifecycleContext } from "./context.ts";
 import { dependenciesOf, inDependencyOrder } from "./dependencies.ts";
 import { nextRestartDelayMs, restartsAfterExit } from "./restart.ts";
 import { failureText } from "./start-failure.ts";
@@ -23,6 +22,8 @@ interface StartActions {
 export class PolicyStarts {
   readonly #context: LifecycleContext;
   readonly #actions: StartActions;
+  /** The last delay of each container that keeps exiting. */
+  readonly #delaysMs = new WeakMap<LiveContainer, number>();
   #hasEnded = false;
 
   constructor(context: LifecycleContext, actions: StartActions) {
@@ -38,12 +39,12 @@ export class PolicyStarts {
   /** Schedules a start after a run. Short runs make the delay longer. The caller holds the container's lock. */
   schedule(container: LiveContainer, ranForMs: number): void {
     const { clock, scope } = this.#context;
-    const delayMs = nextRestartDelayMs(container.restartDelayMs, ranForMs);
-    container.restartDelayMs = delayMs;
+    const delayMs = nextRestartDelayMs(this.#delaysMs.get(container) ?? 0, ranForMs);
+    this.#delaysMs.set(container, delayMs);
     const next = clock.after(delayMs, () => {
       scope.run(`restart-${container.id}`, (signal) => this.#begin(container, { next, changes: {} }, signal));
     });
-    container.nextStart = next;
+    container.scheduleStart(next);
   }
 
   /**
@@ -56,7 +57,7 @@ export class PolicyStarts {
     for (const container of inDependencyOrder(containers, directory)) {
       const others = dependenciesOf(container.record, directory).flatMap((other) => begun.get(other) ?? []);
       const next = { [Symbol.dispose]: () => {} };
-      container.nextStart = next;
+      container.scheduleStart(next);
       const { promise, resolve } = Promise.withResolvers<void>();
       begun.set(container, promise);
       scope.run(`start-${container.id}`, async (signal) => {
@@ -70,15 +71,9 @@ export class PolicyStarts {
     }
   }
 
-  /**
-   * Cancels a pending start.
-   * @returns whether there was one
-   */
-  callOff(container: LiveContainer): boolean {
-    const { nextStart } = container;
-    nextStart?.[Symbol.dispose]();
-    container.nextStart = undefined;
-    return nextStart !== undefined;
+  /** Lets the next restart have the shortest delay again. */
+  resetDelay(container: LiveContainer): void {
+    this.#delaysMs.delete(container);
   }
 
   /** Cancels a pending start if a new policy does not want it. The caller holds the container's lock. */
@@ -88,8 +83,8 @@ export class PolicyStarts {
     // `restartCount` already includes the pending start.
     const beforeIt = { ...record, restartCount: record.restartCount - 1 };
     if (restartsAfterExit(beforeIt, record.state.exitCode)) return;
-    this.callOff(container);
-    await updateRecord(this.#context, container, { state: { ...record.state, willRestart: false } });
+    container.cancelStart();
+    await this.#context.records.update(container, { state: { ...record.state, willRestart: false } });
   }
 
   /**
@@ -98,11 +93,10 @@ export class PolicyStarts {
    * @throws {EngineError} `unavailable`
    */
   async storeStop(container: LiveContainer): Promise<void> {
-    if (!container.isUnstored) return;
     const { name, spec } = container.record;
     const policy = spec.host.restartPolicy.name;
     if (policy !== "unless-stopped" && policy !== "on-failure") return;
-    await this.#store(container).catch((error: unknown) => {
+    await this.#context.records.flush(container).catch((error: unknown) => {
       if (new FullDisk(container.dataDirectory).isFull) return;
       const risk = `its restart policy ${policy} may start it when weftd or the host restarts; stop it again then`;
       throw new EngineError("unavailable", `container ${name} was told to stop, but ${risk}: ${messageOf(error)}`);
@@ -114,30 +108,21 @@ export class PolicyStarts {
    * @throws {EngineError} `unavailable`
    */
   async storeStart(container: LiveContainer): Promise<void> {
-    if (!container.isUnstored || container.run?.isUnstored !== true) return;
-    const { name, spec } = container.record;
+    const { name, spec, state } = container.record;
+    const stored = this.#context.records.onDisk(container).state;
+    if (state.kind !== "running") return;
+    if (stored.kind === "running" && stored.pid === state.pid && stored.startedAt === state.startedAt) return;
     const policy = spec.host.restartPolicy.name;
     if (policy === "" || policy === "no") return;
-    await this.#store(container).catch((error: unknown) => {
+    await this.#context.records.flush(container).catch((error: unknown) => {
       const risk = `its restart policy ${policy} may not start it after a reboot; start it again then`;
       throw new EngineError("unavailable", `container ${name} runs, but ${risk}: ${messageOf(error)}`);
     });
   }
 
-  /** Stores a record that the disk has refused. If it refuses again, this fails and goes on in the background. */
-  async #store(container: LiveContainer): Promise<void> {
-    const store = () => storeRecord(this.#context, container, (record) => record);
-    try {
-      await store();
-    } catch (error) {
-      retryInBackground(this.#context, container, "store a container's state", store);
-      throw error;
-    }
-  }
-
   end(): void {
     this.#hasEnded = true;
-    for (const container of this.#context.directory.all()) this.callOff(container);
+    for (const container of this.#context.directory.all()) container.cancelStart();
   }
 
   async #begin(
@@ -147,7 +132,7 @@ export class PolicyStarts {
   ): Promise<void> {
     await this.#actions.exclusively(container, async () => {
       if (container.nextStart !== next || this.#hasEnded) return;
-      container.nextStart = undefined;
+      container.cancelStart();
       try {
         await this.#actions.start(container, changes, signal);
       } catch (error) {
@@ -170,7 +155,7 @@ export class PolicyStarts {
     const { state, restartCount } = record;
     if (this.#hasEnded || state.kind !== "exited" || !restartsAfterExit(record, state.exitCode)) return;
     const next = { ...changes, restartCount: restartCount + 1, state: { ...state, willRestart: true } };
-    await updateRecord(this.#context, container, next);
+    await this.#context.records.update(container, next);
     this.schedule(container, 0);
   }
 }

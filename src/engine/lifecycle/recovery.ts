@@ -103,7 +103,7 @@ async function recoverOne(
   context.log.debug("recovering a container", { container: container.id, decision: decision.kind });
   switch (decision.kind) {
     case "keep":
-      container.isReleased = true;
+      container.markReleased();
       return;
     case "finish-removal":
       await lifecycle.ending.remove(container, true, signal);

@@ -1,5 +1,5 @@
 import { EngineError } from "../../base/errors.ts";
-import type { ContainerRecord, HostSpec } from "../model.ts";
+import type { ContainerRecord, ContainerState, HostSpec } from "../model.ts";
 
 const firstDelayMs = 100;
 const maxDelayMs = 60_000;
@@ -44,6 +44,7 @@ export function restartsAfterExit(container: ContainerRecord, exitCode: number):
 export function restartsWithDaemon(container: ContainerRecord): boolean {
   const { restartPolicy: policy } = container.spec.host;
   if (container.state.kind === "created" || container.state.kind === "removing") return false;
+  if (isRestartRequested(container.state)) return true;
   // The pending restart is already counted. If it is the last one that the policy allows, the checks below would refuse
   // it.
   if (container.state.kind === "exited" && container.state.willRestart === true) return true;
@@ -51,6 +52,18 @@ export function restartsWithDaemon(container: ContainerRecord): boolean {
   if (container.stoppedByUser === true) return false;
   if (policy.name === "unless-stopped") return true;
   return restartsAfterExit(container, exitCodeIn(container));
+}
+
+/** Whether `docker restart` has ended the last run, and has not started the next one yet. */
+export function isRestartRequested(state: ContainerState): boolean {
+  return state.kind === "exited" && state.restartRequested === true;
+}
+
+type Exited = Extract<ContainerState, { kind: "exited" }>;
+
+/** The same state after its pending start has failed or was cancelled. */
+export function withoutRestart({ restartRequested: _, ...state }: Exited): Exited {
+  return { ...state, willRestart: false };
 }
 
 function exitCodeIn(container: ContainerRecord): number {

@@ -50,7 +50,7 @@ export async function runKilled(
   signal: AbortSignal,
 ): Promise<void> {
   if (await finishedWithin(context.clock, { run, timeoutMs: killWaitMs }, signal)) return;
-  if (run.hasExited) {
+  if (run.phase !== "started") {
     // The process has ended. Writing the rest of its output to the log can take long, but it ends.
     await finishedWithin(context.clock, { run, timeoutMs: undefined }, signal);
     return;

@@ -5,7 +5,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, joinFailures } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { ContainerNetworks, SandboxRequest } from "../../network/mod.ts";
-import type { Change, Collection, Store } from "../../store/mod.ts";
+import type { Change } from "../../store/mod.ts";
 import { devicesFor, readCdiDevices, withDevices } from "../cdi/mod.ts";
 import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
 import type { ContainerRecord, MountPoint } from "../model.ts";
@@ -28,6 +28,7 @@ import { linkedEnvironment, refuseStoppedLinks } from "./links.ts";
 import { mergeEnv } from "./merge.ts";
 import { checkSources, ensureBindSource, type ResolvedMounts } from "./mounts.ts";
 import type { Step, StepKind } from "./plan.ts";
+import type { RecordWriter } from "./record-writer.ts";
 import { Tasks } from "./tasks.ts";
 
 const specTypeUrl = "types.containerd.io/opencontainers/runtime-spec/1/Spec";
@@ -40,8 +41,7 @@ export interface StepContext extends HoldContext {
   readonly networks: ContainerNetworks;
   readonly volumes: HostVolumes;
   readonly imageViews: ImageViews;
-  readonly records: Collection<ContainerRecord>;
-  readonly store: Pick<Store, "commit">;
+  readonly records: Pick<RecordWriter, "commit" | "delete">;
   readonly fifos: FifoPool;
   readonly log: Log;
   readonly host: () => HostFacts;
@@ -51,7 +51,7 @@ export interface StepContext extends HoldContext {
   /** An empty directory where helpers mount files. These mounts are invisible to other processes. */
   readonly scratchDirectory: string;
   /** The other containers, for shared namespaces. */
-  readonly directory: Pick<ContainerDirectory, "find" | "linked" | "writes">;
+  readonly directory: Pick<ContainerDirectory, "find" | "linked">;
   readonly onStarting?: ((record: ContainerRecord) => void) | undefined;
   readonly sandboxRequest: (container: LiveContainer) => SandboxRequest;
 }
@@ -92,7 +92,8 @@ export class StepRunner {
       "snapshot.ensure": (input) => this.#ensureSnapshot(input),
       "volumes.fill": (input) => this.#fillVolumes(input),
       "files.ensure": async ({ container }) => ensureDataDirectory(container.dataDirectory, container.record.hostname),
-      "record.write": (input) => this.#writeRecord(input),
+      "record.write": ({ container, next = {}, withRecord = [] }) =>
+        this.#context.records.commit(container, next, withRecord),
       "volumes.mount": async ({ container, next }, outcome) => {
         const record = { ...container.record, ...next };
         outcome.mounts = await holdMounts(this.#context, { record, user: container.id, isRun: true });
@@ -125,11 +126,11 @@ export class StepRunner {
         await this.removeSnapshot(container.id);
       },
       "files.remove": async ({ container }) => {
-        container.keepUnsentLog();
+        container.log.keepUnsent();
         removeDirectories(container);
       },
       "volumes.remove": (input) => this.#removeVolumes(input.container),
-      "record.remove": ({ container }) => this.#context.records.delete(container.id),
+      "record.remove": ({ container }) => this.#context.records.delete(container),
     };
   }
 
@@ -227,14 +228,6 @@ export class StepRunner {
     for (const { volume, destination } of fill ?? []) {
       await this.#context.volumes.fill(volume.name, { rootfs, destination, scratch: this.#context.scratchDirectory });
     }
-  }
-
-  #writeRecord({ container, next, withRecord = [] }: StepInput): Promise<void> {
-    return this.#context.directory.writes.run(container.id, async () => {
-      const record = { ...container.record, ...next };
-      await this.#context.store.commit([this.#context.records.putChange(record.id, record), ...withRecord]);
-      container.record = record;
-    });
   }
 
   async #ensureTask(container: LiveContainer, outcome: Outcome): Promise<void> {

@@ -1,7 +1,7 @@
 import type { Log } from "../../base/log.ts";
 import { type Containerd, isAlreadyExists, isFailedPrecondition, isNotFound, rawMessage } from "../containerd/mod.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
-import type { Runtime } from "../runtime-spec/settings.ts";
+import type { Runtime } from "../runtime-spec/runtimes.ts";
 import type { FifoPool } from "../streams/fifos.ts";
 import type { LiveContainer } from "./container.ts";
 
@@ -42,7 +42,7 @@ export class Tasks {
   async create(container: LiveContainer, request: TaskRequest): Promise<void> {
     const { fifos, log } = this.#context;
     const { id, io } = container;
-    await container.checkLogDriver();
+    await container.log.checkDriver();
     let refusal: string | undefined;
     for (const runtime of request.runtimes) {
       await io.prepare(fifos);
@@ -54,7 +54,7 @@ export class Tasks {
         // The next runtime may be able to run it. If not, its error says in Docker's words what is wrong.
         refusal = rawMessage(error);
         await this.removeAny(id);
-        container.closeLog();
+        container.log.close();
         io.discard();
       }
     }
@@ -76,7 +76,7 @@ export class Tasks {
       await this.removeAny(id);
       await containers.create({ container: described });
     }
-    container.openLog("new");
+    container.log.open("new");
     container.io.openOutputs();
     await tasks.create({
       containerId: id,
