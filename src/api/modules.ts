@@ -2,7 +2,7 @@ import type { Backups } from "../backup/mod.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Log, RecentLines } from "../base/log.ts";
 import type { Doctor } from "../doctor/mod.ts";
-import type { Builds, ContainerDefaults, Containers, Images, Volumes } from "../engine/mod.ts";
+import type { Builds, ConfiguredRuntime, ContainerDefaults, Containers, Images, Volumes } from "../engine/mod.ts";
 import type { Networks, Plugins } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import type { BuildClients } from "./buildkit/mod.ts";
@@ -74,8 +74,8 @@ export interface ApiSettings {
   readonly execRoot: string;
   /** The runtime that really runs a container that names none. */
   readonly usualRuntime: string;
-  /** The paths of runtimes besides runc, by name. */
-  readonly runtimes: Readonly<Record<string, string>>;
+  /** The runtimes besides runc, by name. */
+  readonly runtimes: Readonly<Record<string, ConfiguredRuntime>>;
   readonly liveRestore: boolean;
   readonly experimental: boolean;
   readonly insecureRegistries: readonly string[];

@@ -166,23 +166,10 @@ function networkOptionTexts(value: unknown, refuse: (wanted: string) => SyntaxEr
   });
 }
 
-/** Converts `{"crun": {"path": "/usr/bin/crun"}}` to the flag's format. */
+/** Converts `{"crun": {"path": "/usr/bin/crun"}}` to the flag's format, with the entry as JSON in place of the path. */
 function runtimeTexts(value: unknown, refuse: (wanted: string) => SyntaxError): readonly string[] {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw refuse("an object");
-  return Object.entries(value).map(([name, runtime]) => {
-    const { path, runtimetype: runtimeType, runtimeargs: runtimeArgs, options: shimOptions } = fieldsOf(runtime);
-    const isRunc = runtimeType === undefined || runtimeType === "" || runtimeType === "io.containerd.runc.v2";
-    if (!isRunc || shimOptions !== undefined) {
-      throw refuse(
-        "an object of programs with the command line of runc, each with its path; containerd shims and options are not supported here",
-      );
-    }
-    if (Array.isArray(runtimeArgs) && runtimeArgs.length > 0) {
-      throw refuse("an object of programs without runtimeArgs; put the arguments into a script");
-    }
-    if (typeof path !== "string") throw refuse("an object of objects, each with the path of a program");
-    return `${name}=${path}`;
-  });
+  if (!isObject(value) || Array.isArray(value)) throw refuse("an object");
+  return Object.entries(value ?? {}).map(([name, runtime]) => `${name}=${JSON.stringify(fieldsOf(runtime))}`);
 }
 
 /** Converts `{"nofile": {"Name": "nofile", "Soft": 1024, "Hard": 2048}}` to the flag's format. */

@@ -100,7 +100,7 @@ test("fields within a value are found in any letter case", () => {
   });
   assert.equal(networks.defaultAddressPools?.[0]?.size, 24);
   assert.deepEqual(runtime.ulimits, [{ name: "nofile", soft: 10, hard: 20 }]);
-  assert.deepEqual(runtime.runtimes, { crun: "/usr/bin/crun" });
+  assert.deepEqual(runtime.runtimes, { crun: { path: "/usr/bin/crun" } });
 });
 
 test("daemon.json is read in the encoding that its byte-order mark names, or refused", () => {
@@ -312,13 +312,6 @@ for (const [name, file, args, message] of [
     "the following directives are specified both as a flag and in the configuration file: debug: (from flag: false, from file: true), hosts: (from flag: [unix:///b], from file: [unix:///a])",
   ],
   ["a wrong type", { mtu: "1400" }, [], '"mtu" must be a whole number, found "1400"'],
-  [
-    "another kind of runtime",
-    { runtimes: { kata: { runtimeType: "io.containerd.kata.v2" } } },
-    [],
-    '"runtimes" must be an object of programs with the command line of runc, each with its path; containerd shims and options are not supported here, ' +
-      'found {"kata":{"runtimeType":"io.containerd.kata.v2"}}',
-  ],
 ] as const) {
   test(`daemon.json with ${name} is refused in dockerd's words`, () => {
     assert.throws(() => fromFile(file, ...args), { name: "SyntaxError", message: prefix + message });
@@ -379,7 +372,7 @@ test("the oldest API version served comes from daemon.json or the environment", 
   assert.equal(made({}).minimumApiVersion, 24);
   assert.equal(made({ DOCKER_MIN_API_VERSION: "1.44" }).minimumApiVersion, 44);
   assert.equal(fromFile({ "min-api-version": "1.40" }).minimumApiVersion, 40);
-  assert.throws(() => made({ DOCKER_MIN_API_VERSION: "1.12" }), /"1\.12": it must be between 1\.24 and 1\.52/);
+  assert.throws(() => made({ DOCKER_MIN_API_VERSION: "1.12" }), /"1\.12": it must be between 1\.24 and 1\.55/);
 });
 
 test("a cluster store is taken by flag and by key", () => {

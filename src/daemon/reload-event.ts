@@ -5,7 +5,9 @@ import { usualRuntimeOf } from "./runtime-config.ts";
 /** The attributes of a reload event, which have dockerd's names and the current values. Pure. */
 export function reloadAttributes(config: DaemonConfig): EngineEvent["attributes"] {
   const { registry, runtime } = config;
-  const runtimes = Object.entries(runtime.runtimes).map(([name, path]) => `${name}:${path}`);
+  const runtimes = Object.entries(runtime.runtimes).map(
+    ([name, entry]) => `${name}:${"path" in entry ? entry.path : entry.runtimeType}`,
+  );
   return {
     debug: String(config.debug),
     "default-ipc-mode": runtime.ipcMode,

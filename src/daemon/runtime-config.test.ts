@@ -33,9 +33,10 @@ test("daemon.json's defaults of containers", () => {
     ...{ cgroupDriver: "systemd", cgroupParent: "mill.slice", cpuRealtimePeriodUs: 0, cpuRealtimeRuntimeUs: 0 },
     ...{ cgroupNamespace: "host", ipcMode: "shareable", ulimits: [{ name: "nofile", soft: 1024, hard: 2048 }] },
     ...{ initPath: "/opt/init", cdiDirectories: ["/opt/cdi"], noNewPrivileges: true, seccompProfile: "unconfined" },
-    ...{ defaultRuntime: "crun", runtimes: { crun: "/usr/bin/crun" }, crun: undefined },
+    ...{ defaultRuntime: "crun", runtimes: { crun: { path: "/usr/bin/crun" } }, crun: undefined },
   });
   assert.deepEqual(runtime({ "cdi-spec-dirs": [""] }).cdiDirectories, []);
+  assert.deepEqual(runtime({ "cdi-spec-dirs": [] }).cdiDirectories, []);
   assert.equal(runtime({ "cgroup-parent": "mill/inner/" }).cgroupParent, "/mill/inner");
 });
 
@@ -64,4 +65,25 @@ test("what makes no sense is refused by name", () => {
   assert.throws(() => runtime({ "default-ipc-mode": "host" }), /default-ipc-mode/);
   assert.throws(() => runtime({ "default-ulimits": { bogus: { Soft: 1, Hard: 1 } } }), /invalid ulimit type: bogus/);
   assert.throws(() => runtime({ "init-path": "init" }), /absolute path/);
+});
+
+test("runtimes are programs with arguments, or shims with options", () => {
+  const runtimes = {
+    runsc: { path: "/usr/local/bin/runsc", runtimeArgs: ["--platform=kvm"] },
+    kata: { runtimeType: "io.containerd.kata.v2", options: { ConfigPath: "/etc/kata.toml" } },
+  };
+  assert.deepEqual(runtime({ runtimes, "default-runtime": "kata" }).runtimes, runtimes);
+  for (const [entry, message] of [
+    [{}, "either a runtimeType or a path must be configured"],
+    [{ path: "a", runtimeType: "b.c" }, "cannot configure both path and runtimeType for the same runtime"],
+    [{ path: "a", options: { b: 1 } }, "options cannot be used with a path runtime"],
+    [{ runtimeType: "b.c", runtimeArgs: ["a"] }, "args cannot be used with a runtimeType runtime"],
+    [{ runtimeType: "b.c", options: { ConfigPath: 1 } }, "the option ConfigPath must be a string"],
+    [{ path: 1 }, "path: Invalid input: expected string, received number"],
+  ] as const) {
+    assert.throws(() => runtime({ runtimes: { own: entry } }), {
+      name: "SyntaxError",
+      message: `runtime own: ${message}`,
+    });
+  }
 });

@@ -1,5 +1,16 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { checkUlimits, isShimName, isStockRuntime, type Ulimit } from "../engine/mod.ts";
+
+import * as z from "zod";
+import { messageOf } from "../base/errors.ts";
+import { checkStored } from "../base/stored-json.ts";
+import {
+  type ConfiguredRuntime,
+  checkShimOptions,
+  checkUlimits,
+  isShimName,
+  isStockRuntime,
+  type Ulimit,
+} from "../engine/mod.ts";
 import type { Reader } from "./config.ts";
 
 /** The settings for running containers. */
@@ -7,8 +18,8 @@ export interface RuntimeConfig {
   /** undefined: the driver is chosen for this host. */
   readonly cgroupDriver: "cgroupfs" | "systemd" | undefined;
   readonly defaultRuntime: string;
-  /** The paths of runtimes besides runc, by name. */
-  readonly runtimes: Readonly<Record<string, string>>;
+  /** The runtimes besides runc, by name. */
+  readonly runtimes: Readonly<Record<string, ConfiguredRuntime>>;
   /** The path of crun, if it runs the containers that name no runtime; undefined: the default runtime does. */
   readonly crun: string | undefined;
   /** Empty: weftd's own cgroup, or `system.slice` with systemd. */
@@ -69,11 +80,11 @@ export function usualRuntimeOf({ crun, defaultRuntime }: RuntimeConfig): string 
 
 const standardCdiDirectories = ["/etc/cdi", "/var/run/cdi"];
 
-/** compat: an empty value turns CDI off only if it is the only one. */
+/** An empty list turns CDI off, and so does one with only an empty value. */
 function parseCdiDirectories(get: Reader): readonly string[] {
   if (get.map("feature")["cdi"] === "false") return [];
   const given = get.list("cdi-spec-dir");
-  return given.length === 0 ? standardCdiDirectories : given.filter((path) => path !== "");
+  return get.isGiven("cdi-spec-dir") ? given.filter((path) => path !== "") : standardCdiDirectories;
 }
 
 /** Warnings about requested features that have no effect here. */
@@ -87,14 +98,18 @@ function parseRuntimes(
   get: Reader,
   crun: string | undefined,
 ): Pick<RuntimeConfig, "defaultRuntime" | "runtimes" | "crun"> {
-  const runtimes: Record<string, string> = {};
+  const runtimes: Record<string, ConfiguredRuntime> = {};
   for (const text of get.list("add-runtime")) {
     const [, name = "", path = ""] = /^([^=]+)=(.+)$/.exec(text) ?? [];
     if (name === "") throw get.refuse("add-runtime", `invalid runtime, expected format: 'name=path', found ${text}`);
     if (isStockRuntime(name)) throw get.refuse("add-runtime", `runtime name '${name}' is reserved`);
     if (name in runtimes) throw get.refuse("add-runtime", `runtime '${name}' was already defined`);
-    // A path may be a name without directories. containerd's shim searches for it in PATH, as it does for runc.
-    runtimes[name] = path;
+    try {
+      // A path may be a name without directories. containerd's shim searches for it in PATH, as it does for runc.
+      runtimes[name] = path.startsWith("{") ? parseRuntimeEntry(JSON.parse(path)) : { path };
+    } catch (error) {
+      throw new SyntaxError(`runtime ${name}: ${messageOf(error)}`, { cause: error });
+    }
   }
   const defaultRuntime = get.text("default-runtime");
   if (!isStockRuntime(defaultRuntime) && !(defaultRuntime in runtimes) && !isShimName(defaultRuntime)) {
@@ -102,9 +117,33 @@ function parseRuntimes(
   }
   return {
     defaultRuntime,
-    runtimes: crun === undefined ? runtimes : { crun, ...runtimes },
+    runtimes: crun === undefined ? runtimes : { crun: { path: crun }, ...runtimes },
     crun: get.isGiven("default-runtime") ? undefined : crun,
   };
+}
+
+const runtimeEntry = z.object({
+  path: z.string().nullish(),
+  runtimeargs: z.array(z.string()).nullish(),
+  runtimetype: z.string().nullish(),
+  options: z.record(z.string(), z.unknown()).nullish(),
+});
+
+function parseRuntimeEntry(json: unknown): ConfiguredRuntime {
+  const { path, runtimetype: runtimeType, ...entry } = checkStored(runtimeEntry, json);
+  const [runtimeArgs, options] = [entry.runtimeargs ?? [], entry.options ?? {}];
+  const hasOptions = Object.keys(options).length > 0;
+  if (path) {
+    // Release 0.1.0 accepted a path together with runc's shim.
+    if (runtimeType && !isStockRuntime(runtimeType))
+      throw new Error("cannot configure both path and runtimeType for the same runtime");
+    if (hasOptions) throw new Error("options cannot be used with a path runtime");
+    return runtimeArgs.length === 0 ? { path } : { path, runtimeArgs };
+  }
+  if (!runtimeType) throw new Error("either a runtimeType or a path must be configured");
+  if (runtimeArgs.length > 0) throw new Error("args cannot be used with a runtimeType runtime");
+  checkShimOptions(runtimeType, options);
+  return hasOptions ? { runtimeType, options } : { runtimeType };
 }
 
 function trimmed(path: string): string {

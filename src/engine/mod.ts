@@ -95,8 +95,8 @@ export {
 export { parseCapabilities } from "./runtime-spec/capabilities.ts";
 export { maskedPaths, readonlyPaths } from "./runtime-spec/defaults.ts";
 export { rlimitsOf as checkUlimits } from "./runtime-spec/devices.ts";
+export { type ConfiguredRuntime, checkShimOptions, isShimName, isStockRuntime } from "./runtime-spec/runtimes.ts";
 export { parseProfile as parseSeccompProfile } from "./runtime-spec/security.ts";
-export { isShimName, isStockRuntime } from "./runtime-spec/settings.ts";
 export { parseSignal } from "./signals.ts";
 export { isMountedVolume } from "./volumes/driver-options.ts";
 export { checkVolumeName, volumeCodec, volumeWarnings } from "./volumes/model.ts";

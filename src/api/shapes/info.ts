@@ -96,7 +96,7 @@ export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
     Runtimes: {
       "io.containerd.runc.v2": { path: "runc" },
       runc: { path: "runc" },
-      ...Object.fromEntries(Object.entries(settings.runtimes).map(([name, path]) => [name, { path }])),
+      ...settings.runtimes,
     },
     DefaultRuntime: runtime.name,
     Swarm: swarmInfoJson(facts.swarm, facts.tls),

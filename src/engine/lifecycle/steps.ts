@@ -1,6 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { mkdirSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, joinFailures } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -12,7 +12,8 @@ import type { ContainerRecord, MountPoint } from "../model.ts";
 import { blockDeviceOf, lookUpDevices } from "../runtime-spec/devices.ts";
 import { encodeSpec } from "../runtime-spec/encode.ts";
 import { layersOf, markRootfs, readTextFile, type SnapshotMount } from "../runtime-spec/rootfs.ts";
-import { cgroupDriverFor, type RuntimeSettings, runtimesOf } from "../runtime-spec/settings.ts";
+import { runtimesOf } from "../runtime-spec/runtimes.ts";
+import { cgroupDriverFor, type RuntimeSettings } from "../runtime-spec/settings.ts";
 import { buildSpec, type HostFacts } from "../runtime-spec/spec.ts";
 import { type OciUser, resolveUser } from "../runtime-spec/users.ts";
 import type { FifoPool } from "../streams/fifos.ts";
@@ -236,7 +237,8 @@ export class StepRunner {
     mkdirSync(container.execDirectory, { recursive: true, mode: 0o700 });
     refuseStoppedLinks(record, this.#context);
     for (const mount of record.spec.host.mounts) if (mount.type === "bind") ensureBindSource(mount);
-    checkSources(record, dirname(dirname(container.dataDirectory)));
+    const dataRoot = dirname(dirname(container.dataDirectory));
+    checkSources(record, dataRoot);
     this.#context.onStarting?.(record);
     const rootfs = await this.rootfsOf(container);
     const cgroupDriver = cgroupDriverFor(this.#context.runtime, record.spec.host.cgroupParent);
@@ -271,7 +273,10 @@ export class StepRunner {
         snapshotKey: id,
       },
       rootfs,
-      runtimes: runtimesOf({ ...this.#context.runtime, cgroupDriver }, record.spec.host.runtime),
+      runtimes: runtimesOf(
+        { ...this.#context.runtime, cgroupDriver, scriptDirectory: join(dataRoot, "runtimes") },
+        record.spec.host.runtime,
+      ),
     });
   }
 

@@ -4,7 +4,7 @@ import { noLimits } from "../cgroups/mod.ts";
 import { deviceRuleOf, lookUpDevices, rlimitsOf } from "./devices.ts";
 import { encodeSpec } from "./encode.ts";
 import type { OciProcess } from "./oci.ts";
-import { runtimesOf } from "./settings.ts";
+import { runtimesOf } from "./runtimes.ts";
 
 test("devices are looked up on the host: one, through a link, all of a directory, none", () => {
   const [zero] = lookUpDevices({ hostPath: "/dev/zero", containerPath: "/dev/nought", permissions: "r" });
@@ -40,7 +40,8 @@ test("no limit is Go's largest number; other numbers stay as they are", () => {
 test("the shim is told of the systemd driver and of another runtime's program, and of nothing else", () => {
   const [cgroupfs, systemd] = (["cgroupfs", "systemd"] as const).map((cgroupDriver) => ({
     cgroupDriver,
-    runtimes: () => ({ other: "/x" }),
+    runtimes: () => ({ other: { path: "/x" } }),
+    scriptDirectory: "/nowhere",
     crun: () => undefined,
   }));
   assert.ok(cgroupfs !== undefined && systemd !== undefined);

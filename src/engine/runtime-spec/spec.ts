@@ -20,8 +20,8 @@ import {
 } from "./defaults.ts";
 import { deviceRuleOf, rlimitsOf } from "./devices.ts";
 import type { OciDevice, OciMount, OciProcess, OciResources, OciSpec } from "./oci.ts";
+import { isRuncShim } from "./runtimes.ts";
 import { parseSecurityOptions, type SecurityOptions } from "./security.ts";
-import { isRuncShim } from "./settings.ts";
 import { propagationOf, tmpfsMount, userMount } from "./user-mounts.ts";
 import type { OciUser } from "./users.ts";
 

@@ -126,7 +126,12 @@ async function reloads(host: DaemonHost): Promise<void> {
       features: { cdi: false, odd: true },
     },
     ...{ "default-shm-size": "32m", "default-ipc-mode": "shareable", dns: ["192.0.2.1"] },
-    ...{ runtimes: { counted: { path: join(host.directory, "counted") } }, "default-runtime": "counted" },
+    runtimes: {
+      counted: { path: join(host.directory, "counted") },
+      flagged: { path: join(host.directory, "counted"), runtimeArgs: ["--rootless=false"] },
+      shim: { runtimeType: "io.containerd.runc.v2", options: { BinaryName: join(host.directory, "counted") } },
+    },
+    "default-runtime": "counted",
   };
   await writeFile(file, JSON.stringify(after));
   host.hangUp();
@@ -161,6 +166,11 @@ async function otherRuntime(host: DaemonHost, t: TestContext): Promise<void> {
   const calls = async () => [...(await readFile(at("calls"), "utf8")).matchAll(/ create /g)].length;
   assert.equal(await start("--runtime", "runc"), "hi\n");
   assert.equal(await calls(), 1, "runc itself was asked");
+  assert.equal(await start("--runtime", "flagged"), "hi\n");
+  assert.match(await readFile(at("calls"), "utf8"), /^--rootless=false .* create /m);
+  assert.equal(await start("--runtime", "shim"), "hi\n");
+  assert.equal(await calls(), 3);
+  assert.equal(await host.docker("info", "-f", "{{.Runtimes.flagged.Args}}"), "[--rootless=false]\n");
   await assert.rejects(start("--runtime", "nope"), /unknown or invalid runtime name: nope/);
   const id = (await host.docker("create", "--runtime", "counted", "toolbox", "true")).trim();
   assert.equal(await host.docker("inspect", "-f", "{{.HostConfig.Runtime}}", id), "counted\n");
