@@ -136,3 +136,19 @@ test("requestOf() takes what buildx sends, and refuses by name what it cannot do
   ];
   for (const [name, value, words] of refused) assert.throws(() => requestOf({ [name]: value }, given), words);
 });
+
+test("requestOf() takes the resource limits of buildx 0.35", () => {
+  const limitsOf = (options: Readonly<Record<string, string>>) =>
+    requestOf(options, { tags: [], defaultUlimits: [] }).limits;
+  const cpu = { cpushares: "512", cpuperiod: "100000", cpuquota: "50000", cpusetcpus: "0-1", cpusetmems: "0" };
+  assert.deepEqual(limitsOf({ memory: "67108864", memswap: "-1", ...cpu }), {
+    memoryBytes: 67_108_864,
+    memorySwapBytes: -1,
+    cpuShares: 512,
+    cpuPeriodUs: 100_000,
+    cpuQuotaUs: 50_000,
+    cpusetCpus: "0-1",
+    cpusetMems: "0",
+  });
+  assert.throws(() => limitsOf({ memory: "-1" }), { code: "invalid", message: "invalid memory value: -1" });
+});

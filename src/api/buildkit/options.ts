@@ -28,6 +28,7 @@ const unheeded = new Set([
     "shm-size",
   ],
   ...["ulimit", "cgroup-parent", "contextkey", "dockerfilekey", "local-sessionid", "contextsubdir", "requestid"],
+  ...["memory", "memswap", "cpushares", "cpuperiod", "cpuquota", "cpusetcpus", "cpusetmems"],
 ]);
 
 /** The platforms to build for; an empty text means this host's. */
@@ -61,16 +62,31 @@ export function requestOf(
       .filter((host) => host !== "")
       .map((host) => host.replace("=", ":")),
     shmBytes: Number(options["shm-size"] ?? "0"),
-    limits: {
-      ...{ memoryBytes: 0, memorySwapBytes: 0, cpuShares: 0, cpuPeriodUs: 0, cpuQuotaUs: 0 },
-      ...{ cpusetCpus: "", cpusetMems: "" },
-    },
+    limits: limitsOf(options),
     ulimits,
     cgroupParent: options["cgroup-parent"] ?? "",
     isCacheUsed: options["no-cache"] === undefined,
     isPulled: options["image-resolve-mode"] === "pull",
     isSquashed: false,
     cacheFrom: cacheImages(options["cache-imports"]),
+  };
+}
+
+/** The limits of `--resource`, `--memory` and the like, which buildx sends since version 0.35. */
+function limitsOf(options: FrontendOptions): BuildRequest["limits"] {
+  const number = (name: string) => {
+    const text = options[name] || "0";
+    if (/^\d{1,15}$/.test(text) || (name === "memswap" && text === "-1")) return Number(text);
+    throw new EngineError("invalid", `invalid ${name} value: ${text}`);
+  };
+  return {
+    memoryBytes: number("memory"),
+    memorySwapBytes: number("memswap"),
+    cpuShares: number("cpushares"),
+    cpuPeriodUs: number("cpuperiod"),
+    cpuQuotaUs: number("cpuquota"),
+    cpusetCpus: options["cpusetcpus"] ?? "",
+    cpusetMems: options["cpusetmems"] ?? "",
   };
 }
 

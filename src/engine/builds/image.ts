@@ -11,17 +11,20 @@ export interface ImageContents {
   /** The lines of the new steps. */
   readonly history: readonly HistoryLine[];
   readonly diffIds: readonly string[];
+  /** The time of the image and of its new steps, in place of the real ones. */
+  readonly epoch?: string | undefined;
   /** More fields of the document. */
   readonly extra?: Readonly<Record<string, unknown>>;
 }
 
 /** The configuration document of an image, as BuildKit writes it. The same parts give the same bytes. Pure. */
-export function imageDocument({ base, platform, settings, history, diffIds, extra }: ImageContents): Uint8Array {
+export function imageDocument({ base, platform, settings, history, diffIds, epoch, extra }: ImageContents): Uint8Array {
   const [os = "", architecture = "", variant = ""] = platform.split("/");
   const below = Array.isArray(base?.["history"]) ? (base["history"] as readonly HistoryLine[]) : [];
   const text = (value: unknown) => (typeof value === "string" ? value : undefined);
   const ownVariant = base === undefined ? variant : text(base["variant"]);
-  const lines = withTimes(below, history, text(base?.["created"]));
+  const dated = epoch === undefined ? history : history.map((line) => ({ ...line, created: epoch }));
+  const lines = withTimes(below, dated, text(base?.["created"]));
   const document = {
     architecture: text(base?.["architecture"]) || architecture,
     ...(settings.author === "" ? {} : { author: settings.author }),
@@ -34,6 +37,12 @@ export function imageDocument({ base, platform, settings, history, diffIds, extr
     ...extra,
   };
   return new TextEncoder().encode(JSON.stringify(document));
+}
+
+/** The time that the build argument `SOURCE_DATE_EPOCH` gives in seconds; undefined for any other value. Pure. */
+export function sourceDateEpoch(buildArguments: Readonly<Record<string, string | null>>): string | undefined {
+  const seconds = buildArguments["SOURCE_DATE_EPOCH"] ?? "";
+  return /^\d{1,11}$/.test(seconds) ? new Date(Number(seconds) * 1000).toISOString().replace(".000", "") : undefined;
 }
 
 /**

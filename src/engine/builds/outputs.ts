@@ -20,7 +20,7 @@ import { cacheField } from "./cache-images.ts";
 import { type BuildListener, during, internalTask, transfersOf } from "./events.ts";
 import type { FilesThreads } from "./files/threads.ts";
 import type { Tree } from "./files/tree.ts";
-import { type ImageContents, imageDocument } from "./image.ts";
+import { type ImageContents, imageDocument, sourceDateEpoch } from "./image.ts";
 import type { Plan } from "./plan/plan.ts";
 import type { BuildRequest, CacheExport, FilesOutput } from "./request.ts";
 import type { BuiltStage, HistoryLine, StageFiles } from "./stages.ts";
@@ -90,7 +90,14 @@ export class Outputs {
     const platform = plan.stages.at(-1)?.platform ?? "";
     const isInline = request.cacheTo?.some(({ kind }) => kind === "inline") === true;
     const extra = isInline ? cacheField(target.files.steps, diffIdsOf(below).length) : {};
-    const parts = { base: below, platform, settings: plan.result, history: target.history, extra };
+    const parts = {
+      base: below,
+      platform,
+      settings: plan.result,
+      history: target.history,
+      epoch: sourceDateEpoch(request.arguments),
+      extra,
+    };
     // compat: BuildKit's images have no parent.
     const parent = request.client === undefined ? base : undefined;
     if (request.isSquashed && layers.length > 1) return await this.#squash({ target, work, parent }, parts, signal);

@@ -54,4 +54,18 @@ test("clients of builds", { skip: skipReason, timeout: 600_000 }, async (t) => {
     const onceIn = (image: string) => host.docker("run", "--rm", image, "cat", "/once");
     assert.equal(await onceIn("one"), await onceIn("two"));
   });
+
+  await t.test("SOURCE_DATE_EPOCH is the image's time, so that a second build gives the same image", async () => {
+    await using plugins = await openPlugins();
+    const cwd = join(host.directory, "dated");
+    await mkdir(cwd);
+    await writeFile(join(cwd, "Dockerfile"), "FROM toolbox\nCOPY Dockerfile /\nENV A=b\n");
+    const docker = { DOCKER_CONFIG: plugins.path, DOCKER_HOST: `unix://${socketPath}` };
+    const env = { ...process.env, ...docker, SOURCE_DATE_EPOCH: "1700000000" };
+    const build = async () =>
+      (await promisify(execFile)("docker", ["buildx", "build", "-q", "--no-cache", "."], { env, cwd })).stdout.trim();
+    const id = await build();
+    assert.equal(await host.docker("image", "inspect", "-f", "{{.Created}}", id), "2023-11-14T22:13:20Z\n");
+    assert.equal(await build(), id);
+  });
 });
