@@ -19,7 +19,7 @@ export { restoreForwarding } from "./firewall/forwarding.ts";
 export { forwardMark } from "./firewall/host-table.ts";
 export type { Claim, NetworkInspector } from "./inspector.ts";
 export { assignPools } from "./ipam/addresses.ts";
-export { globalDefaultPools, ipam } from "./ipam/mod.ts";
+export { globalDefaultPools, ipam, poolUsage } from "./ipam/mod.ts";
 export { predefinedNames } from "./local/check-spec.ts";
 export type * from "./model.ts";
 export { plainEndpoint, unlessIdPrefixMatch } from "./model.ts";

@@ -99,7 +99,10 @@ export function parseContainer(
   checkSettings(spec);
   return {
     spec,
-    warnings: warnings(rawHost, { isHostNetwork: networkMode === "host", hasPorts: spec.host.publish.length > 0 }),
+    warnings: [
+      ...warnings(rawHost, { isHostNetwork: networkMode === "host", hasPorts: spec.host.publish.length > 0 }),
+      ...(version < 52 ? [] : emptyBindingWarnings(host.PortBindings)),
+    ],
   };
 }
 
@@ -234,4 +237,12 @@ function parseDns(server: string): IpAddress {
   const address = tryParseIp(server);
   if (address === undefined) throw invalid(`${server} is not an ip address`);
   return address;
+}
+
+function emptyBindingWarnings(bindings: Readonly<Record<string, readonly unknown[]>>): readonly string[] {
+  const ports = Object.keys(bindings).filter((port) => bindings[port]?.length === 0);
+  if (ports.length === 0) return [];
+  return [
+    `Following container port(s) have an empty list of port-bindings: ${ports.join(", ")}. Such bindings will be discarded in a future version.`,
+  ];
 }

@@ -31,12 +31,17 @@ function events(call: Call, modules: ApiModules): Reply {
     ...(until === undefined || !live ? [] : [modules.clock.timeout(until - nowMs)]),
   ]);
   const close = () => queue.close();
+  const contentType =
+    acceptedType(call.headers.accept) ?? (call.version < 52 ? "application/json" : "application/jsonl");
+  // RFC 7464 puts a record separator before each value.
+  const separator = contentType === "application/json-seq" ? "\x1e" : "";
   return {
     kind: "stream",
-    contentType: "application/json",
+    contentType,
     run: async (out) => {
       const write = async (event: EngineEvent) => {
-        if (isWanted(event, filters) && !out.write(`${eventJson(event, call.version)}\n`)) await drained(out);
+        if (isWanted(event, filters) && !out.write(`${separator}${eventJson(event, call.version)}\n`))
+          await drained(out);
       };
       try {
         if (ends.aborted) return;
@@ -52,6 +57,18 @@ function events(call: Call, modules: ApiModules): Reply {
       }
     },
   };
+}
+
+const streamTypes = ["application/jsonl", "application/x-ndjson", "application/json-seq"];
+
+/** The type of JSON stream that an `Accept` header prefers. Wildcards do not count. */
+function acceptedType(accept = ""): string | undefined {
+  const offers = accept.split(",").map((item) => ({
+    type: item.replace(/;.*/, "").trim().toLowerCase(),
+    quality: Number(/;\s*q=([\d.]+)/.exec(item)?.[1] ?? 1),
+  }));
+  const known = offers.filter(({ type, quality }) => streamTypes.includes(type) && quality > 0);
+  return known.sort((one, other) => other.quality - one.quality)[0]?.type;
 }
 
 export function isWanted(event: EngineEvent, filters: Filters): boolean {

@@ -1,4 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
+import { EngineError } from "../../base/errors.ts";
 import { createdMs, type ImageSummary } from "../../engine/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
@@ -13,6 +15,7 @@ export const imageRoutes: readonly Route[] = [
   { method: "POST", path: "/images/prune", handle: prune },
   { method: "GET", path: "/images/{name...}/json", handle: inspect },
   { method: "GET", path: "/images/{name...}/history", handle: history },
+  { method: "GET", path: "/images/{name...}/attestations", handle: attestations },
   { method: "POST", path: "/images/{name...}/tag", handle: tag },
   { method: "DELETE", path: "/images/{name...}", handle: remove },
 ];
@@ -30,6 +33,9 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
   // compat: old clients send this parameter instead of the filter `reference`.
   const name = call.version < 41 ? call.query.text("filter") : "";
   const filters = name === "" ? sent : sent.with("reference", name);
+  if (call.version >= 54 && call.query.flag("identity") && !call.query.flag("manifests")) {
+    throw invalid("conflicting options: identity requires manifests=1");
+  }
   const images = await modules.images.list();
   const [before, since] = await Promise.all([
     boundary(filters.get("before"), modules),
@@ -110,6 +116,11 @@ async function history(call: Call, modules: ApiModules): Promise<Reply> {
   const platform = parsePlatformQuery(call.query.text("platform"));
   const entries = await modules.images.history(call.params["name"] ?? "", platform === undefined ? {} : { platform });
   return json(entries.map(historyLine));
+}
+
+/** An empty list would claim that the image has none. dockerd refuses this too, unless it uses containerd's store. */
+function attestations(): Reply {
+  throw new EngineError("unsupported", "Weft's image store does not support attestations: read them from the registry");
 }
 
 async function tag(call: Call, modules: ApiModules): Promise<Reply> {

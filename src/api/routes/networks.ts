@@ -15,6 +15,7 @@ import { type NetworkView, networkJson } from "../shapes/network.ts";
 import { parseBoolParameter } from "./bool-parameter.ts";
 import { publishPrune } from "./container-event.ts";
 import { pruneBoundary } from "./containers-lifecycle.ts";
+import { networkStatus } from "./network-status.ts";
 
 export const networkRoutes: readonly Route[] = [
   { method: "GET", path: "/networks", handle: list },
@@ -76,6 +77,7 @@ async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
       {
         ...viewOf(network, modules),
         encryption: await encryptionOf(network, modules),
+        status: call.version < 52 ? undefined : await networkStatus(network, modules),
         ...(isVerbose ? { serviceTasks: modules.networks.serviceTasks(network.id) } : {}),
       },
       call.version,

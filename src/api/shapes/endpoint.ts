@@ -1,3 +1,4 @@
+import { familyOf } from "../../base/ip.ts";
 import type { ContainerRecord } from "../../engine/mod.ts";
 import {
   type Endpoint,
@@ -52,9 +53,13 @@ export function visibleEndpoints(sandbox: Sandbox | undefined): readonly Endpoin
   return (sandbox?.endpoints ?? []).filter((endpoint) => endpoint.networkName !== gatewayBridgeName);
 }
 
-/** The published ports of all endpoints. For a container on an overlay they belong to docker_gwbridge. */
+/** The published ports. IPv4 comes first, because scripts take the first binding of a port. */
 export function bindingsOf(sandbox: Sandbox | undefined): readonly PortBinding[] {
-  return (sandbox?.endpoints ?? []).flatMap((endpoint) => endpoint.ports);
+  const all = (sandbox?.endpoints ?? []).flatMap((endpoint) => endpoint.ports);
+  const byPort = Map.groupBy(all, ({ protocol, containerPort }) => `${containerPort}/${protocol}`);
+  return [...byPort.values()].flatMap((list) =>
+    list.sort((one, other) => familyOf(one.hostAddress) - familyOf(other.hostAddress)),
+  );
 }
 
 /**

@@ -59,6 +59,15 @@ const asSent = [
   ...["VolumeDriver", "VolumesFrom"],
 ];
 
+/** The lists of limits for block devices, by Docker's names and ours. */
+export const deviceLimitFields = [
+  ["BlkioWeightDevice", "blkioWeightDevices"],
+  ["BlkioDeviceReadBps", "blkioReadBps"],
+  ["BlkioDeviceWriteBps", "blkioWriteBps"],
+  ["BlkioDeviceReadIOps", "blkioReadIops"],
+  ["BlkioDeviceWriteIOps", "blkioWriteIops"],
+] as const;
+
 type Json = Readonly<Record<string, unknown>>;
 
 /** The part of a sent `HostConfig` that is kept for inspect. */
@@ -96,6 +105,11 @@ export function completeHostConfig(record: ContainerRecord, facts: { readonly cg
     Ulimits: host.ulimits.map(ulimitJson),
     UTSMode: host.utsMode,
   });
+  for (const [field, kind] of deviceLimitFields) {
+    const name = kind === "blkioWeightDevices" ? "Weight" : "Rate";
+    const limits = host.resources[kind].map(({ path, value }) => ({ Path: path, [name]: value }));
+    if (limits.length > 0 || out[field] !== null) out[field] = limits;
+  }
   if (host.runtime !== undefined && !sent["Runtime"]) out["Runtime"] = host.runtime;
   // compat: cgroup version 2 does not have this setting.
   if (facts.cgroupVersion === "2") out["OomKillDisable"] = null;

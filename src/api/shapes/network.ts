@@ -15,6 +15,7 @@ export interface NetworkView {
   readonly peers?: readonly { readonly name: string; readonly address: string }[] | undefined;
   /** Only set with `verbose=true`. */
   readonly serviceTasks?: readonly RemoteName[];
+  readonly status?: Readonly<Record<string, unknown>> | undefined;
   /** Only set for encrypted networks of this host. */
   readonly encryption?: Readonly<Record<string, unknown>> | undefined;
 }
@@ -51,6 +52,7 @@ export function networkJson(
     ...(view?.peers === undefined ? {} : { Peers: view.peers.map((peer) => ({ Name: peer.name, IP: peer.address })) }),
     // compat: this field is left out if there are no services.
     ...((view?.serviceTasks ?? []).length === 0 ? {} : { Services: servicesOf(view?.serviceTasks ?? [], version) }),
+    ...(view?.status === undefined ? {} : { Status: view.status }),
     // Docker does not have this field. Other clients ignore it.
     ...(view?.encryption === undefined ? {} : { Encryption: view.encryption }),
   };

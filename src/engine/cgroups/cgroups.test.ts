@@ -97,11 +97,14 @@ test("an update that is refused changes nothing, one that is taken changes what 
   assert.throws(() => update({ cpuQuotaUs: 5000 }), {
     message: "Conflicting options: CPU Quota cannot be updated as NanoCPUs has already been set",
   });
-  assert.deepEqual(updatedLimits(update({ pidsLimit: -1, cpuShares: 2 })), {
-    memory: { limit: 64 * mebibyte, swap: 128 * mebibyte },
-    cpu: { shares: 2, period: 100_000, quota: 50_000 },
-    pids: { limit: -1 },
-  });
+  assert.deepEqual(
+    updatedLimits(update({ pidsLimit: -1, cpuShares: 2 }), now, () => assert.fail()),
+    {
+      memory: { limit: 64 * mebibyte, swap: 128 * mebibyte },
+      cpu: { shares: 2, period: 100_000, quota: 50_000 },
+      pids: { limit: -1 },
+    },
+  );
 });
 
 test("ociResources() looks devices up and says nothing of what was not asked for", () => {
@@ -216,4 +219,16 @@ test("cgroupDirectories() finds a hierarchy that is mounted from below its root"
     [...cgroupDirectories("0::/x\n", "1 1 0:1 / /sys/fs/cgroup rw - cgroup2 cgroup rw")],
     [["", "/sys/fs/cgroup/x"]],
   );
+});
+
+test("an update replaces the device limits that it names, and lifts those that it drops", () => {
+  const before = { ...noLimits, blkioReadBps: [{ path: "1", value: 5 }], blkioWriteBps: [{ path: "1", value: 6 }] };
+  const now = mergeUpdate(before, { ...noLimits, blkioReadBps: [{ path: "2", value: 7 }] }, ["blkioReadBps"]);
+  assert.deepEqual(now.blkioWriteBps, before.blkioWriteBps);
+  assert.deepEqual(updatedLimits(now, before, (path) => ({ major: 8, minor: Number(path) })).blockIO, {
+    throttleReadBpsDevice: [
+      { major: 8, minor: 1, rate: 0 },
+      { major: 8, minor: 2, rate: 7 },
+    ],
+  });
 });

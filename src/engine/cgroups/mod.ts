@@ -4,6 +4,7 @@
  */
 export { checkResources } from "./check.ts";
 export { cgroupFacts } from "./facts.ts";
+export type { DeviceLimitKind } from "./model.ts";
 export { type CgroupFacts, type DeviceLimit, noLimits, type Resources } from "./model.ts";
 export { type BlockDevice, type OciLimits, ociResources, updatedLimits } from "./oci.ts";
 export { readInterfaces, readStatistics } from "./read.ts";

@@ -75,3 +75,12 @@ export interface CgroupFacts {
   readonly hasBlkioWeightDevice: boolean;
   readonly hasBlkioThrottle: boolean;
 }
+
+export const deviceLimitKinds = [
+  "blkioWeightDevices",
+  "blkioReadBps",
+  "blkioWriteBps",
+  "blkioReadIops",
+  "blkioWriteIops",
+] as const;
+export type DeviceLimitKind = (typeof deviceLimitKinds)[number];

@@ -1,6 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
+import { isDeepStrictEqual } from "node:util";
 import { EngineError } from "../../base/errors.ts";
-import type { DeviceLimit, Resources } from "./model.ts";
+import { type DeviceLimit, deviceLimitKinds, type Resources } from "./model.ts";
 
 /** The limits in `linux.resources` of the OCI runtime specification. */
 export interface OciLimits {
@@ -75,20 +77,16 @@ export function ociResources(requested: Resources, deviceOf: (path: string) => B
 }
 
 /** The limits that `docker update` sends to the runtime: only those that can change while the container runs. */
-export function updatedLimits(now: Resources): OciLimits {
-  const { blockIO, ...limits } = ociResources({ ...now, ...unchangeable }, () => ({ major: 0, minor: 0 }));
-  return blockIO?.weight === undefined ? limits : { ...limits, blockIO: { weight: blockIO.weight } };
+export function updatedLimits(now: Resources, before: Resources, deviceOf: (path: string) => BlockDevice): OciLimits {
+  const changed = deviceLimitKinds.map((kind) => {
+    if (isDeepStrictEqual(now[kind], before[kind])) return [kind, []];
+    // The kernel keeps a rule that is not mentioned, and removes one with the value 0.
+    const removed = before[kind].filter(({ path }) => !now[kind].some((limit) => limit.path === path));
+    return [kind, [...removed.map(({ path }) => ({ path, value: 0 })), ...now[kind]]];
+  });
+  const fixed = { memorySwappiness: undefined, oomKillDisable: false };
+  return ociResources({ ...now, ...fixed, ...Object.fromEntries(changed) }, deviceOf);
 }
-
-const unchangeable = {
-  memorySwappiness: undefined,
-  oomKillDisable: false,
-  blkioWeightDevices: [],
-  blkioReadBps: [],
-  blkioWriteBps: [],
-  blkioReadIops: [],
-  blkioWriteIops: [],
-} as const;
 
 function cpuOf(requested: Resources): NonNullable<OciLimits["cpu"]> {
   const { cpuPeriodUs: period, cpuQuotaUs: quota, cpuRealtimePeriodUs, cpuRealtimeRuntimeUs } = requested;

@@ -1,11 +1,11 @@
 import { EngineError } from "../../base/errors.ts";
-import type { Resources } from "./model.ts";
+import type { DeviceLimitKind, Resources } from "./model.ts";
 
 /**
- * `docker update`: given values replace current ones. Pure.
+ * `docker update`: given values replace current ones, and so do the lists that `replaced` names. Pure.
  * @throws {EngineError} `invalid` in Docker's words if they contradict each other.
  */
-export function mergeUpdate(now: Resources, update: Resources): Resources {
+export function mergeUpdate(now: Resources, update: Resources, replaced: readonly DeviceLimitKind[] = []): Resources {
   // compat: the conflicts and their order.
   const conflict = (text: string) => {
     throw new EngineError("invalid", `Conflicting options: ${text} has already been set`);
@@ -31,6 +31,7 @@ export function mergeUpdate(now: Resources, update: Resources): Resources {
   };
   return {
     ...now,
+    ...Object.fromEntries(replaced.map((kind) => [kind, update[kind]])),
     memoryBytes: given("memoryBytes"),
     memorySwapBytes: given("memorySwapBytes"),
     memoryReservationBytes: given("memoryReservationBytes"),

@@ -88,15 +88,16 @@ export class Lifecycle {
       const { record, warnings } = updatedRecord(before, update);
       await this.#context.records.store(container, (latest) => updatedRecord(latest, update).record);
       crashPoint("limits.stored");
+      const [from, to] = [before.spec.host.resources, record.spec.host.resources];
       try {
-        if (container.isRunning) await updateTask(this.#context.containerd, container.id, record.spec.host.resources);
+        if (container.isRunning) await updateTask(this.#context.containerd, container.id, { from, to });
       } catch (error) {
         // The kernel has refused the new limits, so both the record and the task get the old ones.
         const { resources, restartPolicy } = before.spec.host;
         await this.#context.records.update(container, ({ spec }) => ({
           spec: { ...spec, host: { ...spec.host, resources, restartPolicy } },
         }));
-        await updateTask(this.#context.containerd, container.id, before.spec.host.resources).catch(() => {});
+        await updateTask(this.#context.containerd, container.id, { from: to, to: from }).catch(() => {});
         throw error;
       }
       if (update.restartPolicy !== undefined) await this.#policyStarts.heedPolicy(container);

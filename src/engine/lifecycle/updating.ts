@@ -1,15 +1,25 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { Status } from "../../wire/gen/github.com/containerd/containerd/api/types/task/task_pb.ts";
-import { cgroupFacts, checkResources, mergeUpdate, type Resources, updatedLimits } from "../cgroups/mod.ts";
+import {
+  cgroupFacts,
+  checkResources,
+  type DeviceLimitKind,
+  mergeUpdate,
+  type Resources,
+  updatedLimits,
+} from "../cgroups/mod.ts";
 import { type Containerd, isNotFound, rawMessage } from "../containerd/mod.ts";
 import type { ContainerRecord, HostSpec } from "../model.ts";
+import { blockDeviceOf } from "../runtime-spec/devices.ts";
 import { checkRestartPolicy } from "./restart.ts";
 
 const resourcesTypeUrl = "types.containerd.io/opencontainers/runtime-spec/1/LinuxResources";
 
 export interface ContainerUpdate {
   readonly resources: Resources;
+  /** The lists of device limits that `resources` replaces, also by empty ones. */
+  readonly deviceLimits?: readonly DeviceLimitKind[];
   /** undefined: the policy does not change. */
   readonly restartPolicy: HostSpec["restartPolicy"] | undefined;
 }
@@ -34,7 +44,7 @@ export function updatedRecord(
   }
   let resources: Resources;
   try {
-    resources = mergeUpdate(host.resources, checked.resources);
+    resources = mergeUpdate(host.resources, checked.resources, update.deviceLimits);
   } catch (error) {
     throw error instanceof EngineError ? refuse(error.message) : error;
   }
@@ -57,8 +67,12 @@ async function hasEnded(containerd: Containerd, id: string): Promise<boolean> {
  * Applies the limits to a running container.
  * @throws {EngineError} with the runtime's message.
  */
-export async function updateTask(containerd: Containerd, id: string, resources: Resources): Promise<void> {
-  const value = new TextEncoder().encode(JSON.stringify(updatedLimits(resources)));
+export async function updateTask(
+  containerd: Containerd,
+  id: string,
+  { from, to }: { readonly from: Resources; readonly to: Resources },
+): Promise<void> {
+  const value = new TextEncoder().encode(JSON.stringify(updatedLimits(to, from, blockDeviceOf)));
   try {
     await containerd.tasks.update({ containerId: id, resources: { typeUrl: resourcesTypeUrl, value } });
   } catch (error) {

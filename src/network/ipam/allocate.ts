@@ -12,9 +12,30 @@ import {
   type Span,
   spanOf,
 } from "../../base/ip.ts";
+import type { IpamPool } from "../model.ts";
 import type { AddressUse, DefaultPool, Ipam } from "./ipam.ts";
 
 export const ipam: Ipam = { choosePool, chooseAddress };
+
+/** How full a subnet is, as `docker network inspect` counts it. */
+export interface PoolUsage {
+  /** This includes the addresses that nobody can have, such as that for broadcasts. */
+  readonly inUse: bigint;
+  /** The free addresses in the pool's range. */
+  readonly available: bigint;
+}
+
+/** `taken` may have duplicates, and addresses of other subnets. */
+export function poolUsage({ subnet, ipRange, gateway, auxiliary }: IpamPool, taken: readonly IpAddress[]): PoolUsage {
+  const all = [...taken, ...Object.values(auxiliary), ...(gateway === undefined ? [] : [gateway])];
+  const used = new Set(all.filter((ip) => contains(subnet, ip)).map(ipToBigInt));
+  const [whole, hosts] = [spanOf(subnet), hostsOf(subnet)];
+  if (hosts.first !== whole.first) used.add(whole.first);
+  if (hosts.last !== whole.last) used.add(whole.last);
+  const { first, last } = spanOf(ipRange ?? subnet);
+  const inRange = [...used].filter((address) => address >= first && address <= last);
+  return { inUse: BigInt(used.size), available: last - first + 1n - BigInt(inRange.length) };
+}
 
 type Range = Pick<Span, "first" | "last">;
 

@@ -2,6 +2,6 @@
  * Picks free subnets from pools and free addresses from subnets. Pure: the caller derives what is taken from stored
  * records, and stores the result. The cluster's allocator uses it too.
  */
-export { ipam } from "./allocate.ts";
+export { ipam, poolUsage } from "./allocate.ts";
 export type * from "./ipam.ts";
 export { globalDefaultPools, localDefaultPools, ulaPool } from "./pools.ts";
