@@ -69,6 +69,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/docker-host": ["daemon", "cli"],
   "installed/swarm": ["daemon"],
   "installed/take-over": ["take-over"],
+  "installed/upgrade-routes": ["http-routing/labels", "cli"],
   "installed/remove-docker": ["take-over"],
   "api/containers-against-dockerd": ["engine"],
   "api/services-against-dockerd": ["node", "manager", "swarm"],

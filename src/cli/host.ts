@@ -1,5 +1,7 @@
-import { hostDown, hostRestart, hostStatus, hostUp, isService, releaseDockerNames } from "../host/mod.ts";
+import { hostDown, hostPaths, hostRestart, hostStatus, hostUp, isService, releaseDockerNames } from "../host/mod.ts";
 import type { Command } from "./command.ts";
+import { callDaemon } from "./daemon.ts";
+import { formatStoppedRoutes, type HttpStatus } from "./http.ts";
 import { printLine } from "./output.ts";
 
 /**
@@ -32,6 +34,7 @@ export const hostCommands: readonly Command[] = [
     example: "weft restart",
     run: async () => {
       await hostRestart(printLine);
+      process.stdout.write(await stoppedRoutes());
       return 0;
     },
   },
@@ -58,4 +61,15 @@ async function release(signal: AbortSignal): Promise<void> {
   if (canGoBack()) return await goBack({ leave: true }, printLine, signal);
   await hostDown({ everything: true }, printLine, signal);
   if (isService()) await releaseDockerNames();
+}
+
+/** An upgrade ends with `weft restart`, so that names the routes which the new release does not serve. */
+async function stoppedRoutes(): Promise<string> {
+  try {
+    const environment = { DOCKER_HOST: `unix://${hostPaths.socket}` };
+    return formatStoppedRoutes((await callDaemon("/weft/http", environment, AbortSignal.timeout(5000))) as HttpStatus);
+  } catch {
+    // Only managers know the routes.
+    return "";
+  }
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type Command, parseArguments } from "./command.ts";
-import { formatEnabled, formatStatus, type HttpStatus, httpCommands, settingsOf } from "./http.ts";
+import { formatEnabled, formatStatus, formatStoppedRoutes, type HttpStatus, httpCommands, settingsOf } from "./http.ts";
 
 const route = { route: "a.example/", service: "shop", running: 2, wanted: 2, certificate: "-", leadsTo: "", fault: "" };
 const status: HttpStatus = {
@@ -96,4 +96,15 @@ test("a wrong value is refused with what was given and what is expected", () => 
     refused("--traefik-label"),
     'weft http enable: unknown option "--traefik-label"; did you mean --traefik-labels?',
   );
+});
+
+test("a restart lists only the routes whose entry point is unknown", () => {
+  const fault = "public is unknown: set its port with weft http enable --entrypoint public=PORT";
+  const routes = [...status.routes, { ...route, route: "c.example/", fault }];
+  assert.equal(
+    formatStoppedRoutes({ ...status, routes }),
+    `These HTTP routes are not served:\n  c.example/ (shop): ${fault}\n`,
+  );
+  assert.equal(formatStoppedRoutes({ ...status, routes, isEnabled: false }), "");
+  assert.equal(formatStoppedRoutes(status), "");
 });

@@ -194,6 +194,17 @@ export function formatEnabled({ httpPort, withTraefik, unable, untrusted = [] }:
   return `${lines.join("\n")}\n`;
 }
 
+/**
+ * Lists the routes with an entry point that the proxies do not know. Release 0.1.0 served them, so an upgrade stops
+ * them. Empty if there are none. Pure.
+ */
+export function formatStoppedRoutes({ isEnabled, routes }: HttpStatus): string {
+  const stopped = routes.filter(({ fault: problem }) => problem.includes("weft http enable --entrypoint"));
+  if (!isEnabled || stopped.length === 0) return "";
+  const lines = stopped.map(({ route, service, fault: problem }) => `  ${route} (${service}): ${problem}\n`);
+  return `These HTTP routes are not served:\n${lines.join("")}`;
+}
+
 /** The output of `weft http status`. Pure. */
 export function formatStatus({ isEnabled, routes, nodes }: HttpStatus): string {
   const cells = [

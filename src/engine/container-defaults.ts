@@ -1,5 +1,5 @@
 import type { ContainerDefaults, HostSpec, Ulimit } from "./model.ts";
-import { isStockRuntime, runcShim } from "./runtime-spec/settings.ts";
+import { isStockRuntime, runcShim } from "./runtime-spec/runtimes.ts";
 
 /**
  * The runtime to store for a container: the requested one, otherwise the one that the configuration names. It is
