@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
-import { request } from "node:http";
 import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { fetchText } from "../base/http-client.ts";
 import { parseForeignJson } from "../base/json.ts";
 import { dockerdIn } from "../base/weftd-process.ts";
 import { commandOf } from "../host/mod.ts";
@@ -142,38 +142,28 @@ export function inherit(dockerd: Pick<Dockerd, "command" | "config" | "configPat
 }
 
 const responseTimeoutMs = 30_000;
+/** The longest responses are the lists of a large swarm's tasks. */
+const maxResponseBytes = 256 << 20;
+const errorBody = z.object({ message: z.string() });
 
 /**
  * Sends a request to dockerd. A POST may take as long as it needs, because containers decide how long they take to stop.
  * @throws {EngineError} with its message if it refuses.
  */
-export function callDockerd(
+export async function callDockerd(
   socketPath: string,
   method: "GET" | "POST",
   path: string,
   signal: AbortSignal,
 ): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const fail = (cause: unknown) =>
-      reject(new EngineError("unavailable", `cannot ask dockerd on ${socketPath}: ${messageOf(cause)}`, { cause }));
-    const timeout = method === "GET" ? responseTimeoutMs : 0;
-    const requested = request({ socketPath, method, path, signal, timeout }, (response) => {
-      const chunks: Buffer[] = [];
-      response.on("data", (chunk: Buffer) => chunks.push(chunk));
-      response.on("error", fail);
-      response.on("end", () => {
-        try {
-          const body = Buffer.concat(chunks).toString("utf8");
-          const json = body === "" ? undefined : parseForeignJson(body);
-          if ((response.statusCode ?? 0) < 400) resolve(json);
-          else fail((json as { readonly message?: string } | undefined)?.message ?? `status ${response.statusCode}`);
-        } catch (error) {
-          fail(error);
-        }
-      });
-    });
-    requested.on("error", fail);
-    requested.on("timeout", () => requested.destroy(new Error("it does not answer")));
-    requested.end();
-  });
+  const timeoutMs = method === "GET" ? responseTimeoutMs : Number.POSITIVE_INFINITY;
+  try {
+    const request = { url: `http://localhost${path}`, socketPath, method, timeoutMs, maxBytes: maxResponseBytes };
+    const response = await fetchText(request, signal);
+    const json = response.text === "" ? undefined : parseForeignJson(response.text);
+    if (response.status < 400) return json;
+    throw new Error(errorBody.safeParse(json).data?.message ?? `status ${response.status}`);
+  } catch (cause) {
+    throw new EngineError("unavailable", `cannot ask dockerd on ${socketPath}: ${messageOf(cause)}`, { cause });
+  }
 }

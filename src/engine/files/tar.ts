@@ -223,6 +223,20 @@ export function decodeRecords(bytes: Uint8Array, offset: number): ReadonlyMap<st
 }
 
 /**
+ * Decodes the body of a pax header, or of one of GNU's long names, which is given the key that pax has for it.
+ * @throws {DecodeError}
+ */
+export function recordsIn(
+  flag: "x" | "g" | "L" | "K",
+  body: Uint8Array,
+  offset: number,
+): ReadonlyMap<string, Uint8Array> {
+  if (flag === "x" || flag === "g") return decodeRecords(body, offset);
+  const end = body.indexOf(0);
+  return new Map([[flag === "L" ? "path" : "linkpath", end < 0 ? body : body.subarray(0, end)]]);
+}
+
+/**
  * Completes the entry with values from pax records and GNU's long names.
  * @throws {DecodeError}
  */

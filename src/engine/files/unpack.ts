@@ -22,9 +22,9 @@ import { deviceOf } from "./pack.ts";
 import {
   blockBytes,
   decodeBlock,
-  decodeRecords,
   maximumRecordBytes,
   paddingOf,
+  recordsIn,
   type TarEntry,
   withRecords,
 } from "./tar.ts";
@@ -215,10 +215,9 @@ export class TarReader {
       if (found.kind === "unknown") {
         throw new DecodeError("typeflag", at + 156, `unhandled tar header type ${JSON.stringify(found.flag)}`);
       }
-      const body = this.#record(found.sizeBytes, at);
-      if (found.flag === "g") this.#global = new Map([...this.#global, ...decodeRecords(body, at)]);
-      if (found.flag === "x" || found.flag === "g") records = new Map([...records, ...decodeRecords(body, at)]);
-      else records.set(found.flag === "L" ? "path" : "linkpath", withoutEnd(body));
+      const more = recordsIn(found.flag, this.#record(found.sizeBytes, at), at);
+      if (found.flag === "g") this.#global = new Map([...this.#global, ...more]);
+      records = new Map([...records, ...more]);
     }
   }
 
@@ -274,9 +273,4 @@ export class TarReader {
   #drain(): void {
     while (this.#read(this.#buffer) > 0);
   }
-}
-
-function withoutEnd(bytes: Uint8Array): Uint8Array {
-  const end = bytes.indexOf(0);
-  return end < 0 ? bytes : bytes.subarray(0, end);
 }

@@ -11,7 +11,7 @@ import { layersOf } from "../runtime-spec/rootfs.ts";
 import { type Descriptor, mediaTypes } from "./codec.ts";
 import { coalesce, openBlob, streamBlob } from "./content.ts";
 import type { Leased } from "./lease.ts";
-import { TarFilter } from "./tar-filter.ts";
+import { type FilteredEntry, TarFilter } from "./tar-filter.ts";
 import { removeSnapshot } from "./unpack.ts";
 
 export interface LayerDeps {
@@ -108,7 +108,7 @@ const ownFiles = new Set([".dockerenv", "etc/hosts", "etc/hostname", "etc/resolv
 const ownDirectories = new Set(["dev", "dev/pts", "dev/shm", "dev/mqueue", "proc", "sys"]);
 
 /** Whether an entry is a mount point that the runtime created, or the file that marks a container. */
-function isEnginesOwn(entry: { readonly path: string; readonly type: string; readonly sizeBytes: number }): boolean {
-  if (entry.type === "5") return ownDirectories.has(entry.path);
-  return entry.type === "0" && entry.sizeBytes === 0 && ownFiles.has(entry.path);
+function isEnginesOwn(entry: FilteredEntry): boolean {
+  if (entry.kind === "directory") return ownDirectories.has(entry.path);
+  return entry.kind === "file" && entry.sizeBytes === 0 && ownFiles.has(entry.path);
 }

@@ -71,14 +71,14 @@ describe("TarFilter", () => {
     tar.finalize();
     const seen: unknown[] = [];
     const filter = new TarFilter((entry) => {
-      seen.push([entry.path, entry.type, entry.sizeBytes]);
+      seen.push([entry.path, entry.kind, entry.sizeBytes]);
       return entry.sizeBytes === 0;
     });
     const out = await whole(filter.filter(tar as unknown as AsyncIterable<Buffer>));
     assert.deepEqual(seen, [
-      ["dev", "5", 0],
-      ["etc/hosts", "0", 0],
-      ["etc/passwd", "0", 4],
+      ["dev", "directory", 0],
+      ["etc/hosts", "file", 0],
+      ["etc/passwd", "file", 4],
     ]);
     assert.deepEqual(await namesIn(out), ["etc/passwd"]);
   });

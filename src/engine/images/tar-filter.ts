@@ -1,17 +1,22 @@
-import { EngineError } from "../../base/errors.ts";
+import { DecodeError, EngineError } from "../../base/errors.ts";
+import {
+  blockBytes,
+  decodeBlock,
+  maximumRecordBytes,
+  paddingOf,
+  recordsIn,
+  type TarEntry,
+  tarEnd,
+  withRecords,
+} from "../files/tar.ts";
 
-const blockBytes = 512;
-const maxNameBytes = 1 << 20;
-
-type Drop = (entry: { readonly path: string; readonly type: string; readonly sizeBytes: number }) => boolean;
+/** `path` has no slash at either end. */
+export type FilteredEntry = Pick<TarEntry, "kind" | "sizeBytes"> & { readonly path: string };
+type Drop = (entry: FilteredEntry) => boolean;
 
 /**
  * Copies a tar without the entries for which `drop` returns true. The bytes of all others stay the same, so extended
  * attributes and sparse files survive. `kept` counts the copied entries.
- *
- * Header block (POSIX ustar): 0 name[100], 124 size[12] octal, 156 typeflag, 157 linkname[100], 257 magic[6], 345
- * prefix[155]. Long names precede it in a PAX header (`x`, records `LENGTH key=value\n`) or a GNU header (`L`).
- * Go puts sizes of 8 GiB and more into the PAX header too, and writes 0 into the block.
  */
 export class TarFilter {
   readonly #drop: Drop;
@@ -23,48 +28,61 @@ export class TarFilter {
 
   async *filter(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const reader = new BlockReader(source);
-    /** The extension headers that belong to the next entry. */
-    let pending: Uint8Array[] = [];
-    let longName: string | undefined;
-    let longSize: number | undefined;
-    for (;;) {
-      const header = await reader.take(blockBytes);
-      if (header === undefined || header.every((byte) => byte === 0)) break;
-      const type = String.fromCharCode(header[156] ?? 0);
-      const isExtension = type === "x" || type === "L" || type === "K";
-      const sizeBytes = (isExtension ? undefined : longSize) ?? sizeOf(header);
-      const padded = Math.ceil(sizeBytes / blockBytes) * blockBytes;
-      if (isExtension) {
-        if (padded > maxNameBytes) throw damaged("an extension header is too long");
-        const body = await reader.need(padded);
-        pending.push(header, body);
-        if (type === "L") longName = text(body.subarray(0, sizeBytes));
-        if (type === "x") {
-          longName = paxRecord(body.subarray(0, sizeBytes), "path") ?? longName;
-          longSize = paxSize(body.subarray(0, sizeBytes)) ?? longSize;
+    try {
+      for (let next = await readHeaders(reader); next !== undefined; next = await readHeaders(reader)) {
+        const { blocks, entry, sizeBytes } = next;
+        const path = entry?.name.replace(/^\.?\/+/, "").replace(/\/$/, "") ?? "";
+        const isDropped = entry !== undefined && this.#drop({ path, kind: entry.kind, sizeBytes });
+        if (!isDropped) {
+          this.kept += 1;
+          yield* blocks;
         }
-        continue;
+        for await (const chunk of reader.pass(sizeBytes + paddingOf(sizeBytes))) if (!isDropped) yield chunk;
       }
-      const path = (longName ?? nameOf(header)).replace(/^\.?\/+/, "").replace(/\/$/, "");
-      const isDropped = this.#drop({ path, type: type === "\0" ? "0" : type, sizeBytes });
-      if (!isDropped) {
-        this.kept += 1;
-        yield* pending;
-        yield header;
-      }
-      for await (const chunk of reader.pass(padded)) if (!isDropped) yield chunk;
-      pending = [];
-      longName = undefined;
-      longSize = undefined;
+    } catch (error) {
+      throw error instanceof DecodeError ? damaged(error.message) : error;
     }
-    // Two empty blocks end a tar.
-    yield new Uint8Array(2 * blockBytes);
+    yield tarEnd;
+  }
+}
+
+/** An entry's header with the records before it. */
+interface Headers {
+  readonly blocks: readonly Uint8Array[];
+  /** Undefined for a kind of entry that the codec does not know. */
+  readonly entry: TarEntry | undefined;
+  readonly sizeBytes: number;
+}
+
+/** Undefined at the end of the archive. */
+async function readHeaders(reader: BlockReader): Promise<Headers | undefined> {
+  const blocks: Uint8Array[] = [];
+  const records = new Map<string, Uint8Array>();
+  for (;;) {
+    const { offset } = reader;
+    const header = await reader.take(blockBytes);
+    if (header === undefined) return undefined;
+    const block = decodeBlock(header, offset);
+    if (block.kind === "end") return undefined;
+    blocks.push(header);
+    if (block.kind === "unknown") return { blocks, entry: undefined, sizeBytes: block.sizeBytes };
+    if (block.kind === "entry") {
+      const entry = withRecords(block.entry, records, offset);
+      return { blocks, entry, sizeBytes: entry.sizeBytes };
+    }
+    if (block.sizeBytes > maximumRecordBytes) throw damaged("an extension header is too long");
+    const body = await reader.need(block.sizeBytes + paddingOf(block.sizeBytes));
+    blocks.push(body);
+    for (const [key, value] of recordsIn(block.flag, body.subarray(0, block.sizeBytes), offset))
+      records.set(key, value);
   }
 }
 
 class BlockReader {
   readonly #chunks: AsyncIterator<Uint8Array>;
   #held: Uint8Array = new Uint8Array(0);
+  /** The number of bytes that were read. */
+  offset = 0;
 
   constructor(source: AsyncIterable<Uint8Array>) {
     this.#chunks = source[Symbol.asyncIterator]();
@@ -82,6 +100,7 @@ class BlockReader {
     }
     const taken = this.#held.subarray(0, count);
     this.#held = this.#held.subarray(count);
+    this.offset += count;
     return taken;
   }
 
@@ -102,53 +121,10 @@ class BlockReader {
       const piece = this.#held.subarray(0, left);
       this.#held = this.#held.subarray(piece.length);
       left -= piece.length;
+      this.offset += piece.length;
       yield piece;
     }
   }
-}
-
-/** Decodes an entry's size, which is in octal. Above 8 GiB GNU tar uses base 256, marked by the top bit. */
-function sizeOf(header: Uint8Array): number {
-  const field = header.subarray(124, 136);
-  if (((field[0] ?? 0) & 0x80) !== 0) {
-    let size = 0;
-    for (const byte of field.subarray(4)) size = size * 256 + byte;
-    return size;
-  }
-  const octal = text(field).trim();
-  if (!/^[0-7]*$/.test(octal)) throw damaged("a size is no number");
-  return octal === "" ? 0 : Number.parseInt(octal, 8);
-}
-
-function nameOf(header: Uint8Array): string {
-  const isUstar = text(header.subarray(257, 262)) === "ustar";
-  const prefix = isUstar ? text(header.subarray(345, 500)) : "";
-  const name = text(header.subarray(0, 100));
-  return prefix === "" ? name : `${prefix}/${name}`;
-}
-
-function paxSize(body: Uint8Array): number | undefined {
-  const decimal = paxRecord(body, "size");
-  if (decimal === undefined) return undefined;
-  if (!/^\d{1,15}$/.test(decimal)) throw damaged("a size is no number");
-  return Number(decimal);
-}
-
-function paxRecord(body: Uint8Array, key: string): string | undefined {
-  for (let at = 0; at < body.length; ) {
-    const space = body.indexOf(0x20, at);
-    const length = space === -1 ? 0 : Number(text(body.subarray(at, space)));
-    if (!Number.isInteger(length) || length <= 0 || at + length > body.length) return undefined;
-    const record = Buffer.from(body.subarray(space + 1, at + length - 1)).toString("utf8");
-    if (record.startsWith(`${key}=`)) return record.slice(key.length + 1);
-    at += length;
-  }
-  return undefined;
-}
-
-function text(field: Uint8Array): string {
-  const end = field.indexOf(0);
-  return Buffer.from(end === -1 ? field : field.subarray(0, end)).toString("utf8");
 }
 
 function damaged(reason: string): EngineError {

@@ -2,12 +2,12 @@ import { anySignal } from "../../base/async.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { rateLimitedWarn } from "../../base/rate-limited-warn.ts";
+import { type Backoff, backoffMs } from "../../base/retry.ts";
 import type { Scope } from "../../base/scope.ts";
 import { Backlog, type BacklogFiles, type Batch } from "./backlog.ts";
 import type { Destination, Sink, SinkContext } from "./drivers/sink.ts";
 
-const firstRetryMs = 250;
-const maxRetryMs = 15_000;
+const backoff: Backoff = { firstMs: 250, maxMs: 15_000 };
 /** A batch that takes longer counts as failed. */
 const sendMs = 60_000;
 /** When a batch takes longer, the server counts as down, and the container does not wait for it. */
@@ -121,7 +121,7 @@ export class Forwarder {
           this.#warn("a log driver cannot send: the output waits on disk", { why: reasonOf(error) });
         }
         this.log.onFailure?.();
-        await pause(Math.min(firstRetryMs * 2 ** failures, maxRetryMs));
+        await pause(backoffMs(backoff, failures));
         failures += 1;
       }
     }

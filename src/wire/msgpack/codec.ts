@@ -8,6 +8,7 @@ export type Value =
   | bigint
   | string
   | Uint8Array
+  | Encoded
   | readonly Value[]
   | { readonly [field: string]: Value };
 
@@ -24,86 +25,127 @@ export class TruncatedError extends DecodeError {
 
 const maxDepth = 8;
 const utf8 = new TextDecoder("utf-8", { fatal: true });
-const utf8Encoder = new TextEncoder();
 
-export function encode(value: Value): Uint8Array {
-  const parts: Uint8Array[] = [];
-  write(value, parts);
-  return Buffer.concat(parts);
+/** A value that is encoded already, for forms that `encode` does not choose by itself. */
+export class Encoded {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
 }
 
-function write(value: Value, out: Uint8Array[]): void {
-  if (value === null) out.push(Uint8Array.of(0xc0));
-  else if (typeof value === "boolean") out.push(Uint8Array.of(value ? 0xc3 : 0xc2));
-  else if (typeof value === "number" || typeof value === "bigint") out.push(integer(value));
-  else if (typeof value === "string") writeRaw(utf8Encoder.encode(value), out);
-  else if (value instanceof Uint8Array) writeRaw(value, out);
-  else if (isArray(value)) {
-    out.push(header(value.length, 0x90, 0xdc));
-    for (const item of value) write(item, out);
-  } else {
-    const fields = Object.entries(value);
-    out.push(header(fields.length, 0x80, 0xde));
-    for (const [name, field] of fields) {
-      write(name, out);
-      write(field, out);
+/**
+ * The dialect `raw` has only the old raw family for strings, because engines up to 28 cannot read str8 and bin in
+ * gossip. The dialect `str8` also uses that form.
+ * @throws {RangeError} for numbers that need more than 64 bits.
+ */
+export function encode(value: Value, dialect: "raw" | "str8" = "raw"): Uint8Array {
+  const writer = new Writer(dialect === "str8");
+  writer.value(value);
+  return writer.bytes;
+}
+
+class Writer {
+  readonly #hasStr8: boolean;
+  #buffer = Buffer.allocUnsafe(256);
+  #length = 0;
+
+  constructor(hasStr8: boolean) {
+    this.#hasStr8 = hasStr8;
+  }
+
+  get bytes(): Uint8Array {
+    return this.#buffer.subarray(0, this.#length);
+  }
+
+  value(value: Value): void {
+    if (value === null) this.#tagged(0xc0);
+    else if (typeof value === "boolean") this.#tagged(value ? 0xc3 : 0xc2);
+    else if (typeof value === "number" || typeof value === "bigint") this.#integer(BigInt(value));
+    else if (typeof value === "string") {
+      const length = Buffer.byteLength(value);
+      this.#rawHeader(length);
+      const at = this.#reserve(length);
+      this.#buffer.write(value, at);
+    } else if (value instanceof Uint8Array) {
+      this.#rawHeader(value.length);
+      this.#copy(value);
+    } else if (value instanceof Encoded) this.#copy(value.bytes);
+    else if (isArray(value)) {
+      this.#count(value.length, 0x90, 0xdc);
+      for (const item of value) this.value(item);
+    } else {
+      const fields = Object.entries(value);
+      this.#count(fields.length, 0x80, 0xde);
+      for (const [name, field] of fields) {
+        this.value(name);
+        this.value(field);
+      }
     }
+  }
+
+  /** Writes a number of elements: in the fix form below 16, and otherwise in the 16-bit form `wide` or the next one. */
+  #count(count: number, fix: number, wide: number): void {
+    if (count < 16) this.#tagged(fix | count);
+    else if (count <= 0xffff) this.#tagged(wide, count, 2);
+    else this.#tagged(wide + 1, count, 4);
+  }
+
+  #rawHeader(length: number): void {
+    if (length < 32) this.#tagged(0xa0 | length);
+    else if (length <= 0xff && this.#hasStr8) this.#tagged(0xd9, length, 1);
+    else if (length <= 0xffff) this.#tagged(0xda, length, 2);
+    else this.#tagged(0xdb, length, 4);
+  }
+
+  /** Writes positive numbers in unsigned forms and negative ones in signed forms. */
+  #integer(value: bigint): void {
+    if (value > 0xffff_ffff_ffff_ffffn || value < -0x8000_0000_0000_0000n) {
+      throw new RangeError(`msgpack has no integer as large as ${value}`);
+    }
+    const number = Number(value);
+    if (number >= -0x20 && number < 0x80) {
+      this.#tagged(number & 0xff);
+      return;
+    }
+    const width =
+      [1, 2, 4].find((bytes) => (number < 0 ? number >= -(2 ** (8 * bytes - 1)) : number < 2 ** (8 * bytes))) ?? 8;
+    const tag = (number < 0 ? 0xd0 : 0xcc) + Math.log2(width);
+    if (width < 8) this.#tagged(tag, Number(BigInt.asUintN(8 * width, value)), width);
+    else {
+      this.#tagged(tag);
+      const at = this.#reserve(8);
+      this.#buffer.writeBigUInt64BE(BigInt.asUintN(64, value), at);
+    }
+  }
+
+  #tagged(tag: number, value = 0, width = 0): void {
+    const at = this.#reserve(1 + width);
+    this.#buffer[at] = tag;
+    if (width > 0) this.#buffer.writeUIntBE(value, at + 1, width);
+  }
+
+  #copy(bytes: Uint8Array): void {
+    const at = this.#reserve(bytes.length);
+    this.#buffer.set(bytes, at);
+  }
+
+  /** Makes space for more bytes, which may replace the buffer. @returns their offset. */
+  #reserve(count: number): number {
+    const at = this.#length;
+    this.#length += count;
+    if (this.#length > this.#buffer.length) {
+      const larger = Buffer.allocUnsafe(Math.max(this.#length, 2 * this.#buffer.length));
+      this.#buffer.copy(larger, 0, 0, at);
+      this.#buffer = larger;
+    }
+    return at;
   }
 }
 
 function isArray(value: readonly Value[] | { readonly [field: string]: Value }): value is readonly Value[] {
   return Array.isArray(value);
-}
-
-/**
- * Encodes a number of elements: in the fix form below 16, and otherwise in the 16-bit form `wide` or the 32-bit form
- * after it.
- */
-function header(count: number, fix: number, wide: number): Uint8Array {
-  if (count < 16) return Uint8Array.of(fix | count);
-  return count <= 0xffff ? tagged(wide, BigInt(count), 2) : tagged(wide + 1, BigInt(count), 4);
-}
-
-/** Writes bytes in the forms of the old raw family, because engines up to 28 cannot read str8 and bin. */
-function writeRaw(bytes: Uint8Array, out: Uint8Array[]): void {
-  if (bytes.length < 32) out.push(Uint8Array.of(0xa0 | bytes.length));
-  else if (bytes.length <= 0xffff) out.push(tagged(0xda, BigInt(bytes.length), 2));
-  else out.push(tagged(0xdb, BigInt(bytes.length), 4));
-  out.push(bytes);
-}
-
-/**
- * Encodes positive numbers in unsigned forms and negative ones in signed forms.
- * @throws {RangeError} for numbers that need more than 64 bits.
- */
-function integer(number: number | bigint): Uint8Array {
-  const value = BigInt(number);
-  if (value > 0xffff_ffff_ffff_ffffn || value < -0x8000_0000_0000_0000n) {
-    throw new RangeError(`msgpack has no integer as large as ${value}`);
-  }
-  if (value >= 0n) {
-    if (value < 0x80n) return Uint8Array.of(Number(value));
-    if (value <= 0xffn) return tagged(0xcc, value, 1);
-    if (value <= 0xffffn) return tagged(0xcd, value, 2);
-    if (value <= 0xffff_ffffn) return tagged(0xce, value, 4);
-    return tagged(0xcf, value, 8);
-  }
-  if (value >= -0x20n) return Uint8Array.of(Number(value) & 0xff);
-  if (value >= -0x80n) return tagged(0xd0, value, 1);
-  if (value >= -0x8000n) return tagged(0xd1, value, 2);
-  if (value >= -0x8000_0000n) return tagged(0xd2, value, 4);
-  return tagged(0xd3, value, 8);
-}
-
-function tagged(tag: number, value: bigint, width: 1 | 2 | 4 | 8): Uint8Array {
-  const out = new Uint8Array(1 + width);
-  out[0] = tag;
-  let rest = BigInt.asUintN(width * 8, value);
-  for (let i = width; i > 0; i--) {
-    out[i] = Number(rest & 0xffn);
-    rest >>= 8n;
-  }
-  return out;
 }
 
 /**

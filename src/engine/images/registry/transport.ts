@@ -4,7 +4,7 @@ import { getCACertificates, TLSSocket } from "node:tls";
 import type { Clock } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { connectTimeoutMs, HttpAgents } from "../../../base/http-agents.ts";
-import { TimeoutError } from "../../../base/http-client.ts";
+import { BodyTooLargeError, readBody, TimeoutError } from "../../../base/http-client.ts";
 import type { ProxyEnvironment } from "../../../base/proxy-variables.ts";
 import type { RegistryTls } from "./endpoint.ts";
 import { TransportError } from "./errors.ts";
@@ -224,12 +224,11 @@ function rootCause(error: unknown): unknown {
 
 /** Reads a body completely. @throws {TransportError} above `maxBytes`. */
 export async function readAll(response: HttpResponse, maxBytes: number): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of response.body as AsyncIterable<Buffer>) {
-    length += chunk.length;
-    if (length > maxBytes) throw new TransportError(`answer is longer than ${maxBytes} bytes`, false);
-    chunks.push(chunk);
+  try {
+    return await readBody(response.body, maxBytes);
+  } catch (error) {
+    throw error instanceof BodyTooLargeError
+      ? new TransportError(`answer is longer than ${maxBytes} bytes`, false)
+      : error;
   }
-  return Buffer.concat(chunks, length);
 }

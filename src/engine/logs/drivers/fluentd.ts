@@ -2,6 +2,7 @@ import { on } from "node:events";
 import type { Socket } from "node:net";
 import { anySignal } from "../../../base/async.ts";
 import { newHexId } from "../../../base/ids.ts";
+import { Encoded, encode } from "../../../wire/msgpack/mod.ts";
 import { StreamConnection } from "./connection.ts";
 import { parseFluentd } from "./options.ts";
 import { type Destination, fractionOf, type Message, type Sink, type SinkContext, secondsOf } from "./sink.ts";
@@ -9,14 +10,18 @@ import { type Destination, fractionOf, type Message, type Sink, type SinkContext
 /** Speaks Fluentd's forward protocol in its message mode: `[tag, time, record, options]` in MessagePack. */
 export function openFluentd({ options, id, name, tag, attributes }: Destination, { clock, random }: SinkContext): Sink {
   const { address, reconnectMs, timeoutMs, isPrecise, wantsAck } = parseFluentd(options);
-  const encode = ({ text, stream, time, part }: Message, chunk: string | undefined) => {
+  const packetOf = ({ text, stream, time, part }: Message, chunk: string | undefined) => {
     const record = {
-      ...{ container_id: id, container_name: `/${name}`, source: stream, log: text, ...attributes },
+      container_id: id,
+      container_name: `/${name}`,
+      source: stream,
+      log: text,
+      ...attributes,
       ...(part && { partial_message: "true", partial_id: part.id }),
       ...(part && { partial_ordinal: String(part.ordinal), partial_last: String(part.isLast) }),
     };
     const extra = chunk === undefined ? {} : { chunk };
-    return Buffer.from(`\x94${packText(tag)}${packTime(time, isPrecise)}${packMap(record)}${packMap(extra)}`, "latin1");
+    return encode([tag, encodeTime(time, isPrecise), record, extra], "str8");
   };
   const connection = new StreamConnection(address, { clock });
   let connectedAt = clock.now();
@@ -28,7 +33,7 @@ export function openFluentd({ options, id, name, tag, attributes }: Destination,
       }
       // A server reads a connection in order, so its answer to the last message stands for all.
       const chunk = wantsAck ? Buffer.from(newHexId(random).slice(0, 32), "hex").toString("base64") : undefined;
-      const packets = messages.map((message, at) => encode(message, at === messages.length - 1 ? chunk : undefined));
+      const packets = messages.map((message, at) => packetOf(message, at === messages.length - 1 ? chunk : undefined));
       const socket = await connection.socket(outer);
       const signal = timeoutMs > 0 ? anySignal(outer, clock.timeout(timeoutMs)) : outer;
       const answered = chunk && acknowledgement(socket, chunk, signal);
@@ -48,28 +53,10 @@ async function acknowledgement(socket: Socket, chunk: string, signal: AbortSigna
   throw new Error("fluentd closed the connection before it acknowledged the messages");
 }
 
-// The following functions return texts with one letter for each byte, which join faster than buffers.
-
-function packText(text: string): string {
-  const length = Buffer.byteLength(text);
-  const bytes = length === text.length ? text : Buffer.from(text).toString("latin1");
-  if (length < 32) return bigEndian(0xa0 + length, 1) + bytes;
-  if (length < 256) return `\xd9${bigEndian(length, 1)}${bytes}`;
-  return length < 65_536 ? `\xda${bigEndian(length, 2)}${bytes}` : `\xdb${bigEndian(length, 4)}${bytes}`;
-}
-
-function packMap(fields: Readonly<Record<string, string>>): string {
-  const pairs = Object.entries(fields).map(([name, value]) => packText(name) + packText(value));
-  return (pairs.length < 16 ? bigEndian(0x80 + pairs.length, 1) : `\xde${bigEndian(pairs.length, 2)}`) + pairs.join("");
-}
-
-/** Whole seconds, or Fluentd's EventTime: extension 0 with seconds and nanoseconds. */
-function packTime(time: string, isPrecise: boolean | undefined): string {
+/** Whole seconds in the 32-bit form that dockerd sends, or Fluentd's EventTime: extension 0 with nanoseconds too. */
+function encodeTime(time: string, isPrecise: boolean | undefined): Encoded {
   const seconds = secondsOf(time);
-  if (isPrecise) return `\xd7\x00${bigEndian(seconds, 4)}${bigEndian(Number(fractionOf(time)), 4)}`;
-  return `${seconds < 2 ** 31 ? "\xd2" : "\xce"}${bigEndian(seconds, 4)}`;
-}
-
-function bigEndian(value: number, bytes: 1 | 2 | 4): string {
-  return String.fromCharCode(value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255).slice(-bytes);
+  const tag = isPrecise ? [0xd7, 0] : [seconds < 2 ** 31 ? 0xd2 : 0xce];
+  const numbers = isPrecise ? [seconds, Number(fractionOf(time))] : [seconds];
+  return new Encoded(Uint8Array.from([...tag, ...numbers.flatMap((one) => [one >>> 24, one >>> 16, one >>> 8, one])]));
 }

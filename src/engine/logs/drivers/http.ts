@@ -1,8 +1,7 @@
-import type { IncomingMessage } from "node:http";
 import type { AgentOptions } from "node:https";
-import { withSignal } from "../../../base/async.ts";
 import { systemClock } from "../../../base/clock.ts";
 import { HttpAgents } from "../../../base/http-agents.ts";
+import { fetchStream } from "../../../base/http-client.ts";
 import type { Environment } from "./sink.ts";
 
 const maxResponseBytes = 64 << 10;
@@ -32,10 +31,8 @@ export class HttpClient implements Disposable {
   }
 
   async ask({ method, url, headers = {}, body }: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
-    const answered = new Promise<IncomingMessage>((resolve, reject) => {
-      this.#agents.request(url, { method, headers, signal }).on("response", resolve).on("error", reject).end(body);
-    });
-    const response = await withSignal(answered, signal);
+    const transport = this.#agents.request.bind(this.#agents);
+    const response = await fetchStream({ url, method, headers, body, transport }, signal);
     let text = "";
     for await (const piece of response.setEncoding("utf8")) {
       text += piece;
