@@ -4,7 +4,7 @@ import { isExists, isNotFound, KernelError } from "./kernel.ts";
 import { forgetLearned } from "./learned.ts";
 import { ensureLink, findLink, removeLink } from "./links.ts";
 import type { Netns, Route } from "./model.ts";
-import { deleteAddress, newAddress } from "./netlink/address.ts";
+import { deleteAddress, deprecated, newAddress } from "./netlink/address.ts";
 import type { MessageBuilder } from "./netlink/codec.ts";
 import { deleteNeighbour, type NeighbourEntry, newNeighbour } from "./netlink/neighbour.ts";
 import { decodeRoute, deleteRoute, dumpRoutes, mainTable, newRoute, type RouteRequest } from "./netlink/route.ts";
@@ -37,8 +37,11 @@ export function kernelAppliers(namespaces: Namespaces, contexts: NftContexts): A
       return undefined;
     },
     "address.ensure": (step, context) => {
-      const { ns, link, address, noDad } = step.object;
-      onLink(namespaces, step, { ns, link }, (index) => newAddress(index, address, noDad === true));
+      const { ns, link, address, noDad, isDeprecated } = step.object;
+      onLink(namespaces, step, { ns, link }, (index) => {
+        const message = newAddress(index, address, noDad === true);
+        return isDeprecated === true ? deprecated(message) : message;
+      });
       if (context.isRepair) ensureSubnetRoute(namespaces, step);
       return undefined;
     },

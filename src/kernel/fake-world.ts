@@ -138,6 +138,7 @@ export class FakeWorld {
       name: one.name,
       type: one.link.type === "loopback" ? undefined : one.link.type,
       up: one.up,
+      hasCarrier: one.up,
       mtuBytes: one.mtuBytes,
       mac: one.mac,
       master: one.master === undefined ? undefined : links.get(one.master)?.index,

@@ -226,6 +226,10 @@ class InMemoryKernel implements FakeKernel {
     return hub.listen(listener);
   }
 
+  watchLinks(ns: Netns, _isWanted: (index: number) => boolean, listener: () => void): Disposable {
+    return this.watchAddresses(ns, listener);
+  }
+
   openSocket(ns: Netns): number {
     return this.#refuseSocket(ns);
   }

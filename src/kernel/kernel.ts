@@ -71,6 +71,8 @@ export interface Kernel {
    * may have changed. The listener has to look again by itself.
    */
   watchAddresses(ns: Netns, listener: () => void): Disposable;
+  /** Calls `listener` on a later tick when a link whose index is wanted may have changed, for example its carrier. */
+  watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable;
   /**
    * Opens sockets inside a namespace. UDP and SCTP sockets are bound; TCP sockets are bound and listening. The caller
    * gives the descriptor to `net` or `giveToDgram`, which then owns it. Non-blocking, close-on-exec.
@@ -140,6 +142,7 @@ export interface LinkInfo {
   /** `veth`, `bridge`, `vxlan`, …; undefined for physical devices. */
   readonly type: string | undefined;
   readonly up: boolean;
+  readonly hasCarrier: boolean;
   readonly mtuBytes: number;
   readonly mac: MacAddress | undefined;
   readonly master: number | undefined;

@@ -1,6 +1,7 @@
 import type { MacAddress } from "../base/ip.ts";
 import { errno } from "./ffi/errno.ts";
 import { isNotFound, KernelError } from "./kernel.ts";
+import { floodMac } from "./model.ts";
 import { deleteLearned } from "./netlink/neighbour.ts";
 import type { NetlinkSocket } from "./netlink/socket.ts";
 
@@ -12,6 +13,7 @@ export function forgetLearned(
   socket: NetlinkSocket,
   { step, linkIndex, mac }: { readonly step: string; readonly linkIndex: number; readonly mac: MacAddress },
 ): void {
+  if (mac === floodMac) return;
   try {
     socket.request(step, deleteLearned(linkIndex, mac));
   } catch (error) {

@@ -21,6 +21,8 @@ export type KernelObject =
       readonly link: string;
       readonly address: Cidr;
       readonly noDad?: boolean;
+      /** Keeps the kernel from choosing this IPv6 address as the source of new connections (RFC 4862 s5.5.4). */
+      readonly isDeprecated?: boolean;
     }
   | { readonly kind: "route"; readonly ns: Netns; readonly route: Route }
   | { readonly kind: "rule"; readonly ns: Netns; readonly rule: Rule }
@@ -135,6 +137,12 @@ export interface AdoptedLink {
   readonly mtuBytes?: number;
 }
 
+/**
+ * A vxlan device copies multicast, broadcast and frames for unknown addresses to each host that has a forwarding entry
+ * with this hardware address.
+ */
+export const floodMac = "00:00:00:00:00:00" as MacAddress;
+
 export interface Route {
   readonly destination: Cidr;
   readonly gateway?: IpAddress;
@@ -155,6 +163,7 @@ export interface Rule {
   readonly family?: 4 | 6;
   /** With 0 the rule is for all packets, marked or not. */
   readonly mark?: number;
+  readonly source?: Cidr;
   readonly destination?: Cidr;
   /** The number of the protocol above IP. */
   readonly protocol?: number;
@@ -264,7 +273,7 @@ export function objectKey(object: KernelObject): string {
     case "neighbour":
       return `neighbour ${nsKey(object.ns)} ${object.link} ${object.ip}`;
     case "fdb":
-      return `fdb ${nsKey(object.ns)} ${object.link} ${object.mac}`;
+      return `fdb ${nsKey(object.ns)} ${object.link} ${object.mac === floodMac ? `flood ${object.vtep}` : object.mac}`;
     case "sysctl":
       return `sysctl ${nsKey(object.ns)} ${object.key}`;
     case "xfrm-state":
@@ -283,10 +292,19 @@ export function objectKey(object: KernelObject): string {
 }
 
 /** A rule without its priority, such as `mark 7 table 7`. */
-export function describeRule({ mark, destination, protocol, sourcePort, destinationPort, table }: Rule): string {
+export function describeRule({
+  mark,
+  source,
+  destination,
+  protocol,
+  sourcePort,
+  destinationPort,
+  table,
+}: Rule): string {
   const to = destination && `${destination.address}/${destination.prefix}`;
   const fields = Object.entries({
     mark: mark || undefined,
+    from: source && `${source.address}/${source.prefix}`,
     to,
     protocol,
     sport: sourcePort,

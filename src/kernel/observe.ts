@@ -21,6 +21,7 @@ export function observeLinks(socket: NetlinkSocket): readonly LinkInfo[] {
     name: link.name,
     type: link.kind,
     up: link.up,
+    hasCarrier: link.hasCarrier,
     mtuBytes: link.mtuBytes,
     mac: link.mac,
     master: link.master,

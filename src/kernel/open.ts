@@ -23,7 +23,7 @@ import { findLink } from "./links.ts";
 import type { KernelObject, Netns, NftTable } from "./model.ts";
 import { openNetlink } from "./netlink/socket.ts";
 import { decodeTcp, dumpTcp } from "./netlink/tcp.ts";
-import { watchAddressChanges } from "./netlink/watcher.ts";
+import { watchAddressChanges, watchLinkChanges } from "./netlink/watcher.ts";
 import { Namespaces } from "./netns/namespaces.ts";
 import { lowDescriptorsNeeded, NftContexts } from "./nftables/contexts.ts";
 import { type CounterValue, countersOf } from "./nftables/counters.ts";
@@ -164,6 +164,10 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   watchAddresses(ns: Netns, listener: () => void): Disposable {
     return this.#inside(ns, () => watchAddressChanges(listener));
+  }
+
+  watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable {
+    return this.#inside(ns, () => watchLinkChanges(isWanted, listener));
   }
 
   openSocket(ns: Netns, socket: SocketRequest): number {

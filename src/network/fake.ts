@@ -103,6 +103,7 @@ function withSockets(kernel: Kernel): Kernel {
     peers: (ns) => kernel.peers(ns),
     routes: (ns) => kernel.routes(ns),
     watchAddresses: (ns, listener) => kernel.watchAddresses(ns, listener),
+    watchLinks: (ns, isWanted, listener) => kernel.watchLinks(ns, isWanted, listener),
     tcpConnections: (ns) => kernel.tcpConnections(ns),
     openSocket: () => openSync("/dev/null", "r"),
     openUnbound: () => openSync("/dev/null", "r"),

@@ -233,6 +233,7 @@ export const link = (name: string, ...addresses: readonly string[]) => ({
   name,
   type: undefined,
   up: true,
+  hasCarrier: true,
   mtuBytes: 1500,
   mac: undefined,
   master: undefined,

@@ -81,6 +81,7 @@ export class WeftProcess {
       routes: (ns: Netns) => real.routes(ns),
       tcpConnections: () => [],
       watchAddresses: (ns, listener) => real.watchAddresses(ns, () => withReal(listener, undefined)),
+      watchLinks: (ns, isWanted, listener) => real.watchLinks(ns, isWanted, () => withReal(listener, undefined)),
       openSocket: (ns, socket) => real.openSocket(ns, socket),
       openUnbound: (ns, type) => real.openUnbound(ns, type),
       flushConntrack: (ns, match) => withReal(() => real.flushConntrack(ns, match), 0),

@@ -7,7 +7,7 @@ export const RTM_DELADDR = 21;
 const RTM_GETADDR = 22;
 
 /** linux/if_addr.h */
-const IFA = { ADDRESS: 1, LOCAL: 2, BROADCAST: 4 } as const;
+const IFA = { ADDRESS: 1, LOCAL: 2, BROADCAST: 4, CACHEINFO: 6 } as const;
 const IFA_F_NODAD = 2;
 const AF_INET = 2;
 const AF_INET6 = 10;
@@ -29,6 +29,11 @@ export function newAddress(linkIndex: number, cidr: Cidr, noDad: boolean): Messa
   // Like Docker, sets the broadcast address that `ip addr` shows.
   if (familyOf(cidr.address) === 4 && cidr.prefix < 31) message.bytes(IFA.BROADCAST, ipToBytes(lastAddress(cidr)));
   return message;
+}
+
+/** Makes the address of a `newAddress` deprecated. struct ifa_cacheinfo: u32 preferred lifetime, valid lifetime, two times. */
+export function deprecated(message: MessageBuilder): MessageBuilder {
+  return message.bytes(IFA.CACHEINFO, new Uint8Array(16).fill(0xff, 4, 8));
 }
 
 export function deleteAddress(linkIndex: number, cidr: Cidr): MessageBuilder {

@@ -50,6 +50,7 @@ const IPVLAN = { MODE: 1, FLAGS: 2 } as const;
 const ipvlanModes = { l2: 0, l3: 1, l3s: 2 } as const;
 const ipvlanFlags = { bridge: 0, private: 1, vepa: 2 } as const;
 const IFF_UP = 1;
+const IFF_LOWER_UP = 0x10000;
 /** Leaves out statistics, which are most of the answer. */
 const RTEXT_FILTER_SKIP_STATS = 8;
 
@@ -77,6 +78,7 @@ export interface LinkRecord {
   readonly name: string;
   readonly kind: string | undefined;
   readonly up: boolean;
+  readonly hasCarrier: boolean;
   readonly mtuBytes: number;
   readonly mac: MacAddress | undefined;
   readonly master: number | undefined;
@@ -344,6 +346,7 @@ export function decodeLink(message: NetlinkMessage): LinkRecord {
     name: attributes.string(IFLA.IFNAME) ?? "",
     kind,
     up: (fixed.getUint32(8, true) & IFF_UP) !== 0,
+    hasCarrier: (fixed.getUint32(8, true) & IFF_LOWER_UP) !== 0,
     mtuBytes: attributes.u32(IFLA.MTU) ?? 0,
     mac: address?.length === 6 ? macFromBytes(address) : undefined,
     master: attributes.u32(IFLA.MASTER),

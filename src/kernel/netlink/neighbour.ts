@@ -7,6 +7,7 @@ import {
   macFromBytes,
   macToBytes,
 } from "../../base/ip.ts";
+import { floodMac } from "../model.ts";
 import { MessageBuilder, type NetlinkMessage, splitPayload } from "./codec.ts";
 import { flags } from "./socket.ts";
 
@@ -42,7 +43,7 @@ function neighbourHeader(family: number, linkIndex: number, state: number, entry
 }
 
 export function newNeighbour(entry: NeighbourEntry): MessageBuilder {
-  return entryMessage(RTM_NEWNEIGH, flags.create | flags.replace, entry);
+  return entryMessage(RTM_NEWNEIGH, flags.create | (entry.mac === floodMac ? flags.append : flags.replace), entry);
 }
 
 export function deleteNeighbour(entry: NeighbourEntry): MessageBuilder {

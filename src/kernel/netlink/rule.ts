@@ -7,7 +7,16 @@ const RTM_NEWRULE = 32;
 const RTM_DELRULE = 33;
 const RTM_GETRULE = 34;
 /** linux/fib_rules.h */
-const FRA = { DST: 1, PRIORITY: 6, FWMARK: 10, TABLE: 15, IP_PROTO: 22, SPORT_RANGE: 23, DPORT_RANGE: 24 } as const;
+const FRA = {
+  DST: 1,
+  SRC: 2,
+  PRIORITY: 6,
+  FWMARK: 10,
+  TABLE: 15,
+  IP_PROTO: 22,
+  SPORT_RANGE: 23,
+  DPORT_RANGE: 24,
+} as const;
 const FR_ACT_TO_TBL = 1;
 const AF_INET = 2;
 const AF_INET6 = 10;
@@ -28,13 +37,13 @@ export function dumpRules(): MessageBuilder {
 
 /** struct fib_rule_hdr: family, dst and src prefix, tos, table, two reserved, action (u8 each), flags (u32). */
 function ruleMessage(type: number, extraFlags: number, rule: Rule): MessageBuilder {
-  const { family, mark, destination, protocol, sourcePort, destinationPort, table, priority } = rule;
+  const { family, mark, source, destination, protocol, sourcePort, destinationPort, table, priority } = rule;
   const message = new MessageBuilder(type, flags.request | flags.acknowledge | extraFlags)
     .raw(
       Uint8Array.of(
         family === 6 ? AF_INET6 : AF_INET,
         destination?.prefix ?? 0,
-        0,
+        source?.prefix ?? 0,
         0,
         0,
         0,
@@ -48,6 +57,7 @@ function ruleMessage(type: number, extraFlags: number, rule: Rule): MessageBuild
     )
     .u32(FRA.PRIORITY, priority);
   if (mark !== undefined) message.u32(FRA.FWMARK, mark);
+  if (source !== undefined) message.bytes(FRA.SRC, ipToBytes(source.address));
   if (destination !== undefined) message.bytes(FRA.DST, ipToBytes(destination.address));
   if (protocol !== undefined) message.u8(FRA.IP_PROTO, protocol);
   // A range is its first and its last port, u16 each.
@@ -60,11 +70,13 @@ function ruleMessage(type: number, extraFlags: number, rule: Rule): MessageBuild
 export function decodeRule(message: NetlinkMessage): Rule {
   const { fixed, attributes } = splitPayload(message, "fib_rule_hdr", 12);
   const [mark, from, to] = [FRA.FWMARK, FRA.SPORT_RANGE, FRA.DPORT_RANGE].map((type) => attributes.u32(type));
+  const source = attributes.sized(FRA.SRC, 4, 16);
   const destination = attributes.sized(FRA.DST, 4, 16);
   const protocol = attributes.u8(FRA.IP_PROTO);
   return {
     ...(protocol !== undefined && { protocol }),
     ...(mark !== undefined && { mark }),
+    ...(source !== undefined && { source: { address: ipFromBytes(source), prefix: fixed.getUint8(2) } }),
     ...(destination !== undefined && { destination: { address: ipFromBytes(destination), prefix: fixed.getUint8(1) } }),
     ...(from !== undefined && { sourcePort: from & 0xffff }),
     ...(to !== undefined && { destinationPort: to & 0xffff }),

@@ -29,6 +29,7 @@ export const flags = {
   replace: 0x100,
   exclusive: 0x200,
   create: 0x400,
+  append: 0x800,
 } as const;
 
 const NFNL_MSG_BATCH_BEGIN = 16;

@@ -10,6 +10,7 @@ import { netlinkAddress, type Protocol, protocols } from "./socket.ts";
 
 /** linux/rtnetlink.h: addresses and routes, RTMGRP_IPV4_IFADDR, _IPV4_ROUTE, _IPV6_IFADDR and _IPV6_ROUTE. */
 const addressGroups = 0x10 | 0x40 | 0x100 | 0x400;
+const RTMGRP_LINK = 1;
 /** Addresses of this scope and above lead no further than the link. */
 const RT_SCOPE_LINK = 253;
 const SO_RCVBUFFORCE: readonly [number, number] = [1, 33];
@@ -22,6 +23,14 @@ const receiveBytes = 16 * 1024;
 export function watchAddressChanges(listener: () => void): Disposable {
   const source = { step: "watch addresses", protocol: "route", groups: addressGroups } as const;
   return watchGroups(source, (datagram) => decodeMessages(datagram).some(isForOthers), listener);
+}
+
+/** Like `watchAddressChanges`, for some links. struct ifinfomsg: 4 i32 link index. */
+export function watchLinkChanges(isWanted: (index: number) => boolean, listener: () => void): Disposable {
+  const matters = ({ payload }: NetlinkMessage) =>
+    payload.length >= 8 && isWanted(new DataView(payload.buffer, payload.byteOffset).getInt32(4, true));
+  const source = { step: "watch links", protocol: "route", groups: RTMGRP_LINK } as const;
+  return watchGroups(source, (datagram) => decodeMessages(datagram).some(matters), listener);
 }
 
 /**

@@ -31,18 +31,14 @@ interface DeviceOptions extends ProgramLocation {
  * @throws like `checkWireGuard`
  */
 export async function openWireGuard(options: DeviceOptions, signal: AbortSignal): Promise<WireGuard> {
-  const { kernel, unit, name, mtuBytes, clock } = options;
+  const { kernel, unit, ns = "host", name, mtuBytes, clock } = options;
   const ensureLink = (isOfProgram: boolean) =>
-    kernel.reconcile(
-      unit,
-      [{ kind: "link", ns: "host", link: { type: "wireguard", name, mtuBytes, isOfProgram } }],
-      signal,
-    );
+    kernel.reconcile(unit, [{ kind: "link", ns, link: { type: "wireguard", name, mtuBytes, isOfProgram } }], signal);
   if (!(await isProgramRunning(options))) {
     const program = checkWireGuard();
     if (program === undefined) {
       await ensureLink(false);
-      return deviceOf("kernel", controlInKernel(name));
+      return deviceOf("kernel", controlInKernel(name, ns));
     }
     // The link of a program that has ended is forgotten, so that the new one is marked.
     await kernel.reconcile(unit, [], signal);

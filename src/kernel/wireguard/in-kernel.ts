@@ -1,7 +1,10 @@
+import { closeSync, openSync } from "node:fs";
 import { type Cidr, familyOf, ipFromBytes, ipToBytes } from "../../base/ip.ts";
 import { Secret } from "../../base/secret.ts";
 import { AF } from "../ffi/libc.ts";
+import { inNamespace } from "../ffi/namespace.ts";
 import { isNotFound } from "../kernel.ts";
+import type { Netns } from "../model.ts";
 import { type Attributes, MessageBuilder, type NetlinkMessage, splitPayload } from "../netlink/codec.ts";
 import { flags, type NetlinkSocket, openNetlink } from "../netlink/socket.ts";
 import { decodeSocketAddress, socketAddress } from "../sockets.ts";
@@ -20,10 +23,10 @@ const nested = 0x8000;
 /** So many peers fit into one attribute. */
 const peersPerMessage = 100;
 
-/** Speaks with the kernel's WireGuard device of this name, in this process's namespace. The device must exist. */
-export function controlInKernel(name: string): DeviceControl {
+/** Speaks with the kernel's WireGuard device of this name. The device must exist. */
+export function controlInKernel(name: string, ns: Netns = "host"): DeviceControl {
   using opened = new DisposableStack();
-  const socket = opened.use(openNetlink("generic"));
+  const socket = opened.use(openGenericIn(ns));
   const family = familyIn(socket);
   const owned = opened.move();
   return {
@@ -37,6 +40,16 @@ export function controlInKernel(name: string): DeviceControl {
     },
     [Symbol.dispose]: () => owned.dispose(),
   };
+}
+
+function openGenericIn(ns: Netns): NetlinkSocket {
+  if (ns === "host") return openNetlink("generic");
+  const fd = openSync(ns.path, "r");
+  try {
+    return inNamespace(fd, () => openNetlink("generic"));
+  } finally {
+    closeSync(fd);
+  }
 }
 
 /** Whether the kernel has WireGuard. Asking loads its module. */

@@ -6,12 +6,15 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { formatCidr, formatHostPort, parseCidr, tryParseHostPort } from "../../base/ip.ts";
 import { Secret } from "../../base/secret.ts";
+import type { Netns } from "../model.ts";
 import type { DeviceChange, DeviceControl, DeviceState, PeerChange, PeerState } from "./model.ts";
 
 // wireguard-go is configured by lines of `key=value` on a unix socket (wireguard.com/xplatform).
 
 export interface ProgramLocation {
   readonly name: string;
+  /** The namespace of the link and of its UDP socket; the host's by default. */
+  readonly ns?: Netns;
   /** The directory for the program's socket. */
   readonly directory: string;
 }
@@ -44,7 +47,7 @@ export async function startProgram(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  const { name, directory } = location;
+  const { name, ns = "host", directory } = location;
   await mkdir(directory, { recursive: true, mode: 0o700 });
   // It is started by a path in our directory, so that lists of processes show whose it is.
   const own = join(directory, "wireguard-go");
@@ -52,7 +55,20 @@ export async function startProgram(
   await symlink(program, own);
   // The program has no option for the place of its socket, and several weftd may share /run.
   const script = 'mkdir -p /run/wireguard && mount --bind "$0" /run/wireguard && exec "$@"';
-  const args = ["--mount", "--propagation", "slave", "sh", "-c", script, directory, own, "--foreground", name];
+  const enter = ns === "host" ? [] : ["nsenter", `--net=${ns.path}`];
+  const args = [
+    "--mount",
+    "--propagation",
+    "slave",
+    "sh",
+    "-c",
+    script,
+    directory,
+    ...enter,
+    own,
+    "--foreground",
+    name,
+  ];
   const child = spawn("unshare", args, { detached: true, stdio: "ignore", cwd: "/" });
   child.unref();
   let end: string | undefined;

@@ -29,7 +29,16 @@ const networks = {
   leaveSwarm: async () => installed.clear(),
 };
 const eth0 = {
-  ...{ index: 2, name: "eth0", type: "veth", up: true, mtuBytes: 1500, mac: undefined, master: undefined },
+  ...{
+    index: 2,
+    name: "eth0",
+    type: "veth",
+    up: true,
+    hasCarrier: true,
+    mtuBytes: 1500,
+    mac: undefined,
+    master: undefined,
+  },
   ...{ isOurs: false, vni: undefined, tunnelPort: undefined, addresses: [parseCidr(`${address}/24`)] },
 };
 await using store = await openSqliteStore({ path: `${dataRoot}/store.db`, log }, signal);
