@@ -117,8 +117,15 @@ export interface TaskEndpoint extends Balancing {
   readonly ingressPorts: readonly ServicePort[];
   /** The answers to SRV questions, on all networks except ingress. */
   readonly ports?: readonly ServicePort[];
-  /** Whether connections from outside stay on the node at which they come in (service label `weft.affinity=node`). */
+  /** Whether this node's clients prefer the task to those on other nodes (service label `weft.affinity=node`). */
   readonly nodeAffinity?: true;
+  /** The node label by which clients prefer tasks near them (service label `weft.affinity=label:KEY`). */
+  readonly affinityLabel?: string;
+  /**
+   * The names of the gateways for the task's outgoing connections, best first (service label `weft.egress`). If this is
+   * set, nothing leaves by another route.
+   */
+  readonly egress?: readonly string[];
   /** Whether the task takes IPv6 clients of its published ports over IPv6 (service label `weft.ipv6=direct`). */
   readonly directIpv6?: true;
   /** How long requests that have begun may go on after the task has left (service label `weft.http.drain`). */
@@ -191,6 +198,29 @@ export interface SandboxRequest {
   readonly controlsNetwork?: boolean;
   /** The directory for `hosts`, `hostname` and `resolv.conf`. */
   readonly filesDirectory: string;
+}
+
+/** The request for a sandbox without a process, in which weftd itself routes. */
+export function bareSandbox(wanted: {
+  readonly id: string;
+  readonly name: string;
+  readonly networks: readonly string[];
+}): SandboxRequest {
+  return {
+    sandboxId: wanted.id,
+    containerId: wanted.id,
+    containerName: wanted.name,
+    hostname: "",
+    domainname: "",
+    mode: "private",
+    endpoints: wanted.networks.map(plainEndpoint),
+    dns: { servers: [], search: [], options: [] },
+    extraHosts: [],
+    linkedHosts: [],
+    publish: [],
+    sysctls: {},
+    filesDirectory: "",
+  };
 }
 
 export type ExposedPort = Pick<PortPublish, "protocol" | "containerPort">;

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import type { Hub, KeyedMutex } from "../base/async.ts";
 import { EngineError } from "../base/errors.ts";
 import type { Cidr, IpAddress, MacAddress } from "../base/ip.ts";
@@ -8,6 +9,7 @@ import type { KnownNetworks } from "./catalogue/known-networks.ts";
 import type { NetworksConfig } from "./config.ts";
 import type { Driver } from "./drivers/driver.ts";
 import type { EncryptionReport } from "./drivers/overlay/encryption/model.ts";
+import { checkMulticastOption } from "./drivers/overlay/mod.ts";
 import { checkSourceGuardOption, type SourceGuard } from "./firewall/source-guard.ts";
 import { checkSpec, predefinedNames } from "./local/check-spec.ts";
 import { withConfigFrom } from "./local/config-from.ts";
@@ -147,6 +149,7 @@ export class HostNetworks implements Networks {
       throw new EngineError("invalid", "IPv4 or IPv6 must be enabled");
     checkAdvertising(requested);
     checkSourceGuardOption(requested);
+    checkMulticastOption(requested);
     return mutex.run(this.#turn(requested), async () => {
       const network = isMadeBySwarm(requested, swarm())
         ? await this.#createInSwarm(requested, signal)

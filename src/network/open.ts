@@ -10,6 +10,7 @@ import { KnownNetworks } from "./catalogue/known-networks.ts";
 import { type ContainerNetworks, HostContainers } from "./containers.ts";
 import { hostNameServers, hostResolvConfPaths } from "./dns/host-resolv-conf.ts";
 import { openDnsServer, openNameTable } from "./dns/mod.ts";
+import { openPeerResolver } from "./dns/peer-resolver.ts";
 import { watchResolvConf } from "./dns/watch-resolv-conf.ts";
 import { bridgeDriver } from "./drivers/bridge/bridge.ts";
 import { type BridgeDefaults, bridgeName } from "./drivers/bridge/desired.ts";
@@ -17,7 +18,11 @@ import type { Driver } from "./drivers/driver.ts";
 import { emptyDriver } from "./drivers/empty.ts";
 import { ipvlanDriver } from "./drivers/ipvlan/ipvlan.ts";
 import { macvlanDriver } from "./drivers/macvlan/macvlan.ts";
-import { openOverlayDriver } from "./drivers/overlay/mod.ts";
+import { hasMulticast, openOverlayDriver } from "./drivers/overlay/mod.ts";
+import type { EdgeNetworks } from "./edge.ts";
+import { EgressGateways } from "./egress/gateways.ts";
+import { EgressHostTable, storedElements, storedOwner } from "./egress/host-table.ts";
+import { EgressRoutes } from "./egress/task-routes.ts";
 import { ForwardRuleReconciler } from "./firewall/forward-rule-reconciler.ts";
 import { HostForwarding } from "./firewall/forwarding.ts";
 import { hostTable } from "./firewall/host-table.ts";
@@ -25,6 +30,7 @@ import { obeyInputObjects } from "./firewall/obey-input.ts";
 import { SourceGuard } from "./firewall/source-guard.ts";
 import { TunnelGuard } from "./firewall/tunnel-guard.ts";
 import { ephemeralPorts, filtersBridgedFrames, hostHasIpv6 } from "./host-facts.ts";
+import { FloatingPorts } from "./ingress/floating-ports.ts";
 import { NodeMesh } from "./ingress/mod.ts";
 import { InheritedState } from "./inherited-state.ts";
 import { type NetworkInspector, openInspector } from "./inspector.ts";
@@ -55,6 +61,7 @@ export interface NetworkModule extends AsyncDisposable {
   readonly containers: ContainerNetworks;
   readonly node: NodeNetworks;
   readonly examiner: NetworkInspector;
+  readonly edge: EdgeNetworks;
 }
 
 /**
@@ -65,13 +72,13 @@ export async function openNetworks(options: NetworksOptions, signal: AbortSignal
   await mkdir(join(options.execRoot, "netns"), { recursive: true, mode: 0o755 });
   const components = wire(options, await Catalogue.load(options.store, options.seal));
   await start(components, signal);
-  const { networks, containers, node, examiner } = components;
+  const { networks, containers, node, examiner, edge } = components;
   const following = followResolvConf(components);
   const dispose = () => {
     following[Symbol.dispose]();
     return close(components);
   };
-  return { networks, containers, node, examiner, [Symbol.asyncDispose]: dispose };
+  return { networks, containers, node, examiner, edge, [Symbol.asyncDispose]: dispose };
 }
 
 function followResolvConf({ options, sandboxes }: Components): Disposable {
@@ -157,7 +164,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   const predefined = new PredefinedNetworks({ kernel, catalogue, config, driver, local, bridgesChanged, log });
   const names = openNameTable();
   const settings = new SettingsTable(options);
-  const services = new ServiceTable(settings);
+  const services = new ServiceTable(settings, (id) => catalogue.endpoint(id)?.request.task);
   const balancers = new Balancers({ kernel, services, peerTable, inherited, clock, log });
   const followers = new ServiceFollowers({ services, inherited });
   const discovery = new Discovery({ names, services, balanced: () => balancers.settled() });
@@ -169,7 +176,18 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     linksChanged: bridgesChanged,
   });
   const dnsDeps = { kernel, keeper: options.socketKeeper, clock, random, log, meter };
+  const egressTable = new EgressHostTable(kernel);
+  const egressDeps = {
+    kernel,
+    hostTable: egressTable,
+    records: discovery.records,
+    inherited,
+    clock,
+    log,
+  };
+  const egress = new EgressRoutes(egressDeps);
   const sandboxes = new Sandboxes({
+    egress,
     ...{ kernel, catalogue, remote, hostPorts, names, discovery, balancers, peerTable, swarm, config, clock, log },
     ...{ random, netnsDirectory, hasIpv6 },
     driverOf: (network) => driver(network.spec.driver),
@@ -204,6 +222,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   const recovery = new NetworkRecovery({
     ...{ kernel, catalogue, names, inherited, sandboxes, node, shared, predefined, remote, overlay },
     ...{ swarm, execRoot, clock, log },
+    egressTable,
     socketKeeper: options.socketKeeper,
   });
   const networks = new HostNetworks({
@@ -222,7 +241,31 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     remotePeers: (networkId) => overlay.remotePeers(networkId),
     sandbox: (id) => sandboxes.sandbox(id),
   });
+  const floatingPorts = new FloatingPorts({ kernel, hostPorts, settings, hasIpv6, clock, log });
+  const egressGateways = new EgressGateways({ ...egressDeps, containers, catalogue, settings });
+  const peerDnsDeps = { kernel, clock, random, log, meter, names, servers: config.dns.servers };
+  const edge: EdgeNetworks = {
+    floatingPorts,
+    egressGateways,
+    resolvers: { open: (peer, signal) => openPeerResolver(peerDnsDeps, peer, signal) },
+    blockedEgress: () => egress.blocked(),
+    setNearNodes: (near) => services.setNearNodes(near),
+    affinityLabels: () => [...new Set([...settings.all()].flatMap(({ task }) => task.affinityLabel ?? []))],
+    dockerdHostsOnMulticast: () =>
+      catalogue
+        .networks()
+        .filter(({ spec }) => hasMulticast(spec))
+        .map(({ id, spec }) => {
+          const hosts = overlay.remotePeers(id).flatMap(({ isWeft, vtep }) => (isWeft === true ? [] : vtep));
+          return { network: spec.name, hosts: [...new Set(hosts)] };
+        }),
+  };
   return {
+    edge,
+    egress,
+    egressTable,
+    egressGateways,
+    floatingPorts,
     ...{ networks, containers, node, examiner, options, catalogue, driver, forwarding, forwardRule, hasIpv6 },
     ...{ predefined, remote, shared, recovery, mesh, drainAcks, balancers, sandboxes, hostPorts },
     settings,
@@ -233,6 +276,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
 async function start(components: Components, signal: AbortSignal): Promise<void> {
   const { options, catalogue, driver, forwarding, forwardRule, predefined, remote, shared } = components;
   await components.settings.load();
+  await components.egressTable.set(storedOwner, storedElements(catalogue), signal);
   await options.kernel.reconcile("host", hostObjects(components), signal);
   crashPoint("host.reconcile");
   await forwarding.ensure(4, signal);
@@ -265,6 +309,9 @@ async function close(components: Components): Promise<void> {
   components.recovery[Symbol.dispose]();
   await components.shared.stopReaping();
   await components.forwardRule[Symbol.asyncDispose]();
+  await components.egressGateways[Symbol.asyncDispose]();
+  await components.egress[Symbol.asyncDispose]();
+  await components.floatingPorts[Symbol.asyncDispose]();
   await components.mesh[Symbol.asyncDispose]();
   components.drainAcks[Symbol.dispose]();
   await components.balancers[Symbol.asyncDispose]();

@@ -6,6 +6,7 @@ import type { Kernel, SocketStore } from "../kernel/mod.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import type { NameTable } from "./dns/mod.ts";
 import type { OverlayDriver } from "./drivers/overlay/mod.ts";
+import { type EgressHostTable, storedOwner } from "./egress/host-table.ts";
 import type { InheritedState } from "./inherited-state.ts";
 import type { PredefinedNetworks } from "./local/predefined-networks.ts";
 import type { RemoteNetworks } from "./local/remote-networks.ts";
@@ -29,6 +30,7 @@ interface NetworkRecoveryDeps {
   readonly predefined: PredefinedNetworks;
   readonly remote: RemoteNetworks;
   readonly overlay: OverlayDriver;
+  readonly egressTable: EgressHostTable;
   readonly socketKeeper: SocketStore | undefined;
   readonly swarm: () => SwarmNetworks;
   readonly execRoot: string;
@@ -64,6 +66,7 @@ export class NetworkRecovery implements Disposable {
     const isAlive = (id: string) => liveSandboxes.has(id) || sandboxes.has(id);
     if (swarm().role === "none") await node.leaveNetworks(signal);
     else await shared.reopenBalancers(signal);
+    await this.#deps.egressTable.set(storedOwner, [], signal);
     await sandboxes.releaseDead(isAlive);
     await remote.releaseUnknown();
     await predefined.ensureDefaultBridge(true, signal);

@@ -4,7 +4,8 @@ import type { Balancing } from "./balancing.ts";
 import type { EndpointRequest, ServicePort, TaskEndpoint } from "./model.ts";
 
 /** The settings that a service's running tasks follow when they change. */
-export type TaskSettings = Balancing & Pick<TaskEndpoint, "nodeAffinity" | "directIpv6" | "drainMs">;
+export type TaskSettings = Balancing &
+  Pick<TaskEndpoint, "nodeAffinity" | "affinityLabel" | "egress" | "directIpv6" | "drainMs">;
 
 /** A service's network settings, as the leading manager sends them to every node. */
 export interface ServiceSettings {
@@ -14,6 +15,8 @@ export interface ServiceSettings {
   readonly task: TaskSettings;
   /** The ports that have a name and no published number, for SRV queries. */
   readonly namedPorts: readonly ServicePort[];
+  /** The published ports that answer only at these floating addresses (service label `weft.address`). */
+  readonly exclusive?: { readonly addresses: readonly IpAddress[]; readonly ports: readonly ServicePort[] };
   /** By network id. */
   readonly virtualIps: Readonly<Record<string, IpAddress>>;
 }
@@ -47,7 +50,8 @@ export function withSettings(
   network: { readonly isIngress: boolean },
 ): EndpointRequest {
   if (request.task === undefined) return request;
-  const { nodeAffinity: _node, directIpv6: _ipv6, drainMs: _drain, ports: had = [], ...fixed } = request.task;
+  const { nodeAffinity: _node, affinityLabel: _label, egress: _egress, ...rest } = request.task;
+  const { directIpv6: _ipv6, drainMs: _drain, ports: had = [], ...fixed } = rest;
   const ports = network.isIngress ? [] : withNamedPorts(had, settings.namedPorts);
   const task = { ...fixed, ...settings.task, ...(ports.length > 0 && { ports }) };
   const isCurrent = isDeepStrictEqual(task, request.task) && (task.settingsVersion ?? Infinity) <= settings.version;

@@ -43,9 +43,16 @@ export interface DnsServer extends AsyncDisposable {
   readonly tcpPort: number;
 }
 
+export interface Zone {
+  readonly name: string;
+  readonly ttlSeconds: number;
+}
+
 export interface DnsServerOptions {
   readonly namespace: Netns;
   readonly names: NameView;
+  /** Set for a WireGuard peer: the address whose port 53 is served, and the only zone with local names. */
+  readonly peer?: { readonly address: IpAddress; readonly zone: Zone };
   /** Called for every forwarded question. */
   upstreams(): readonly Upstream[];
   /** Whether the user or the host has set `ndots` above 0, so that clients try their search domains first. */

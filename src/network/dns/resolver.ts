@@ -10,16 +10,19 @@ import {
   rcode,
   recordType,
 } from "../../wire/dns/mod.ts";
+import type { Zone } from "./dns.ts";
 import { localDomain, type NameView } from "./dns.ts";
 
-/** The time to live of every local answer (reference: network-data-plane 7.3). */
-const ttlSeconds = 600;
+/** The time to live of containers' local answers (reference: network-data-plane 7.3). */
+const usualTtlSeconds = 600;
 
 export interface ResolverOptions {
   readonly names: NameView;
   readonly searchesFirst: boolean;
   /** False while names may still be missing after a restart. */
   readonly mayDeny: boolean;
+  /** If set, only names in this zone are local. */
+  readonly zone?: Zone | undefined;
   readonly random: Random;
 }
 
@@ -27,9 +30,12 @@ export interface ResolverOptions {
 export function answerLocally(query: Query, limitBytes: number, options: ResolverOptions): Uint8Array | undefined {
   const { name } = query;
   if (name === undefined || name === "" || !query.isInternet) return undefined;
-  if (!options.searchesFirst) return answerKnown(query, name, limitBytes, options);
-  const isLocal = name.toLowerCase().endsWith(`.${localDomain}`);
-  const short = isLocal ? name.slice(0, -localDomain.length - 1) : name;
+  const { zone } = options;
+  if (!options.searchesFirst && zone === undefined) return answerKnown(query, name, limitBytes, options);
+  const domain = zone?.name ?? localDomain;
+  const isLocal = name.toLowerCase().endsWith(`.${domain}`);
+  if (!isLocal && zone !== undefined) return undefined;
+  const short = isLocal ? name.slice(0, -domain.length - 1) : name;
   const answer = answerKnown(query, short, limitBytes, options);
   if (answer !== undefined || !options.mayDeny) return answer;
   if (isLocal) return encodeEmpty(query, isKnown(short, options) ? rcode.noError : rcode.nameError);
@@ -43,6 +49,7 @@ function isKnown(name: string, { names }: ResolverOptions): boolean {
 }
 
 function answerKnown(query: Query, name: string, limitBytes: number, options: ResolverOptions): Uint8Array | undefined {
+  const ttlSeconds = options.zone?.ttlSeconds ?? usualTtlSeconds;
   switch (query.type) {
     case recordType.A:
       return answerAddress(query, name, 4, limitBytes, options);
@@ -76,6 +83,7 @@ function answerAddress(
   const addresses = options.names.lookup(name, family);
   if (addresses === undefined) return undefined;
   const order = addresses.length > 1 ? shuffledQuickly(addresses, options.random) : addresses;
+  const ttlSeconds = options.zone?.ttlSeconds ?? usualTtlSeconds;
   return encodeAddresses(query, { family, addresses: order, ttlSeconds }, limitBytes);
 }
 

@@ -119,14 +119,14 @@ class Resolver implements DnsServer {
   /** Takes the sockets that were kept for this namespace, with waiting questions, or opens new ones. */
   #openSockets(): readonly [udp: number, tcp: number] {
     const { kernel, keeper } = this.#deps;
-    const { namespace } = this.#options;
+    const { namespace, peer } = this.#options;
     const found = keeper?.take(namespace);
     const [udp, tcp] = found?.sockets ?? [];
     if (udp !== undefined && tcp !== undefined) {
       this.#kept = found;
       return [udp, tcp];
     }
-    const socket = { address: resolverAddress, portHostOrder: 0 };
+    const socket = { address: peer?.address ?? resolverAddress, portHostOrder: peer === undefined ? 0 : 53 };
     const opened = [
       kernel.openSocket(namespace, { type: "udp", ...socket }),
       kernel.openSocket(namespace, { type: "tcp", ...socket }),
@@ -195,10 +195,10 @@ class Resolver implements DnsServer {
 
   /** Answers from the local names. While names may be missing, no name is denied. */
   #answerLocally(query: Query, limit: number, { hasWaited } = { hasWaited: false }): Uint8Array | undefined {
-    const { names } = this.#options;
+    const { names, peer } = this.#options;
     const searchesFirst = this.#options.searchesFirst();
-    const mayDeny = searchesFirst && (hasWaited || names.whenLearnt() === undefined);
-    return answerLocally(query, limit, { names, searchesFirst, mayDeny, random: this.#deps.random });
+    const mayDeny = (searchesFirst || peer !== undefined) && (hasWaited || names.whenLearnt() === undefined);
+    return answerLocally(query, limit, { names, searchesFirst, mayDeny, zone: peer?.zone, random: this.#deps.random });
   }
 
   async #queryUpstreams(query: Query, transport: Transport, limit: number, until: AbortSignal): Promise<Uint8Array> {

@@ -5,6 +5,7 @@ import { hostElement, joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { ServicePort } from "../model.ts";
 import type { Backend, ServiceState } from "../services/service-table.ts";
+import { nearestOf } from "../services/service-table.ts";
 import { affinitySlots, assignByHash, assignSlots, slotCounts } from "../services/slots.ts";
 import { meshIpv6, meshNeighbour, meshPrefix, takesIpv6 } from "./ipv6.ts";
 import { ipv6Uplink, uplinkObjects } from "./ipv6-uplink.ts";
@@ -178,19 +179,15 @@ export function balancePort(
     sandbox,
     obeysInput,
     hasIpv6 = false,
-    isPreferred = () => false,
     before,
   }: {
     readonly sandbox: MeshSandbox;
     readonly obeysInput: boolean;
     readonly hasIpv6?: boolean;
-    readonly isPreferred?: (endpointId: string) => boolean;
     readonly before: readonly IpAddress[];
   },
 ): BalancedPort {
-  const all = takersOf(port, service);
-  const preferred = all.filter(({ endpointId }) => isPreferred(endpointId));
-  const live = preferred.length > 0 ? preferred : all;
+  const live = nearestOf(takersOf(port, service));
   const addresses = [...new Set(live.map(({ address }) => address))];
   const slots = service.sourceAffinity ? assignByHash(addresses) : assignSlots(before, addresses);
   const balanced = { port, service, live, slots, obeysInput };

@@ -108,13 +108,13 @@ test("a client whose address may be that of another on one of the task's network
 });
 
 test("connections stay on the node if its own task prefers that, and only while it takes some", () => {
-  const { backends, ...two } = service({}, "10.0.0.5", "10.0.0.6");
-  const own = backends[1]?.endpointId;
+  const two = service({}, "10.0.0.5", "10.0.0.6");
+  const own = two.backends[1]?.endpointId;
+  const backends = two.backends.map((one) => (one.endpointId === own ? { ...one, isPreferred: true as const } : one));
   const slots = (state: ServiceState) => {
     const { objects } = balancePort(http, state, {
       sandbox,
       obeysInput: false,
-      isPreferred: (id) => id === own,
       before: [],
     });
     return elements(objects, "learntSlots");

@@ -22,8 +22,6 @@ export interface MeshDeps extends EntryDeps {
   readonly clock: Clock;
   /** Whether the host's own input rules decide who reaches published ports. */
   readonly obeysInput: boolean;
-  /** Whether this node's own connections go to this endpoint rather than to other nodes' tasks. */
-  readonly isPreferred?: (endpointId: string) => boolean;
   /** Whether weftd relays what the kernel cannot translate: IPv6 clients of tasks without IPv6, and [::1]. */
   readonly relays: boolean;
 }
@@ -232,7 +230,7 @@ export class RoutingMesh implements AsyncDisposable {
   }
 
   async #program(opened: Opened, key: string, signal: AbortSignal): Promise<void> {
-    const { kernel, hostPorts, relays, obeysInput, isPreferred = () => false } = this.#deps;
+    const { kernel, hostPorts, relays, obeysInput } = this.#deps;
     const owner = opened.owners.ownerOf(key);
     const before = opened.published.get(key);
     if (owner === undefined) {
@@ -255,7 +253,6 @@ export class RoutingMesh implements AsyncDisposable {
       sandbox,
       obeysInput,
       hasIpv6,
-      isPreferred,
       before: before?.slots ?? [],
     });
     opened.published.set(key, { port, service, bindings, holder, slots, ipv6 });

@@ -23,8 +23,7 @@ export class NodeMesh implements AsyncDisposable {
 
   constructor(deps: NodeMeshDeps) {
     this.#deps = deps;
-    const isPreferred = (id: string) => deps.catalogue.endpoint(id)?.request.task?.nodeAffinity === true;
-    this.#mesh = new RoutingMesh({ ...deps, isPreferred });
+    this.#mesh = new RoutingMesh(deps);
     this.tasks = new MeshTasks(deps);
   }
 

@@ -1,5 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { closeSync } from "node:fs";
+import { Hub } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import { enterGroup, leaveGroup } from "../../base/groups.ts";
 import { familyOf, formatHostPort, type IpAddress, type IpFamily, isLoopback, isUnspecified } from "../../base/ip.ts";
@@ -55,6 +57,8 @@ export interface ReserveRequest {
  * take it. The kernel translates the packets before they reach the socket.
  */
 export class HostPorts implements Disposable {
+  /** Reports that a port was reserved or released. */
+  readonly changes = new Hub<void>();
   readonly #kernel: Kernel;
   readonly #log: Log;
   readonly #hasIpv6: boolean;
@@ -96,6 +100,10 @@ export class HostPorts implements Disposable {
       this.release(request.holder);
       throw error;
     }
+  }
+
+  bindings(): readonly PortBinding[] {
+    return [...this.#held.values()].map(({ binding }) => binding);
   }
 
   #reserveOne(
@@ -195,12 +203,14 @@ export class HostPorts implements Disposable {
     this.#held.set(keyOf(held.binding, held.holder), held);
     enterGroup(this.#byHolder, held.holder, held);
     enterGroup(this.#byPort, portOf(held.binding), held);
+    this.changes.emit();
   }
 
   #letGo(held: Held): void {
     this.#held.delete(keyOf(held.binding, held.holder));
     leaveGroup(this.#byHolder, held.holder, held);
     leaveGroup(this.#byPort, portOf(held.binding), held);
+    this.changes.emit();
   }
 
   #drop(binding: PortBinding, holder: string): void {

@@ -1,6 +1,7 @@
 import { familyOf, type IpAddress, parseCidr } from "../../base/ip.ts";
 import { type KernelObject, linkOfSysctl, type Netns } from "../../kernel/mod.ts";
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
+import { hasMulticast, multicastRoutes } from "../drivers/overlay/mod.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
 import type { SandboxRequest } from "../model.ts";
 import { type Attached, defaultRoute, gatewayEndpoint } from "./gateway.ts";
@@ -53,6 +54,8 @@ export function sandboxObjects(
     const route = { destination, link: by.endpoint.interfaceName, ...(gateway !== undefined && { gateway }) };
     objects.push({ kind: "route", ns, route });
   }
+  const multicast = attached.find(({ network }) => hasMulticast(network.spec));
+  if (multicast !== undefined) objects.push(...multicastRoutes(ns, multicast.endpoint.interfaceName));
   if (dns !== undefined) objects.push(dnsTable(ns, dns, request.controlsNetwork === true));
   return [...objects, ...linkObjects(request.linkedHosts, attached)];
 }

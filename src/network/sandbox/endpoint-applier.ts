@@ -5,6 +5,7 @@ import type { Log } from "../../base/log.ts";
 import type { Kernel, KernelObject } from "../../kernel/mod.ts";
 import type { NetworksConfig } from "../config.ts";
 import type { Driver } from "../drivers/driver.ts";
+import type { EgressRoutes } from "../egress/task-routes.ts";
 import type { SourceGuard } from "../firewall/source-guard.ts";
 import type { MeshTasks } from "../ingress/mod.ts";
 import type { RemoteNetworks } from "../local/remote-networks.ts";
@@ -31,6 +32,7 @@ export interface EndpointApplierDeps extends ContainerFilesDeps, SandboxResolver
   readonly remote: Pick<RemoteNetworks, "releaseChanges">;
   readonly hostPorts: HostPorts;
   readonly balancers: Pick<Balancers, "enter">;
+  readonly egress: Pick<EgressRoutes, "enter" | "leave">;
   readonly meshTasks: MeshTasks;
   readonly sourceGuard: Pick<SourceGuard, "refresh">;
   readonly clock: Clock;
@@ -87,6 +89,7 @@ export class EndpointApplier implements Disposable {
       if (live.fresh.size > 0) this.#offerDnsChains(live);
       crashPoint("sandbox.settle");
       if (live.kind === "container") await this.#deps.balancers.enter(balanced(live, next), { isTakenOver }, signal);
+      await this.#deps.egress.enter({ id: live.id, path: live.path, attached: next }, { isTakenOver }, signal);
     } else for (const { endpoint } of next) live.applied.set(endpoint.id, endpoint);
     await this.#updateExternalConnectivity(live, next, signal);
     if (live.kind === "container") writeContainerFiles(live.request.filesDirectory, live.id, files);

@@ -362,6 +362,7 @@ export class Sandboxes {
       async () => {
         await live?.dns?.[Symbol.asyncDispose]();
       },
+      () => this.#deps.egress.leave(sandboxId, signal),
       () => this.#applier.leave({ live, endpoints }, signal),
       () => (isHost ? undefined : kernel.reconcile(`sandbox/${sandboxId}`, [], signal)),
       () => this.#deps.balancers.leave(sandboxId, signal),

@@ -1,6 +1,7 @@
 import { familyOf, type IpAddress, type IpFamily, parseIp } from "../../base/ip.ts";
 import { lateTablePrefix, type NftElement, type NftTable } from "../../kernel/mod.ts";
 import type { ServiceState } from "./service-table.ts";
+import { nearestOf } from "./service-table.ts";
 import { affinitySlots, assignByHash, assignSlots, slotCounts } from "./slots.ts";
 
 export const balancerTableName = lateTablePrefix;
@@ -64,7 +65,7 @@ export function balance(state: ServiceState, before: readonly IpAddress[], famil
   const usable = backends.filter(({ address }) => familyOf(address) === family);
   if (virtualIp === undefined || familyOf(virtualIp) !== family || usable.length === 0)
     return { slots: [], elements: [] };
-  const taking = [...new Set(usable.filter(({ isDraining }) => !isDraining).map(({ address }) => address))];
+  const taking = [...new Set(nearestOf(usable.filter(({ isDraining }) => !isDraining)).map(({ address }) => address))];
   const slots = sourceAffinity ? assignByHash(taking) : assignSlots(before, taking);
   const element = (set: string, key: string, value: string): NftElement => {
     return { family: balancerTables[family].family, table: balancerTableName, set, key, value };

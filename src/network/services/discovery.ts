@@ -3,6 +3,7 @@ import type { IpAddress } from "../../base/ip.ts";
 import type { NameRecord, NameTable } from "../dns/dns.ts";
 import { withNamedPorts } from "../service-settings.ts";
 import type { RemoteName } from "../swarm.ts";
+import { EndpointRecords } from "./endpoint-records.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
 interface DiscoveryDeps {
@@ -31,6 +32,7 @@ interface Known {
 
 /** Collects the names of all endpoints, local and remote, for the name table and the service table. */
 export class Discovery {
+  readonly records = new EndpointRecords();
   readonly #deps: DiscoveryDeps;
   readonly #networks = new Map<string, KnownNetwork>();
 
@@ -42,6 +44,7 @@ export class Discovery {
   set(network: { readonly id: string; readonly hasNames: boolean }, record: RemoteName): void {
     const { names, services } = this.#deps;
     const { endpointId } = record;
+    if (network.hasNames) this.records.set(network.id, record);
     if (record.isStarting === true) {
       if (network.hasNames) names.set(network.id, endpointId, nameRecord(record, "yes"));
       return;
@@ -62,6 +65,7 @@ export class Discovery {
   }
 
   delete(networkId: string, endpointId: string): void {
+    this.records.delete(networkId, endpointId);
     this.#hide(networkId, endpointId);
     const network = this.#networks.get(networkId);
     network?.known.delete(endpointId);
@@ -74,6 +78,7 @@ export class Discovery {
   deleteNetwork(networkId: string): void {
     this.#networks.get(networkId)?.watch[Symbol.dispose]();
     this.#networks.delete(networkId);
+    this.records.deleteNetwork(networkId);
     this.#deps.names.deleteNetwork(networkId);
     this.#deps.services.deleteNetwork(networkId);
   }

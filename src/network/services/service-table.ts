@@ -2,7 +2,7 @@ import { Hub } from "../../base/async.ts";
 import { valueFor } from "../../base/groups.ts";
 import type { Cidr, IpAddress } from "../../base/ip.ts";
 import { type Balancing, balancingOf, usualBalancing } from "../balancing.ts";
-import type { ServicePort } from "../model.ts";
+import type { ServicePort, TaskEndpoint } from "../model.ts";
 import type { ServiceSettings } from "../service-settings.ts";
 import type { RemoteName } from "../swarm.ts";
 import type { SettingsTable } from "./settings-table.ts";
@@ -14,6 +14,8 @@ export interface Backend {
   readonly ipv6?: IpAddress;
   /** Whether the task gets no new connections, because it is stopping or its node does not answer. */
   readonly isDraining: boolean;
+  /** Set if the service's affinity makes this node's clients prefer the task. */
+  readonly isPreferred?: true;
   /** Whether the task's node does not answer. */
   readonly isUnreachable: boolean;
   /** Whether the host that runs the task is a Weft node. */
@@ -23,6 +25,18 @@ export interface Backend {
   /** The subnets of the task's other networks; only set on ingress. */
   readonly near: readonly Cidr[];
 }
+
+/** The backends that get this node's new connections: the preferred ones among `usable`, or else all of them. */
+export function nearestOf(usable: readonly Backend[]): readonly Backend[] {
+  const preferred = usable.filter(({ isPreferred }) => isPreferred);
+  return preferred.length > 0 ? preferred : usable;
+}
+
+/** For each label that this node has: the advertised addresses of the nodes with the same value. */
+export type NearNodes = ReadonlyMap<string, ReadonlySet<IpAddress>>;
+
+/** Returns the task of an endpoint on this host; undefined for other endpoints. */
+type LocalTask = (endpointId: string) => TaskEndpoint | undefined;
 
 /** A service on one network, combined from its settings and the records of its tasks. */
 export interface ServiceState extends Balancing {
@@ -54,7 +68,11 @@ export class ServiceTable {
   /** The services whose last state had former virtual IPs. */
   readonly #moving = new Map<string, Pick<ServiceState, "networkId" | "serviceId">>();
 
-  constructor(settings?: Pick<SettingsTable, "get" | "changes">) {
+  readonly #localTask: LocalTask;
+  #near: NearNodes = new Map();
+
+  constructor(settings?: Pick<SettingsTable, "get" | "changes">, localTask: LocalTask = () => undefined) {
+    this.#localTask = localTask;
     this.#settings = settings;
     settings?.changes.listen((serviceIds) => {
       for (const [networkId, services] of this.#networks) {
@@ -103,6 +121,15 @@ export class ServiceTable {
     for (const [networkId, services] of this.#networks) {
       for (const [serviceId, records] of services) {
         if ([...records.values()].some(isTouched)) this.#emit(networkId, serviceId);
+      }
+    }
+  }
+
+  setNearNodes(near: NearNodes): void {
+    this.#near = near;
+    for (const [networkId, services] of this.#networks) {
+      for (const id of services.keys()) {
+        if (this.#settings?.get(id)?.task.affinityLabel !== undefined) this.#emit(networkId, id);
       }
     }
   }
@@ -170,12 +197,21 @@ export class ServiceTable {
         address: record.address,
         ...(record.ipv6 !== undefined && { ipv6: record.ipv6.address }),
         isDraining: record.disabled || (sparesLost && isLost(record)),
+        ...(this.#isPreferred(record) && { isPreferred: true }),
         isUnreachable: isLost(record),
         isWeft: record.isWeft,
         ingressPorts: record.ingressPorts,
         near: record.near ?? [],
       })),
     };
+  }
+
+  #isPreferred({ endpointId, serviceId, owner }: RemoteName): boolean {
+    const local = this.#localTask(endpointId);
+    const label = this.#settings?.get(serviceId)?.task.affinityLabel;
+    if (label === undefined) return local?.nodeAffinity === true;
+    const near = this.#near.get(label);
+    return near !== undefined && (local !== undefined || (owner !== undefined && near.has(owner)));
   }
 
   /** The manager's settings, unless a task's node has newer ones: this node may have no manager at the moment. */

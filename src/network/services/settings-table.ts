@@ -5,6 +5,15 @@ import type { Log } from "../../base/log.ts";
 import { type Change, Collection, type Seal, type Store } from "../../store/mod.ts";
 import { differ, type ServiceSettings, type SettingsUpdate } from "../service-settings.ts";
 
+const ports = z.array(
+  z.object({
+    name: z.string(),
+    protocol: z.enum(["tcp", "udp", "sctp"]),
+    targetPort: z.number(),
+    publishedPort: z.number(),
+  }),
+);
+
 const stored: z.ZodType<ServiceSettings> = z.object({
   serviceId: z.string(),
   version: z.number(),
@@ -12,17 +21,13 @@ const stored: z.ZodType<ServiceSettings> = z.object({
     sourceAffinity: z.boolean(),
     masquerade: z.boolean(),
     nodeAffinity: z.literal(true).exactOptional(),
+    affinityLabel: z.string().exactOptional(),
+    egress: z.array(z.string()).exactOptional(),
     directIpv6: z.literal(true).exactOptional(),
     drainMs: z.number().exactOptional(),
   }),
-  namedPorts: z.array(
-    z.object({
-      name: z.string(),
-      protocol: z.enum(["tcp", "udp", "sctp"]),
-      targetPort: z.number(),
-      publishedPort: z.number(),
-    }),
-  ),
+  namedPorts: ports,
+  exclusive: z.object({ addresses: z.array(z.string().transform(parseIp)), ports }).exactOptional(),
   virtualIps: z.record(z.string(), z.string().transform(parseIp)),
 });
 
@@ -58,6 +63,10 @@ export class SettingsTable implements AsyncDisposable {
 
   get(serviceId: string): ServiceSettings | undefined {
     return this.#settings.get(serviceId);
+  }
+
+  all(): Iterable<ServiceSettings> {
+    return this.#settings.values();
   }
 
   /** Takes effect at once, and is stored afterwards: a full disk does not hold a setting back. */

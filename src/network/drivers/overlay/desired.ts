@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { createHash } from "node:crypto";
 import { EngineError } from "../../../base/errors.ts";
 import {
@@ -11,16 +12,21 @@ import {
   macFromBytes,
 } from "../../../base/ip.ts";
 import type { KernelObject, Netns } from "../../../kernel/mod.ts";
+import { floodMac } from "../../../kernel/mod.ts";
 import { type GuardedPort, hasSourceGuard } from "../../firewall/source-guard.ts";
 import type { Endpoint, IpamPool, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
-import { ipv6Pool } from "./ipv6.ts";
+import { ipv6For, ipv6Pool } from "./ipv6.ts";
+import { answeredLocally, arpTable } from "./multicast.ts";
 import { parseOverlayOptions } from "./options.ts";
+import type { PeerKey, PeerSet } from "./peer-set.ts";
 
 /** The facts about the host that the driver needs. */
 export interface OverlayHost {
   readonly netnsDirectory: string;
   readonly dataPath: { readonly address: IpAddress; readonly portHostOrder: number };
+  /** Whether the network gets `arpTable`. */
+  readonly carriesArp?: boolean;
 }
 
 /** One IPv4 subnet of a network, with its bridge and VXLAN device. */
@@ -83,6 +89,13 @@ export function networkObjects(network: Network, host: OverlayHost): readonly Ke
       },
     });
     if (subnet.pool.gateway !== undefined) objects.push(gatewayAddress(ns, subnet.bridge, subnet.pool));
+  }
+  if (host.carriesArp === true) {
+    objects.push({ kind: "nft-table", ns, table: arpTable });
+    // Every host has the gateways' addresses.
+    objects.push(
+      ...subnets.flatMap(({ pool }) => (pool.gateway === undefined ? [] : answeredLocally(ns, pool.gateway))),
+    );
   }
   const [first, six] = [subnets[0], ipv6Pool(network)];
   if (first !== undefined && six?.gateway !== undefined) objects.push(gatewayAddress(ns, first.bridge, six));
@@ -170,4 +183,36 @@ export function endpointObjects(
     objects.push({ kind: "route", ns, route: { destination: other.pool.subnet, gateway, link } });
   }
   return objects;
+}
+
+/**
+ * The objects for one key of the network's peers. Neighbour entries answer ARP and IPv6's solicitations, and forwarding
+ * entries say where frames go. They are separate units because two addresses can share a hardware address for a while.
+ */
+export function peerObjects(
+  { network, peers }: { readonly network: Network; readonly peers: PeerSet },
+  key: PeerKey,
+  host: Omit<OverlayHost, "dataPath">,
+): readonly KernelObject[] {
+  const ns = overlayNamespace(network, host.netnsDirectory);
+  const subnets = subnetsOf(network);
+  if (key.kind === "host") {
+    const { vtep } = key;
+    return peers.hasHost(vtep)
+      ? subnets.map(({ tunnel }) => ({ kind: "fdb", ns, link: tunnel, mac: floodMac, vtep }))
+      : [];
+  }
+  if (key.kind === "ip") {
+    const address = { address: key.ip, prefix: key.prefix };
+    const mac = peers.macOf(address);
+    const link = subnetFor(subnets, address)?.tunnel;
+    if (mac === undefined || link === undefined) return [];
+    const ipv6 = ipv6For(network, key.ip)?.address;
+    const ips = ipv6 === undefined ? [key.ip] : [key.ip, ipv6];
+    const neighbours = ips.map((ip): KernelObject => ({ kind: "neighbour", ns, link, ip, mac }));
+    return host.carriesArp === true ? [...neighbours, answeredLocally(ns, key.ip)] : neighbours;
+  }
+  const owner = peers.ownerOf(key.mac);
+  const link = owner === undefined ? undefined : subnetFor(subnets, owner.address)?.tunnel;
+  return owner === undefined || link === undefined ? [] : [{ kind: "fdb", ns, link, mac: key.mac, vtep: owner.vtep }];
 }

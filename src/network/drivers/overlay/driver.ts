@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { KeyedMutex } from "../../../base/async.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { crashPoint } from "../../../base/crash-point.ts";
@@ -6,7 +7,8 @@ import { EngineError } from "../../../base/errors.ts";
 import { familyOf, formatCidr, isMulticast, isUnspecified, macToBytes } from "../../../base/ip.ts";
 import type { Log } from "../../../base/log.ts";
 import { rateLimitedWarn } from "../../../base/rate-limited-warn.ts";
-import type { Kernel, KernelObject } from "../../../kernel/mod.ts";
+import type { Kernel } from "../../../kernel/mod.ts";
+import { floodMac } from "../../../kernel/mod.ts";
 import type { SourceGuard } from "../../firewall/source-guard.ts";
 import type { InheritedState } from "../../inherited-state.ts";
 import type { Endpoint, Network } from "../../model.ts";
@@ -17,17 +19,19 @@ import {
   endpointObjects,
   guardedPort,
   networkObjects,
+  type OverlayHost,
   overlayNamespace,
+  peerObjects,
   type Subnet,
   subnetFor,
   subnetsOf,
 } from "./desired.ts";
 import { Encryption, type NetworkSecurity } from "./encryption/mod.ts";
 import type { EncryptionKey, EncryptionReport } from "./encryption/model.ts";
-import { ipv6For } from "./ipv6.ts";
+import { arpTable, hasMulticast } from "./multicast.ts";
 import { overlayOptionKeys, parseOverlayOptions } from "./options.ts";
 import { PeerProgrammer } from "./peer-programmer.ts";
-import { type PeerKey, PeerSet } from "./peer-set.ts";
+import { PeerSet } from "./peer-set.ts";
 import { tuningObjects } from "./tuning.ts";
 
 export interface OverlayDeps {
@@ -94,6 +98,8 @@ class Overlays implements OverlayDriver {
   readonly #closed = new AbortController();
   readonly #encryption: Encryption;
   #isTuned = false;
+  /** Whether the kernel has nftables for bridges; undefined until a network needs that. */
+  #filtersBridges: boolean | undefined;
 
   constructor(deps: OverlayDeps) {
     this.#deps = deps;
@@ -173,7 +179,7 @@ class Overlays implements OverlayDriver {
   }
 
   #install(network: Network): Installed {
-    const peers = new PeerSet();
+    const peers = new PeerSet({ floods: hasMulticast(network.spec) });
     const log = this.#deps.log.child({ network: network.id });
     // This log repeats warnings only seldom, because other nodes decide how many records there are.
     const warn = rateLimitedWarn(log, this.#deps.clock);
@@ -184,7 +190,7 @@ class Overlays implements OverlayDriver {
       clock: this.#deps.clock,
       log,
       networkId: network.id,
-      desired: (key) => peerObjects(installed, key, this.#deps.netnsDirectory),
+      desired: (key) => peerObjects(installed, key, this.#host(installed.network)),
       security,
     });
     // A table that already has records reports them during this call.
@@ -339,13 +345,13 @@ class Overlays implements OverlayDriver {
   }
 
   async #bringUp(installed: Installed, dataPath: DataPath, signal: AbortSignal): Promise<void> {
-    const { kernel, netnsDirectory } = this.#deps;
+    const { kernel } = this.#deps;
     const { network } = installed;
     if (!this.#isTuned) {
       await kernel.reconcile("overlay/tuning", await tuningObjects(), signal);
       this.#isTuned = true;
     }
-    const objects = networkObjects(network, { netnsDirectory, dataPath });
+    const objects = networkObjects(network, { ...this.#host(network), dataPath });
     await installed.security?.guard(dataPath, signal);
     try {
       await kernel.reconcile(`network/${network.id}`, objects, signal);
@@ -403,6 +409,13 @@ class Overlays implements OverlayDriver {
     }
   }
 
+  #host({ spec }: Network): Omit<OverlayHost, "dataPath"> {
+    const { kernel, netnsDirectory } = this.#deps;
+    if (!hasMulticast(spec)) return { netnsDirectory };
+    this.#filtersBridges ??= kernel.tableError(arpTable) === undefined;
+    return { netnsDirectory, carriesArp: this.#filtersBridges };
+  }
+
   #dataPath(network: Network): DataPath {
     const { dataPath } = this.#deps.swarm();
     if (dataPath !== undefined) return dataPath;
@@ -433,28 +446,9 @@ type DataPath = NonNullable<SwarmNetworks["dataPath"]>;
 /** Why a peer's record cannot be programmed; undefined if it can. */
 function problemOf(subnets: readonly Subnet[], peer: OverlayPeer, family: 4 | 6 | undefined): string | undefined {
   if (subnetFor(subnets, peer.address) === undefined) return "its address is in none of the network's subnets";
-  if (((macToBytes(peer.mac)[0] as number) & 1) !== 0) return "its hardware address is a group address";
+  if (peer.mac === floodMac || ((macToBytes(peer.mac)[0] as number) & 1) !== 0)
+    return "its hardware address is a group address";
   if (isUnspecified(peer.vtep) || isMulticast(peer.vtep)) return "its tunnel endpoint is no host's address";
   if (family !== undefined && familyOf(peer.vtep) !== family) return "its tunnel endpoint is of another address family";
   return undefined;
-}
-
-/**
- * The objects for one address of a peer. Neighbour entries answer ARP and IPv6's solicitations, and the forwarding entry
- * says where frames go. They are separate units because two addresses can share a hardware address for a while.
- */
-function peerObjects(installed: Installed, key: PeerKey, netnsDirectory: string): readonly KernelObject[] {
-  const ns = overlayNamespace(installed.network, netnsDirectory);
-  const subnets = subnetsOf(installed.network);
-  if (key.kind === "ip") {
-    const address = { address: key.ip, prefix: key.prefix };
-    const mac = installed.peers.macOf(address);
-    const link = subnetFor(subnets, address)?.tunnel;
-    if (mac === undefined || link === undefined) return [];
-    const ipv6 = ipv6For(installed.network, key.ip)?.address;
-    return [key.ip, ...(ipv6 === undefined ? [] : [ipv6])].map((ip) => ({ kind: "neighbour", ns, link, ip, mac }));
-  }
-  const owner = installed.peers.ownerOf(key.mac);
-  const link = owner === undefined ? undefined : subnetFor(subnets, owner.address)?.tunnel;
-  return owner === undefined || link === undefined ? [] : [{ kind: "fdb", ns, link, mac: key.mac, vtep: owner.vtep }];
 }

@@ -7,3 +7,4 @@
 export { type OverlayDeps, type OverlayDriver, openOverlayDriver } from "./driver.ts";
 export { cannotEncrypt } from "./encryption/mod.ts";
 export { carriesIpv6, ipv6For } from "./ipv6.ts";
+export { checkMulticastOption, hasMulticast, multicastRoutes } from "./multicast.ts";

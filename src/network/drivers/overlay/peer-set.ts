@@ -2,10 +2,11 @@ import { enterGroup, leaveGroup } from "../../../base/groups.ts";
 import { formatCidr, type IpAddress, type MacAddress } from "../../../base/ip.ts";
 import type { OverlayPeer } from "../../swarm.ts";
 
-/** An address or hardware address whose kernel entry may have to change. */
+/** An address, hardware address or host whose kernel entry may have to change. */
 export type PeerKey =
   | { readonly kind: "ip"; readonly ip: IpAddress; readonly prefix: number }
-  | { readonly kind: "mac"; readonly mac: MacAddress };
+  | { readonly kind: "mac"; readonly mac: MacAddress }
+  | { readonly kind: "host"; readonly vtep: IpAddress };
 
 /** An endpoint of this host, without a tunnel. */
 type LocalPeer = Omit<OverlayPeer, "vtep">;
@@ -21,6 +22,14 @@ export class PeerSet {
   /** Endpoint ids by IP address, in the order in which they were told. */
   readonly #byIp = new Map<string, Set<string>>();
   readonly #byMac = new Map<MacAddress, Set<string>>();
+  readonly #byHost = new Map<IpAddress, Set<string>>();
+
+  readonly #floods: boolean;
+
+  /** With `floods`, each other host has an entry of its own for multicast. */
+  constructor({ floods } = { floods: false }) {
+    this.#floods = floods;
+  }
 
   /** Stores or removes the record of a remote endpoint. Returns the keys that may have changed. */
   put(endpointId: string, peer: OverlayPeer | undefined): readonly PeerKey[] {
@@ -30,13 +39,15 @@ export class PeerSet {
       this.#remote.delete(endpointId);
       leaveGroup(this.#byIp, formatCidr(before.address), endpointId);
       leaveGroup(this.#byMac, before.mac, endpointId);
+      leaveGroup(this.#byHost, before.vtep, endpointId);
     }
     if (peer !== undefined) {
       this.#remote.set(endpointId, peer);
       enterGroup(this.#byIp, formatCidr(peer.address), endpointId);
       enterGroup(this.#byMac, peer.mac, endpointId);
+      enterGroup(this.#byHost, peer.vtep, endpointId);
     }
-    return keysOf(before, peer);
+    return [...keysOf(before, peer), ...this.#hostKeys([before?.vtep, peer?.vtep])];
   }
 
   putLocal(endpoint: LocalPeer): readonly PeerKey[] {
@@ -62,7 +73,15 @@ export class PeerSet {
 
   /** The keys of all peers. */
   keys(): readonly PeerKey[] {
-    return [...this.#remote.values()].flatMap((peer) => keysOf(peer));
+    return [...[...this.#remote.values()].flatMap((peer) => keysOf(peer)), ...this.#hostKeys([...this.#byHost.keys()])];
+  }
+
+  hasHost(vtep: IpAddress): boolean {
+    return this.#byHost.has(vtep);
+  }
+
+  #hostKeys(vteps: readonly (IpAddress | undefined)[]): readonly PeerKey[] {
+    return this.#floods ? vteps.flatMap((vtep) => (vtep === undefined ? [] : { kind: "host", vtep })) : [];
   }
 
   /** The hardware address to answer for an IP address; undefined if no remote endpoint has it, or a local one does. */
@@ -88,6 +107,7 @@ export class PeerSet {
 }
 
 export function keyText(key: PeerKey): string {
+  if (key.kind === "host") return `flood-${key.vtep}`;
   return key.kind === "ip" ? key.ip : key.mac;
 }
 

@@ -1,0 +1,68 @@
+// Multicast and broadcast on an overlay: each frame is copied to every host that has an endpoint on the network.
+import { EngineError } from "../../../base/errors.ts";
+import { parseGoBool } from "../../../base/go-values.ts";
+import { type IpAddress, parseCidr } from "../../../base/ip.ts";
+import type { KernelObject, Netns, NftTable } from "../../../kernel/mod.ts";
+import type { NetworkSpec } from "../../model.ts";
+
+const optionKey = "weft.multicast";
+
+export function hasMulticast({ driver, options }: Pick<NetworkSpec, "driver" | "options">): boolean {
+  return driver === "overlay" && parseGoBool(options[optionKey] ?? "") === true;
+}
+
+/** @throws {EngineError} `invalid` if a new network's option is malformed, or would have no effect. */
+export function checkMulticastOption({ driver, options, ingress }: NetworkSpec): void {
+  const value = options[optionKey];
+  if (value === undefined) return;
+  const isOn = parseGoBool(value);
+  if (isOn === undefined) {
+    throw new EngineError("invalid", `invalid ${optionKey} value ${JSON.stringify(value)}: expected true or false`);
+  }
+  if (isOn && (driver !== "overlay" || ingress)) {
+    const found = ingress ? "the ingress network" : `the driver ${JSON.stringify(driver)}`;
+    throw new EngineError("invalid", `${optionKey} is for overlay networks of containers, not for ${found}`);
+  }
+}
+
+/** Without these routes, IPv4 groups and broadcasts would leave by the container's default route. */
+export function multicastRoutes(ns: Netns, link: string): readonly KernelObject[] {
+  return ["224.0.0.0/4", "255.255.255.255/32"].map((destination) => ({
+    kind: "route",
+    ns,
+    route: { destination: parseCidr(destination), link },
+  }));
+}
+
+/** Set aside for local experiments by IEEE 802. */
+const tunnelledArp = "0x88b5";
+
+/**
+ * Carries ARP for addresses that containers add themselves, as keepalived does. The vxlan device answers requests for
+ * endpoints, which dockerd's containers depend on, but drops all other ARP. So that passes it under another ethertype,
+ * which is restored before the source guard sees the frame.
+ */
+export const arpTable: NftTable = {
+  family: "bridge",
+  name: "weft-arp",
+  body: `  set learntAnswered { type ipv4_addr; }
+  chain prerouting {
+    type filter hook prerouting priority -400; policy accept;
+    ether type ${tunnelledArp} iifname "vxlan*" ether type set arp
+  }
+  chain postrouting {
+    type filter hook postrouting priority 0; policy accept;
+    ether type != arp accept
+    arp operation request arp daddr ip @learntAnswered accept
+    oifname "vxlan*" ether type set ${tunnelledArp}
+  }`,
+};
+
+/** Keeps ARP requests for an address on this host, which answers them itself. */
+export function answeredLocally(ns: Netns, address: IpAddress): KernelObject {
+  return {
+    kind: "nft-element",
+    ns,
+    element: { family: "bridge", table: arpTable.name, set: "learntAnswered", key: address },
+  };
+}
