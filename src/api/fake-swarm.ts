@@ -20,6 +20,12 @@ export class FakeSwarm implements Swarm {
     status: async () => ({ isEnabled: false, nodes: [] }),
   };
   readonly resources: Swarm["resources"] = { changes: new Hub(), list: () => [] };
+  readonly nodeSockets: Swarm["nodeSockets"] = {
+    expect: () => {
+      throw new EngineError("unsupported", "no node connects in memory");
+    },
+    connect: () => Promise.reject(new EngineError("unsupported", "no manager listens in memory")),
+  };
   node: Node | undefined;
   workers: Node[] = [];
 

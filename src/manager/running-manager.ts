@@ -43,12 +43,14 @@ export interface RunningManagerStart {
   readonly onSuccessor: (successor: ManagerPeer, credentials: NodeCredentials) => void;
   /** Called when a node has opened a connection for WireGuard's datagrams. */
   readonly onTunnel: (nodeId: string, socket: Socket) => void;
+  /** Called when a node has opened a connection for `weft forward`. */
+  readonly onForward: (nodeId: string, socket: Socket) => void;
 }
 
 /** Opens this node's manager. Its port comes first, because other managers reach it there, then its part among them. */
 export async function openRunningManager(
   options: HostOptions,
-  { member, credentials, own, handlers, onSuccessor, onTunnel }: RunningManagerStart,
+  { member, credentials, own, handlers, onSuccessor, onTunnel, onForward }: RunningManagerStart,
   signal: AbortSignal,
 ): Promise<RunningManager> {
   const { clock, random, log } = options;
@@ -97,6 +99,7 @@ export async function openRunningManager(
         leadership: quorum,
         onManagerSocket: (socket, protocol, identity) => {
           if (protocol === "weft-tunnel") onTunnel(identity.nodeId, socket);
+          else if (protocol === "weft-forward") onForward(identity.nodeId, socket);
           else quorum.accept(socket, protocol);
         },
         checkNewManager: (etcd) => quorum.checkNewManager(etcd, ended.signal),

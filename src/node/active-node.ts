@@ -284,6 +284,12 @@ export class ActiveNode implements AsyncDisposable {
     await this.#gossip[Symbol.asyncDispose]();
   }
 
+  /** The address of a manager and the certificate to show there; undefined if no such manager is known. */
+  routeTo(managerId: string): { readonly address: string; readonly own: NodeCredentials } | undefined {
+    const peer = this.#start.underlay.pathTo(managerId) ?? this.managers.find(({ nodeId }) => nodeId === managerId);
+    return peer && { address: peer.address, own: this.#renewal.credentials };
+  }
+
   #connect(peer: ManagerPeer): ManagerConnection {
     const { manager } = this.#start;
     if (manager !== undefined && peer.nodeId === this.nodeId) return { transport: manager.transport, close: () => {} };

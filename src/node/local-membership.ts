@@ -22,7 +22,10 @@ export const joinTimeoutMs = 20_000;
 const clockCheckMs = 3000;
 
 export interface MembershipListener
-  extends Pick<NodeRuntimeListener, "onGossip" | "onResources" | "formerPeers" | "onRole" | "onSuccessor"> {
+  extends Pick<
+    NodeRuntimeListener,
+    "onGossip" | "onResources" | "formerPeers" | "onRole" | "onSuccessor" | "onForward"
+  > {
   /** Called with the tunnel address at which the managers want this worker. */
   onHidden(address: IpAddress): void;
 }

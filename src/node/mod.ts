@@ -8,6 +8,7 @@ export { openPeerTable } from "./peers/peer-table.ts";
 export type { SwarmOptions } from "./swarm-options.ts";
 export { measureTraffic, mountJson, type TaskEngine } from "./tasks/mod.ts";
 
+import type { Hub } from "../base/async.ts";
 import type { Gossip } from "../gossip/mod.ts";
 import type { PeerTable, SwarmNetworks } from "../network/mod.ts";
 import type { Swarm } from "../swarm/swarm.ts";
@@ -25,6 +26,8 @@ export interface OpenSwarm extends Swarm {
   };
   readonly peerTable: PeerTable;
   gossip(): Gossip | undefined;
+  /** Reports that a new gossip is open, or the old one is closed. */
+  readonly gossipChanges: Pick<Hub<void>, "listen">;
   /** Continues the membership from before a restart. `options.networks()` must work from now on. Returns soon. */
   resume(signal: AbortSignal): Promise<void>;
   /** Stops this node's service tasks because the host shuts down. Their manager replaces them. */

@@ -13,7 +13,7 @@ export type NodeRuntimeListener = Pick<
   ActiveNodeStart,
   "onGossip" | "formerPeers" | "onResources" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"
 > &
-  Pick<RunningManagerStart, "onSuccessor" | "onTunnel">;
+  Pick<RunningManagerStart, "onSuccessor" | "onTunnel" | "onForward">;
 
 /** This node's work in its swarm: its manager, if it is one, and its agent. */
 export class NodeRuntime {
@@ -52,10 +52,10 @@ export class NodeRuntime {
   /** Starts the manager, if we are one, then agent and gossip. */
   async begin(member: Member, credentials: NodeCredentials, signal: AbortSignal): Promise<void> {
     const { nodeId, addresses, dataPathPort } = member;
-    const { onSuccessor, onTunnel } = this.#listener;
+    const { onSuccessor, onTunnel, onForward } = this.#listener;
     const manager =
       member.role === "manager"
-        ? await this.#own.open({ member, credentials, onSuccessor, onTunnel }, signal)
+        ? await this.#own.open({ member, credentials, onSuccessor, onTunnel, onForward }, signal)
         : undefined;
     // A manager's own transport is always there, and passes on to the leader what the manager itself cannot answer.
     const managers = manager === undefined ? member.managers : [{ nodeId, address: manager.peer.addr }];

@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { withSignal } from "../base/async.ts";
+
+import { Hub, withSignal } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError } from "../base/errors.ts";
 import type { Secret } from "../base/secret.ts";
@@ -33,6 +34,7 @@ import { watchHost } from "./advertised-addresses.ts";
 import { type JoinAttempts, Joining, runJoin } from "./join.ts";
 import { erase, eraseManager, refusalToLeave, stepDown } from "./leave.ts";
 import { joinTimeoutMs, LocalMembership, type MembershipListener } from "./local-membership.ts";
+import { ManagerPortSockets } from "./node-sockets.ts";
 import { type NodePeerTable, openPeerTable } from "./peers/peer-table.ts";
 import { recordsFile } from "./peers/restart-files.ts";
 import { parseInit, parseJoin } from "./requests.ts";
@@ -49,6 +51,8 @@ export class SwarmNode implements Swarm {
   readonly peerTable: NodePeerTable;
   readonly underlay: UnderlayControl;
   readonly resources: ResourceTable;
+  readonly gossipChanges = new Hub<void>();
+  readonly nodeSockets: ManagerPortSockets;
   readonly #options: SwarmOptions;
   readonly #closed = new AbortController();
   readonly #own: LocalManager;
@@ -68,8 +72,13 @@ export class SwarmNode implements Swarm {
       leaderHandlers(this.#managing().services, this.#administration, this.networks),
     );
     this.#joining = new Joining(options.log, this.#closed.signal);
+    this.nodeSockets = new ManagerPortSockets({ ...options, routeTo: (id) => this.#member.runtime.node?.routeTo(id) });
     const listener: MembershipListener = {
-      onGossip: () => this.peerTable.reopened(),
+      onForward: (nodeId, socket) => this.nodeSockets.accept(nodeId, socket),
+      onGossip: () => {
+        this.peerTable.reopened();
+        this.gossipChanges.emit();
+      },
       onResources: (update) => this.resources.update(update),
       formerPeers: () => this.peerTable.absentHosts(),
       onHidden: (address) => void followHost(this.#member, address), // logs its failure

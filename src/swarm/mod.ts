@@ -3,10 +3,29 @@
  * also contains the interfaces by which other rooms see a swarm.
  */
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
-export { probeHost } from "./host-probe.ts";
-export { decodeResources, type EncodedResource, type Resource, type ResourceKind } from "./resources/kind.ts";
+export { type HostProbe, probeHost } from "./host-probe.ts";
+export { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "./resources/derived.ts";
+export { type FloatingAddress, floatingAddressKind } from "./resources/floating-address.ts";
+export {
+  decodeResources,
+  type EncodedResource,
+  parseJson,
+  type Resource,
+  type ResourceKind,
+} from "./resources/kind.ts";
+export {
+  type GatewayLayout,
+  isHostName,
+  layoutOf,
+  maxGateways,
+  type Peer,
+  peerId,
+  peerKind,
+  wireGuardKeyField,
+} from "./resources/peer.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { labelWarnings } from "./service-labels.ts";
+export { edgeLabelWarnings, supportsEdge, unsupportedNodesWarning } from "./state/edge-labels.ts";
 export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";

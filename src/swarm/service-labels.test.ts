@@ -8,7 +8,7 @@ test("misspelt labels and values are named with the right ones, others are left 
     [
       "label weft.drain-timout has no effect: did you mean weft.drain-timeout?",
       "label weft.start_afterr has no effect: did you mean weft.start-after?",
-      'label weft.affinity has no effect: "nodes" is not source or node',
+      'label weft.affinity has no effect: "nodes" is not source or node or label:KEY',
     ],
   );
   const right = {

@@ -3,9 +3,11 @@ import { trustLabel } from "./state/trust.ts";
 
 /** Labels of services for settings that Docker's API has no field for (docs/labels.md). */
 export const serviceLabels = {
+  address: "weft.address",
   affinity: "weft.affinity",
   clientAddress: "weft.client-address",
   drainTimeout: "weft.drain-timeout",
+  egress: "weft.egress",
   ipv6: "weft.ipv6",
   rebalance: "weft.rebalance",
   startAfter: "weft.start-after",
@@ -29,7 +31,7 @@ export const stackLabel = "com.docker.stack.namespace";
 
 /** Values of labels that have no others. Labels that are missing here are checked where they are followed. */
 const values: Readonly<Record<string, readonly string[]>> = {
-  [serviceLabels.affinity]: ["source", "node"],
+  [serviceLabels.affinity]: ["source", "node", "label:KEY"],
   [serviceLabels.clientAddress]: ["hide"],
   [serviceLabels.ipv6]: ["direct"],
   [serviceLabels.rebalance]: ["auto"],
@@ -64,7 +66,7 @@ function misspellings(labels: Labels, { names, prefixes, values }: KnownLabels):
   return Object.entries(labels).flatMap(([label, text]) => {
     if (!label.startsWith("weft.")) return [];
     const known = values[label];
-    if (known !== undefined && !known.includes(text)) {
+    if (known !== undefined && !known.includes(text.replace(/^label:.+/, "label:KEY"))) {
       return [`label ${label} has no effect: ${JSON.stringify(text)} is not ${known.join(" or ")}`];
     }
     if (names.includes(label) || prefixes.some(startsWith(label))) return [];

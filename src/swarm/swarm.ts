@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import type { IpAddress } from "../base/ip.ts";
 import type { Secret } from "../base/secret.ts";
 import type { HostTunnels } from "../underlay/mod.ts";
@@ -14,6 +15,7 @@ export interface Swarm extends AsyncDisposable {
   readonly underlay: UnderlayControl;
   /** This node's copy of the swarm's resources. Workers have it too. */
   readonly resources: NodeResources;
+  readonly nodeSockets: NodeSockets;
   info(): SwarmInfo;
   /** When this node's certificate and the swarm's root certificate end; undefined while it has no part in a swarm. */
   certificatesEnd(): { readonly node: Date; readonly root: Date } | undefined;
@@ -67,6 +69,20 @@ export interface Swarm extends AsyncDisposable {
   control(): ServiceControl;
   /** Reports created, changed and removed objects for `docker events`, on managers only. Tasks change often. */
   changes(listener: (change: SwarmChange) => void): Disposable;
+}
+
+/** Encrypted byte streams between a manager and other nodes. The manager sends the ticket to the node by `queryNode`. */
+export interface NodeSockets {
+  /** On a manager: accepts one connection from this node, until the result is disposed. */
+  expect(nodeId: string): ExpectedSocket;
+  /** On that node: opens the connection. @throws {EngineError} `unavailable` */
+  connect(managerId: string, ticket: string, signal: AbortSignal): Promise<Socket>;
+}
+
+export interface ExpectedSocket extends Disposable {
+  readonly ticket: string;
+  /** Never rejects, and stays pending if the node does not connect. */
+  readonly socket: Promise<Socket>;
 }
 
 /** The WireGuard tunnels between the swarm's hosts. Only managers can switch them. */

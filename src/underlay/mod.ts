@@ -3,7 +3,7 @@
  * through a relay, or over TCP. It measures the path's MTU, and leads gossip and VXLAN into the tunnels. Managers decide
  * who is a member; this room gets their directory.
  */
-export { isHostAddress, isSpecial, maxNumber, maxRelays, subnetPrefix, tunnelAddress } from "./addresses.ts";
+export { isHostAddress, isPrivate, isSpecial, maxNumber, maxRelays, subnetPrefix, tunnelAddress } from "./addresses.ts";
 export { type Directory, decodeDirectory, type Member } from "./directory.ts";
 export { hostEndpoints, underlayDevice } from "./host.ts";
 export { isPublicKey, newPrivateKey, publicKeyOf } from "./keys.ts";

@@ -14,6 +14,8 @@ import type { AttachNetworkRequest } from "../../wire/gen/swarm_resource_pb.ts";
 import { NetworkAttachmentConfigSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { AddressPointers } from "../allocator/addresses.ts";
 import { attachTask } from "../allocator/attachments.ts";
+import { isEgressRequest } from "./derived-resources.ts";
+import { isPeerRequest } from "./peers.ts";
 
 interface AttachmentsOptions {
   readonly objects: ObjectStore;
@@ -43,8 +45,9 @@ export class Attachments {
       const node = draft.get("node", nodeId);
       if (node === undefined) throw new ConnectError(`node ${nodeId} not found`, Code.NotFound);
       const network = findNetwork(draft, target);
-      const isProxy = isProxyOn(draft, nodeId, request.containerId);
-      if (network.spec?.attachable !== true && !isProxy) {
+      const requester = { nodeId, containerId: request.containerId, networkId: network.id };
+      const isProxy = isProxyOn(draft, nodeId, request.containerId) || isEgressRequest(draft, requester);
+      if (network.spec?.attachable !== true && !isProxy && !isPeerRequest(draft, requester)) {
         throw new ConnectError(`network ${target} not manually attachable`, Code.PermissionDenied);
       }
       if (isEncrypted(network) && isWindows(node)) throw new ConnectError(noWindows(network), Code.FailedPrecondition);

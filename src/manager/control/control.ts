@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -35,6 +36,7 @@ import { planNode } from "../orchestrator/enforcer.ts";
 import { deleteNode } from "./certificates.ts";
 import type { Manager } from "./manager.ts";
 import { type Relock, sealAsShown } from "./manager-lock.ts";
+import { peersOn } from "./peers.ts";
 import { withoutSigningMaterial } from "./root-ca.ts";
 import { checkClusterSpec } from "./validation/cluster-spec.ts";
 
@@ -281,6 +283,11 @@ function refuseUsed(draft: Draft, network: Network): void {
   const service = draft.holdersOf(networkClaim(id)).find(({ kind }) => kind === "service");
   if (service !== undefined) {
     throw new ConnectError(`network ${id} is in use by service ${service.id}`, Code.FailedPrecondition);
+  }
+  const [peer] = peersOn(draft, id);
+  if (peer !== undefined) {
+    const text = `network ${id} is in use by peer ${peer.name}; first run: weft peer rm ${peer.name}`;
+    throw new ConnectError(text, Code.FailedPrecondition);
   }
   const task = draft
     .tasksOf("network", id)

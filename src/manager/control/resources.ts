@@ -1,9 +1,13 @@
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
+import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, parseJson, type ResourceKind, resourceId } from "../../swarm/resources/kind.ts";
+import { peerKind } from "../../swarm/resources/peer.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { WeftResourceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { admitFloatingAddress, checkAddressIsUnused } from "./edge-checks.ts";
+import { admitPeer } from "./peers.ts";
 
 /** The leader's checks for one kind of resource. Both functions run inside the write, and refuse by throwing. */
 export interface ResourceRule<T> {
@@ -21,7 +25,10 @@ export function ruleFor<T>(kind: ResourceKind<T>, rule: ResourceRule<T>): KindRu
   return { kind, rule };
 }
 
-const rules: readonly KindRule[] = [];
+const rules: readonly KindRule[] = [
+  ruleFor(peerKind, { admit: admitPeer }),
+  ruleFor(floatingAddressKind, { admit: admitFloatingAddress, checkRemoval: checkAddressIsUnused }),
+];
 
 /** Names are part of keys in the store. */
 const namePattern = /^[a-zA-Z0-9:][\w.:-]{0,63}$/;
@@ -40,8 +47,16 @@ export function putResource(draft: Draft, request: EncodedResource, known = rule
   const id = resourceId(kind.name, name);
   const existing = kind.schema.safeParse(parseJson(draft.get("resource", id)?.spec?.json ?? "")).data;
   const json = JSON.stringify(rule.admit(draft, { name, value: parsed.data, existing }));
-  draft.put("resource", create(WeftResourceSchema, { id, spec: { annotations: { name }, kind: kind.name, json } }));
+  writeResource(draft, { kind: kind.name, name, json });
   return json;
+}
+
+/** Stores a resource without any check. */
+export function writeResource(draft: Draft, { kind, name, json }: EncodedResource): void {
+  draft.put(
+    "resource",
+    create(WeftResourceSchema, { id: resourceId(kind, name), spec: { annotations: { name }, kind, json } }),
+  );
 }
 
 export function removeResource(draft: Draft, request: Omit<EncodedResource, "json">, known = rules): void {

@@ -50,13 +50,14 @@ export interface ServerOptions {
 }
 
 /**
- * Protocols on this port besides HTTP/2: between members of etcd, for a member's clients, and for WireGuard's datagrams.
- * Each needs the same rights as the method beside it.
+ * Protocols on this port besides HTTP/2: between members of etcd, for a member's clients, for WireGuard's datagrams, and
+ * for `weft forward`. Each needs the same rights as the method beside it.
  */
 const protocolRights = {
   "weft-peer": "/weft.Managers/Ask",
   "weft-store": "/weft.Managers/Ask",
   "weft-tunnel": "/weft.Underlay/Enter",
+  "weft-forward": "/weft.Questions/Answer",
 } as const;
 export type ManagerProtocol = keyof typeof protocolRights;
 const managerProtocols = Object.keys(protocolRights) as readonly ManagerProtocol[];

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -21,6 +22,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 import { drainTimeoutMs } from "../orchestrator/drain-timeout.ts";
 import { awaitedBy, cycleOf } from "../orchestrator/start-order.ts";
+import { checkEdgeLabels } from "./edge-checks.ts";
 import { withFixedAddresses } from "./fixed-addresses.ts";
 import { isNameTaken } from "./lookups.ts";
 import { checkIngressIsThere, type LocalNetwork, resolveNetworks } from "./service-networks.ts";
@@ -45,7 +47,7 @@ export function createService(draft: Draft, { id, local, now, ...request }: Serv
   checkIngressIsThere(draft, spec);
   checkReferencesExist(draft, spec);
   checkStartOrder(draft, spec);
-  checkLabels(spec);
+  checkLabels(draft, spec, "");
   const name = spec.annotations?.name ?? "";
   if (isNameTaken(draft, "service", name)) {
     const text = `name conflicts with an existing object: service ${name} already exists`;
@@ -88,7 +90,7 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   }
   checkReferencesExist(draft, nextSpec);
   checkStartOrder(draft, nextSpec);
-  checkLabels(nextSpec);
+  checkLabels(draft, nextSpec, update.id);
   checkIngressIsThere(draft, nextSpec);
   checkVersion(service, update.version);
   const written = { ...next, spec: nextSpec };
@@ -108,10 +110,11 @@ function checkStartOrder(draft: Draft, spec: ServiceSpec): void {
 }
 
 /** @throws {ConnectError} */
-function checkLabels(spec: ServiceSpec): void {
+function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
   try {
     drainTimeoutMs(spec);
     checkNamedPorts(spec.annotations);
+    checkEdgeLabels(draft, spec, serviceId);
   } catch (error) {
     throw invalid(messageOf(error));
   }

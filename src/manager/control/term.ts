@@ -20,6 +20,7 @@ import { keepReturnedTasks } from "../orchestrator/returned-tasks.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { Attachments } from "./attachments.ts";
 import { Certificates, type CertificatesOptions } from "./certificates.ts";
+import { DerivedResources } from "./derived-resources.ts";
 import { KeyRotation } from "./key-rotation.ts";
 import { NodeLogBroker } from "./log-broker.ts";
 import { NodeQueries } from "./node-queries.ts";
@@ -92,6 +93,7 @@ export class Term implements LeaderDependencies, Disposable {
     this.#resources.use(new Allocator({ ...options, pointers })).start();
     this.#resources.use(new Scheduler({ ...options, reallocate: (draft) => this.reallocate(draft) })).start();
     this.#resources.use(new RootRotation(options)).start();
+    this.#resources.use(new DerivedResources(options)).start();
     this.networkKeys.start();
   }
 

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+import { egressOf, supportsEdge } from "../../swarm/state/edge-labels.ts";
 import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
 import { hasFullDisk } from "../../swarm/state/full-disk.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -57,6 +58,7 @@ const makers: readonly ((task: Task) => Filter | undefined)[] = [
   clusterVolumes,
   windowsOnEncrypted,
   encryption,
+  egress,
 ];
 
 function ready(): Filter {
@@ -191,6 +193,12 @@ function encryption(task: Task): Filter | undefined {
     },
     explain: (n) => `encrypted network on ${counted(n)} without IPsec: ${[...problems].join(", or ")}`,
   };
+}
+
+/** Other nodes would let the task's connections leave with their own address. */
+function egress(task: Task): Filter | undefined {
+  if (egressOf(task.serviceAnnotations?.labels ?? {}) === undefined) return undefined;
+  return { fits: ({ node }) => supportsEdge(node), explain: (n) => `weft.egress is not supported on ${counted(n)}` };
 }
 
 function isOnEncrypted(task: Task): boolean {

@@ -70,6 +70,7 @@ export function describeNode(
     },
     engine: { engineVersion: facts.engineVersion, labels, plugins },
     weftManagerFault: problems.manager,
+    weftEdge: true,
     weftRoutedSubnets: encodeRoutedSubnets(facts.routedSubnets ?? []),
     tlsInfo: {
       trustRoot: credentials.rootPem,

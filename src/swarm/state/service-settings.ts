@@ -5,15 +5,18 @@ import { isNamedOnly, type ServicePort, type ServiceSettings, type TaskSettings 
 import { type WeftServiceSettings, WeftServiceSettingsSchema } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { PortConfig } from "../../wire/gen/swarm_types_pb.ts";
-import { labelFamilies, serviceLabels } from "../service-labels.ts";
+import { labelFamilies, serviceLabels, stackLabel } from "../service-labels.ts";
+import { affinityLabelOf, egressOf, exclusiveAddressesOf, gatewayNamesOf } from "./edge-labels.ts";
 import { namedPorts } from "./named-ports.ts";
-import { protocolOf } from "./ports.ts";
+import { isHostPort, protocolOf } from "./ports.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
 /** The labels that every node gets. A service's other labels reach only the nodes of its tasks. */
 const networkLabels: readonly string[] = [
+  serviceLabels.address,
   serviceLabels.affinity,
+  serviceLabels.egress,
   serviceLabels.clientAddress,
   serviceLabels.ipv6,
   drainLabel,
@@ -26,7 +29,9 @@ function isNetworkLabel(label: string): boolean {
 /** The message for nodes; undefined until the allocator has given the service its endpoint. */
 export function encodeServiceSettings({ id, meta, spec, endpoint }: Service): WeftServiceSettings | undefined {
   if (endpoint === undefined) return undefined;
-  const labels = Object.entries(spec?.annotations?.labels ?? {}).filter(([label]) => isNetworkLabel(label));
+  const all = spec?.annotations?.labels ?? {};
+  const isSent = (label: string) => isNetworkLabel(label) || (label === stackLabel && serviceLabels.egress in all);
+  const labels = Object.entries(all).filter(([label]) => isSent(label));
   return create(WeftServiceSettingsSchema, {
     id,
     version: meta?.version?.index ?? 0n,
@@ -41,11 +46,14 @@ export function decodeServiceSettings(message: WeftServiceSettings): ServiceSett
     const cidr = tryParseCidr(addr);
     return cidr === undefined ? [] : [[networkId, cidr.address] as const];
   });
+  const addresses = exclusiveAddressesOf(message.labels)?.filter((address) => address !== undefined);
+  const ports = message.ports.filter((port) => !isHostPort(port) && port.publishedPort !== 0).map(servicePort);
   return {
     serviceId: message.id,
     version: Number(message.version),
     task: readTaskSettings(message.labels),
     namedPorts: [...message.ports.map(servicePort).filter(isNamedOnly), ...namedPorts(message)],
+    ...(addresses !== undefined && { exclusive: { addresses, ports } }),
     virtualIps: Object.fromEntries(virtualIps),
   };
 }
@@ -54,10 +62,14 @@ export function decodeServiceSettings(message: WeftServiceSettings): ServiceSett
 export function readTaskSettings(labels: Labels): TaskSettings {
   const affinity = labels[serviceLabels.affinity];
   const drainMs = drainMsOf(labels);
+  const affinityLabel = affinityLabelOf(labels);
+  const egress = egressOf(labels);
   return {
     sourceAffinity: affinity === "source",
     masquerade: labels[serviceLabels.clientAddress] === "hide",
     ...(affinity === "node" && { nodeAffinity: true }),
+    ...(affinityLabel !== undefined && { affinityLabel }),
+    ...(egress !== undefined && { egress: gatewayNamesOf(egress) }),
     ...(labels[serviceLabels.ipv6] === "direct" && { directIpv6: true }),
     ...(drainMs !== undefined && { drainMs }),
   };

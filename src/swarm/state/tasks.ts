@@ -55,7 +55,7 @@ export function isPredefined(network: Network): boolean {
 }
 
 /**
- * The annotations of the HTTP proxies' attachments. Such attachments end by themselves, so they keep nobody from
+ * The annotations of the attachments of HTTP proxies and egress gateways. Such attachments end by themselves, so they keep nobody from
  * removing a network.
  */
 export const proxyAnnotations = { labels: { "weft.http.proxy": "attachment" } };

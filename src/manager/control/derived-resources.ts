@@ -1,0 +1,129 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Clock } from "../../base/clock.ts";
+import type { Log } from "../../base/log.ts";
+import { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "../../swarm/resources/derived.ts";
+import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
+import { type EncodedResource, encodedResourceOf, resourceId } from "../../swarm/resources/kind.ts";
+import { resourcesOf } from "../../swarm/resources/stored.ts";
+import { affinityLabelOf, egressOf, supportsEdge } from "../../swarm/state/edge-labels.ts";
+import type { ObjectChange, ObjectStore, View } from "../../swarm/state/objects.ts";
+import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
+import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
+import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import { egressNetworkOf } from "./edge-checks.ts";
+import { writeResource } from "./resources.ts";
+
+interface DerivedResourcesOptions {
+  readonly objects: ObjectStore;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Keeps the resources that follow from services and nodes. A swarm that uses none of the features has none. */
+export class DerivedResources implements Disposable {
+  readonly #objects: ObjectStore;
+  readonly #stack = new DisposableStack();
+  readonly #loop: ReconcileLoop;
+  #hasNodeEntries = false;
+
+  constructor({ objects, clock, log }: DerivedResourcesOptions) {
+    this.#objects = objects;
+    this.#loop = this.#stack.use(new ReconcileLoop(() => this.#round(), { name: "derived resources", clock, log }));
+  }
+
+  start(): void {
+    this.#stack.use(
+      this.#objects.changes.listen((changes) => {
+        if (changes.some((change) => this.#matters(change))) this.#loop.trigger();
+      }),
+    );
+    this.#loop.trigger();
+  }
+
+  [Symbol.dispose](): void {
+    this.#stack.dispose();
+  }
+
+  #matters(change: ObjectChange): boolean {
+    if (change.kind === "service") return [change.before, change.after].some(needsResources);
+    if (change.kind === "resource") return (change.after ?? change.before)?.spec?.kind === floatingAddressKind.name;
+    if (change.kind !== "node" || !this.#hasNodeEntries) return false;
+    const [before, after] = [change.before, change.after].map(
+      (node) => node && entryOf(node, Object.keys(labelsOf(node))),
+    );
+    return !isDeepStrictEqual(before, after);
+  }
+
+  async #round(): Promise<void> {
+    const wanted = derive(this.#objects);
+    this.#hasNodeEntries = wanted.some(({ kind }) => kind === nodeEntryKind.name);
+    const stale = new Map(this.#objects.list("resource").map((one) => [one.id, encodedResourceOf(one)]));
+    const changed = wanted.filter(({ kind, name, json }) => stale.get(resourceId(kind, name))?.json !== json);
+    for (const { kind, name } of wanted) stale.delete(resourceId(kind, name));
+    const removed = [...stale].filter(([, { kind }]) => kind === nodeEntryKind.name || kind === egressKind.name);
+    while (changed.length + removed.length > 0) {
+      await this.#objects.write((draft) => {
+        while (changed.length + removed.length > 0 && !draft.isFull) {
+          const resource = changed.pop();
+          if (resource !== undefined) writeResource(draft, resource);
+          else draft.delete("resource", removed.pop()?.[0] ?? "");
+        }
+      });
+    }
+  }
+}
+
+/** Whether an attachment is for the node's egress gateway on this network. The network need not be attachable. */
+export function isEgressRequest(
+  view: View,
+  request: { readonly nodeId: string; readonly containerId: string; readonly networkId: string },
+): boolean {
+  return resourcesOf(view, egressKind).some(
+    ({ value }) =>
+      value.networkId === request.networkId && egressGatewayId(value, request.nodeId) === request.containerId,
+  );
+}
+
+function needsResources(service: Service | undefined): boolean {
+  const labels = service?.spec?.annotations?.labels ?? {};
+  return egressOf(labels) !== undefined || affinityLabelOf(labels) !== undefined;
+}
+
+function derive(view: View): readonly EncodedResource[] {
+  const specs = view
+    .list("service")
+    .filter(needsResources)
+    .flatMap(({ spec }) => spec ?? []);
+  const gateways = specs.flatMap((spec) => {
+    const egress = egressOf(spec.annotations?.labels ?? {});
+    const networkId = egressNetworkOf(view, spec)?.id;
+    if (egress?.kind !== "address" || networkId === undefined) return [];
+    const { address } = egress;
+    return { kind: egressKind.name, name: `${address}-${networkId}`, json: JSON.stringify({ address, networkId }) };
+  });
+  const keys = [...new Set(specs.flatMap(({ annotations }) => affinityLabelOf(annotations?.labels ?? {}) ?? []))];
+  const needsNodes = keys.length > 0 || resourcesOf(view, floatingAddressKind).length > 0;
+  const nodes = needsNodes ? view.list("node") : [];
+  return [
+    ...gateways,
+    ...nodes.map((node) => ({ kind: nodeEntryKind.name, name: node.id, json: JSON.stringify(entryOf(node, keys)) })),
+  ];
+}
+
+function entryOf(node: Node, keys: readonly string[]): NodeEntry {
+  const labels = Object.entries(labelsOf(node)).filter(([key]) => keys.includes(key));
+  return {
+    hostname: node.description?.hostname ?? "",
+    address: node.status?.addr ?? "",
+    isDown: node.status?.state === NodeStatus_State.DOWN,
+    isDrained: node.spec?.availability === NodeSpec_Availability.DRAIN,
+    supportsEdge: supportsEdge(node),
+    labels: Object.fromEntries(labels),
+  };
+}
+
+/** The labels from `docker node update` count before those of the node's engine. */
+function labelsOf({ spec, description }: Node): Readonly<Record<string, string>> {
+  return { ...description?.engine?.labels, ...spec?.annotations?.labels };
+}

@@ -1,0 +1,65 @@
+// The service labels `weft.egress`, `weft.address` and `weft.affinity=label:KEY`.
+import { familyOf, type IpAddress, tryParseIp } from "../../base/ip.ts";
+import { addressGatewayName } from "../../network/mod.ts";
+import { isSpecial } from "../../underlay/mod.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import { serviceLabels, stackLabel } from "../service-labels.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+export type Egress =
+  | { readonly kind: "address"; readonly address: IpAddress }
+  /** The name in the service's own stack comes first. */
+  | { readonly kind: "service"; readonly names: readonly string[] }
+  | { readonly kind: "invalid" };
+
+export function egressOf(labels: Labels): Egress | undefined {
+  const text = labels[serviceLabels.egress];
+  if (text === undefined) return undefined;
+  const address = tryParseIp(text);
+  if (address !== undefined && familyOf(address) === 4 && !isSpecial(address)) return { kind: "address", address };
+  const name = /^service:([a-zA-Z0-9][\w.-]{0,62})$/.exec(text)?.[1];
+  if (name === undefined) return { kind: "invalid" };
+  const stack = labels[stackLabel];
+  return { kind: "service", names: stack === undefined ? [name] : [`${stack}_${name}`, name] };
+}
+
+/** An invalid label, which only other managers accept, names no gateway. So nothing leaves. */
+export function gatewayNamesOf(egress: Egress): readonly string[] {
+  if (egress.kind === "address") return [addressGatewayName(egress.address)];
+  return egress.kind === "service" ? egress.names : [];
+}
+
+/** The entries of `weft.address`, each undefined if it is no address. */
+export function exclusiveAddressesOf(labels: Labels): readonly (IpAddress | undefined)[] | undefined {
+  return labels[serviceLabels.address]?.split(",").map((text) => tryParseIp(text.trim()));
+}
+
+export function affinityLabelOf(labels: Labels): string | undefined {
+  return /^label:(.*)$/s.exec(labels[serviceLabels.affinity] ?? "")?.[1];
+}
+
+/** False for dockerd, and for releases of Weft without floating addresses, egress gateways and multicast. */
+export function supportsEdge({ description }: Node): boolean {
+  return description?.weftEdge === true;
+}
+
+/** Says which nodes cannot take part, followed by the consequence; undefined if all can. */
+export function unsupportedNodesWarning(nodes: readonly Node[], consequence: string): string | undefined {
+  const names = nodes.flatMap((node) =>
+    node.description === undefined || supportsEdge(node) ? [] : node.description.hostname,
+  );
+  if (names.length === 0) return undefined;
+  const subject = names.length === 1 ? `node ${names[0]} runs` : `nodes ${names.slice(0, 10).join(", ")} run`;
+  return `${subject} dockerd or an earlier release of Weft: ${consequence}`;
+}
+
+/** The warnings for a service whose labels some nodes do not follow. */
+export function edgeLabelWarnings(labels: Labels, nodes: readonly Node[]): readonly string[] {
+  const consequences = [
+    egressOf(labels) && `tasks with ${serviceLabels.egress} are not placed there`,
+    exclusiveAddressesOf(labels) && `the ports answer at their addresses too, in spite of ${serviceLabels.address}`,
+    affinityLabelOf(labels) && `clients there ignore ${serviceLabels.affinity}`,
+  ];
+  return consequences.flatMap((text) => (text && unsupportedNodesWarning(nodes, text)) || []);
+}
