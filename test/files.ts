@@ -26,6 +26,7 @@ export const longFiles: readonly string[] = [
   "integration/engine/builds/against-dockerd",
   "integration/api/containers-against-dockerd",
   "integration/api/services-against-dockerd",
+  "integration/edge/floating-address",
   "installed/packages",
   "installed/swarm",
   "integration/underlay/nat-traversal",
@@ -56,7 +57,11 @@ export const ownMachines: readonly string[] = [
 ];
 
 /** Files that need Chromium. */
-export const inBrowser: readonly string[] = ["integration/ui/dashboard", "integration/ui/dashboard-of-a-swarm"];
+export const inBrowser: readonly string[] = [
+  "integration/ui/dashboard",
+  "integration/ui/dashboard-of-a-swarm",
+  "integration/ui/dashboard-of-edges",
+];
 
 /**
  * Further folders of src/ whose changes make `./weft test changed` run a test. A key is a test, or a folder of tests, in

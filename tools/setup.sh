@@ -229,8 +229,16 @@ setup_test_peers() {
   # Debian 11 is the last release with Consul, and with a dockerd that can use it.
   unpack_packages bullseye consul consul
   unpack_packages bullseye docker-20-consul docker.io/bullseye
+  setup_edge_peers
   setup_crun
   PATH="$PATH:$home/.weft/tools/serf/usr/bin:$home/.weft/tools/registry/usr/bin"
+}
+
+# Gets the programs that the tests and the benchmark of peers, floating addresses and multicast use.
+setup_edge_peers() {
+  # keepalived does not start without a configuration. avahi would, so only its libraries are installed.
+  need_packages wireguard-tools qrencode keepalived libavahi-core7 libdaemon0 libdbus-1-3 libexpat1
+  unpack_packages here avahi avahi-daemon
 }
 
 # Unpacks a crun that is new enough for weftd, with the libraries of its Debian release: .weft/tools/crun/bin/crun. This

@@ -38,6 +38,12 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
     swarm: new FakeSwarm(),
     backups: fakeBackups,
     doctor: fakeDoctor,
+    edge: {
+      locate: inMemoryOnly,
+      connect: inMemoryOnly,
+      peers: { add: inMemoryOnly, remove: inMemoryOnly, list: async () => [] },
+      addresses: { add: inMemoryOnly, remove: inMemoryOnly, list: () => [] },
+    },
     plugins: { activate: noPlugins, call: noPlugins },
     events: new EventLog(),
     host: fakeHost,
@@ -67,6 +73,8 @@ const fakeDoctor: Doctor = {
     checks: [],
   }),
 };
+
+const inMemoryOnly = () => Promise.reject(new EngineError("unsupported", "this API has no network"));
 
 const noPlugins = () => Promise.reject(new EngineError("not-found", "these modules are in memory alone"));
 

@@ -7,6 +7,15 @@
 export type { BackupContents, RestoreReport } from "../backup/mod.ts";
 /** The answers of `GET /weft/doctor` and `GET /weft/doctor/path`. */
 export type { CauseCode, Check, DoctorReport, Finding, PathReport } from "../doctor/mod.ts";
+/** The responses of `/weft/addresses`, `/weft/forward` and `/weft/peers`. */
+export type {
+  AddedAddress,
+  AddressStatus,
+  ForwardTarget,
+  GatewayStatus,
+  PeerProfile,
+  PeerStatus,
+} from "../edge/mod.ts";
 /** The answer of `GET /weft/firewall`. */
 export type { FirewallReport, PortReport, Reach } from "../network/mod.ts";
 /**

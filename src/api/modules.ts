@@ -2,6 +2,7 @@ import type { Backups } from "../backup/mod.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Log, RecentLines } from "../base/log.ts";
 import type { Doctor } from "../doctor/mod.ts";
+import type { EdgeApi } from "../edge/mod.ts";
 import type { Builds, ConfiguredRuntime, ContainerDefaults, Containers, Images, Volumes } from "../engine/mod.ts";
 import type { Networks, Plugins } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
@@ -20,6 +21,7 @@ export interface ApiModules {
   readonly swarm: Swarm;
   readonly backups: Backups;
   readonly doctor: Doctor;
+  readonly edge: EdgeApi;
   /** The way to authorization plugins. */
   readonly plugins: Pick<Plugins, "activate" | "call">;
   readonly events: EventLog;

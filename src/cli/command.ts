@@ -35,6 +35,8 @@ export interface Option {
   readonly value?: string;
   /** Describes the values that are accepted. If it is missing, any text is. */
   readonly takes?: OptionValue;
+  /** Whether it may be given several times. The values are then joined by commas. */
+  readonly isRepeated?: boolean;
 }
 
 /** The parsed command line. */
@@ -58,9 +60,9 @@ export class UsageError extends Error {
 export function parseArguments(command: Command, args: readonly string[]): ParsedArguments {
   const { takes = [], options = {} } = command;
   if (command.handsOn !== undefined) return given(args, {});
-  const types = Object.entries(options).map(([name, { short, value }]) => {
+  const types = Object.entries(options).map(([name, { short, value, isRepeated = false }]) => {
     const type = value === undefined ? "boolean" : "string";
-    return [name, { type, ...(short === undefined ? {} : { short }) }] as const;
+    return [name, { type, multiple: isRepeated, ...(short === undefined ? {} : { short }) }] as const;
   });
   let parsed: { readonly positionals: readonly string[]; readonly values: Readonly<Record<string, unknown>> };
   try {
@@ -85,7 +87,7 @@ function given(words: readonly string[], values: Readonly<Record<string, unknown
   return {
     words,
     has: (option) => values[option] !== undefined,
-    value: (option) => values[option] as string | undefined,
+    value: (option) => values[option]?.toString(),
   };
 }
 

@@ -1,4 +1,5 @@
 import { nearestName } from "../base/nearest-name.ts";
+import { addressCommands } from "./address.ts";
 import { backupCommands } from "./backup.ts";
 import { bugReportCommand } from "./bugreport.ts";
 import { type Command, columns } from "./command.ts";
@@ -6,9 +7,11 @@ import { dashboardCommand } from "./dashboard.ts";
 import { dataCommands } from "./data.ts";
 import { doctorCommands } from "./doctor.ts";
 import { firewallCommand } from "./firewall.ts";
+import { forwardCommand } from "./forward.ts";
 import { hostCommands } from "./host.ts";
 import { httpCommands } from "./http.ts";
 import { labCommands } from "./lab.ts";
+import { peerCommands } from "./peer.ts";
 import { rebalanceCommand } from "./rebalance.ts";
 import { registryCommands } from "./registry.ts";
 import { rotateKeysCommand } from "./rotate-keys.ts";
@@ -25,6 +28,9 @@ export const commands: readonly Command[] = [
   ...backupCommands,
   dashboardCommand,
   firewallCommand,
+  forwardCommand,
+  ...peerCommands,
+  ...addressCommands,
   ...underlayCommands,
   ...httpCommands,
   rebalanceCommand,

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
+import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout } from "node:timers/promises";
 import { EngineError, messageOf } from "../base/errors.ts";
@@ -44,20 +45,47 @@ export async function sendToDaemon(
   const endpoint = endpointOf(environment);
   const reply = await send(endpoint, wanted, signal).catch((error: unknown) => {
     signal.throwIfAborted();
-    throw new EngineError("unavailable", `Cannot reach weftd at ${endpoint.name}: ${reasonOf(error)}`, {
-      cause: error,
-    });
+    throw unreachable(endpoint, error);
   });
   if (reply.statusCode === 200) return reply;
+  throw await refusalIn(reply, { endpoint, path: wanted.path });
+}
+
+/**
+ * Sends a POST that turns its connection into a byte stream, as `docker attach` does. `signal` also closes the stream.
+ * @throws {EngineError} with the daemon's message.
+ */
+export function upgradeAtDaemon(path: string, environment: Environment, signal: AbortSignal): Promise<Socket> {
+  const endpoint = endpointOf(environment);
+  return new Promise((resolve, reject) => {
+    const headers = { connection: "Upgrade", upgrade: "tcp", "content-length": "0" };
+    const request = endpoint.request({ path, method: "POST", headers, signal }, (reply) => {
+      refusalIn(reply, { endpoint, path }).then(reject, reject);
+    });
+    request.on("upgrade", (_reply, socket, head) => {
+      socket.allowHalfOpen = true;
+      if (head.length > 0) socket.unshift(head);
+      resolve(addAbortSignal(signal, socket.setNoDelay(true)));
+    });
+    request.on("error", (error) => reject(unreachable(endpoint, error)));
+    request.end();
+  });
+}
+
+function unreachable(endpoint: Endpoint, cause: unknown): EngineError {
+  return new EngineError("unavailable", `Cannot reach weftd at ${endpoint.name}: ${reasonOf(cause)}`, { cause });
+}
+
+async function refusalIn(reply: IncomingMessage, request: { endpoint: Endpoint; path: string }): Promise<EngineError> {
   const text = await textOf(reply);
   if (reply.statusCode === 404 && /page not found/.test(text)) {
-    throw new EngineError(
+    return new EngineError(
       "unsupported",
-      `The daemon at ${endpoint.name} is not weftd, or is an older version without ${wanted.path}`,
+      `The daemon at ${request.endpoint.name} is not weftd, or is an older version without ${request.path}`,
     );
   }
   const { message } = parseJsonObject(text);
-  throw new EngineError("internal", visible(typeof message === "string" ? message : `status ${reply.statusCode}`));
+  return new EngineError("internal", visible(typeof message === "string" ? message : `status ${reply.statusCode}`));
 }
 
 function reasonOf(error: unknown): string {

@@ -73,7 +73,10 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   // A daemon that could not listen must not stop the containers.
   const serving = { begun: false };
   stack.defer(async () => {
-    if (serving.begun) await stopContainers(modules, (await options.isLastStop()) ? "host" : "daemon", options);
+    if (!serving.begun) return;
+    const ending = (await options.isLastStop()) ? "host" : "daemon";
+    if (ending === "host") await modules.edge.leave();
+    await stopContainers(modules, ending, options);
   });
   const onResponse = metrics && { onResponse: metrics.answered };
   const api: Api = stack.use(
@@ -109,6 +112,7 @@ function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, o
   const settingsOf = new WeakMap<DaemonConfig, ReturnType<typeof apiSettings>>();
   return {
     ...{ containers, images, builds, volumes, networks, swarm, backups, doctor, events, host, clock, recentLines },
+    edge: modules.edge,
     buildClients: new BuildClients(clock),
     plugins: new Plugins({ clock, log: log.child({ room: "api" }), directories: pluginDirectories }),
     log: log.child({ room: "api" }),

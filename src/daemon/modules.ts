@@ -4,6 +4,7 @@ import { type Backups, openBackups } from "../backup/mod.ts";
 import { packageVersion } from "../base/installation.ts";
 import type { ClusterStore } from "../cluster-store/mod.ts";
 import { type Doctor, openDoctor } from "../doctor/mod.ts";
+import { type Edge, openEdge } from "../edge/mod.ts";
 import {
   type Builds,
   findMissingFiles,
@@ -46,6 +47,7 @@ export interface OpenedModules extends AsyncDisposable {
   readonly members: () => readonly GossipMember[];
   readonly backups: Backups;
   readonly doctor: Doctor;
+  readonly edge: Edge;
   /** The unix sockets of the API. */
   readonly socketFiles: SocketFiles;
   readonly runtime: Pick<Runtime, "containerdAddress" | "runtimes">;
@@ -80,9 +82,9 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
 
   // The node needs rooms that are opened after it, and gets them by these.
   const engine = Promise.withResolvers<TaskEngine>();
-  const opened = Promise.withResolvers<Doctor>();
+  const opened = Promise.withResolvers<{ readonly doctor: Doctor; readonly edge: Edge }>();
   const routes = new ReceivedRoutes(log("http"));
-  const later = { engine: engine.promise, doctor: opened.promise, networks: () => network.node };
+  const later = { engine: engine.promise, queried: opened.promise, networks: () => network.node };
   const swarm = stack.use(await openNode(context, { ...later, kernel, routes }, signal));
   const clusterStore = stack.use(await openStoreOfCluster(context, { ...later, kernel, swarm }));
   const cluster = clusterStore ?? swarm;
@@ -108,9 +110,25 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   // The swarm comes before the containers: to recover one on an overlay, the node's data path address must be known.
   await swarm.resume(signal);
 
+  const edge = stack.use(
+    await openEdge({
+      ...base,
+      kernel,
+      swarm,
+      networks: network.containers,
+      edgeNetworks: network.edge,
+      findNetwork: (term) => networks.find(term),
+      endpointsOn: (id) => networks.endpoints(id),
+      containers: { list: () => containers.list(), find: (term) => containers.find(term) },
+      runDirectory: join(execRoot, "wireguard"),
+      hostname: hostname(),
+      log: log("edge"),
+    }),
+  );
+
   const parts = { images, volumes, containerd: containerd.client, networks: network.containers };
   const onStarting = mountedSockets.starting.bind(mountedSockets);
-  const containers = stack.use(await openEngine(context, { ...parts, onStarting }, signal));
+  const containers: HostContainers = stack.use(await openEngine(context, { ...parts, onStarting }, signal));
   mountedSockets.follow(containers);
   const builds = stack.use(await openBuildModule(context, { images, containers, networks: network.containers }));
   outliving.some = () => containers.list().some(({ state }) => state.kind === "running");
@@ -120,7 +138,8 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     defaults: () => containerDefaults(config()),
   });
   stack.use(openHttpRouting(context, { containers, network, swarm, routes }));
-  await cluster.networks.keepOnly(attachmentsInUse(containers, network.containers));
+  const sandboxIds = [...containers.list().flatMap((record) => record.sandboxId ?? []), ...edge.sandboxIds()];
+  await cluster.networks.keepOnly(attachmentsInUse(sandboxIds, network.containers));
 
   const backupDependencies = { containerd: containerd.client, clock, random, log: log("backup") };
   const backups = openBackups({
@@ -135,26 +154,27 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
       missingFiles: (until) => findMissingFiles({ containerd: containerd.client, containers, images, volumes }, until),
       dnsServers: () => config().networks.dns.servers,
       dataPath: () => swarm.networks.dataPath,
+      edge,
       slowestWriteMs: () => store.slowestWriteMs(),
     }),
   );
-  opened.resolve(doctor);
+  opened.resolve({ doctor, edge });
 
   const owned = stack.move();
   return {
     ...{ containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor, runtime: containerd },
     socketFiles,
+    edge,
     members: () => swarm.gossip()?.members() ?? [],
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
 }
 
 /**
- * The attachments of running containers. The swarm releases all others, which an earlier weftd requested and did not
+ * The attachments of open sandboxes. The swarm releases all others, which an earlier weftd requested and did not
  * use.
  */
-function attachmentsInUse(containers: HostContainers, network: ContainerNetworks): ReadonlySet<string> {
-  const sandboxes = containers.list().flatMap((record) => record.sandboxId ?? []);
+function attachmentsInUse(sandboxes: readonly string[], network: ContainerNetworks): ReadonlySet<string> {
   const endpoints = sandboxes.flatMap((id) => network.sandbox(id)?.endpoints ?? []);
   return new Set(endpoints.flatMap((endpoint) => endpoint.attachmentId ?? []));
 }

@@ -1,6 +1,7 @@
 /**
  * Every cause that the doctor can name. Codes never change their meaning. 1xx names, 2xx data path, 3xx host, 4xx
- * swarm, 5xx encryption, 6xx applications, 7xx WireGuard tunnels. `docs/troubleshooting.md` has a line for each.
+ * swarm, 5xx encryption, 6xx applications, 7xx WireGuard tunnels, 8xx the edges of the network.
+ * `docs/troubleshooting.md` has a line for each.
  */
 export const causes = {
   WEFT101: "a container's name is not known on another node",
@@ -70,6 +71,14 @@ export const causes = {
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts find no path to each other",
   WEFT703: "a tunnel runs over TCP",
+  WEFT711: "a node cannot be a WireGuard peer's gateway",
+  WEFT712: "a WireGuard peer has never reached a gateway",
+  WEFT801: "no node holds a floating address",
+  WEFT802: "no other node could take over a floating address",
+  WEFT803: "a service's outgoing connections have no gateway",
+  WEFT804: "a node cannot set up an egress gateway",
+  WEFT805: "containers on a dockerd node cannot send multicast",
+  WEFT806: "a node lacks the label that a service's affinity names",
 } as const;
 
 export type CauseCode = keyof typeof causes;

@@ -7,6 +7,7 @@ import { hostChecks } from "./host/checks.ts";
 import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
+import { peerCheck } from "./host/peers.ts";
 import { probeHost } from "./host/probes.ts";
 import { type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Samples } from "./host/readings.ts";
@@ -87,15 +88,17 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const startedMs = clock.now();
       const isTrying = hostChecks.some((check) => check.isTrying && (only.length === 0 || only.includes(check.name)));
       const checksFiles = only.length === 0 || only.includes(missingFilesCheck.name);
-      const [first, tries, missingFiles] = await Promise.all([
+      const checksPeers = only.length === 0 || only.includes(peerCheck.name);
+      const [first, tries, missingFiles, peers] = await Promise.all([
         readHost(sources, signal),
         isTrying ? probeHost(options, signal) : undefined,
         checksFiles ? options.missingFiles(AbortSignal.any([signal, clock.timeout(missingFilesTimeoutMs)])) : undefined,
+        checksPeers ? options.edge.peers.list(signal) : undefined,
       ]);
       const isOver = !needsSecondSample(first);
       if (!isOver) await clock.sleep(sampleIntervalMs, signal);
       const second = isOver ? first : await readHost(sources, signal);
-      const { findings, checks } = diagnoseHost([first, { ...second, tries, missingFiles }], only);
+      const { findings, checks } = diagnoseHost([first, { ...second, tries, missingFiles, peers }], only);
       return {
         node: options.node,
         time: clock.wall().toISOString(),

@@ -1,4 +1,5 @@
 // The fields of Docker's JSON that the page needs. Fields that an engine leaves out become empty.
+import { parseGoBool } from "../base/go-values.ts";
 import type {
   Attachment,
   ContainerView,
@@ -120,10 +121,16 @@ export function serviceView({ ID, CreatedAt, Spec, Endpoint, UpdateStatus }: Doc
     image: (template?.ContainerSpec?.Image ?? "").replace(/@sha256:.*$/, ""),
     ports: (Endpoint?.Ports ?? []).map(portView),
     networks: [...virtual, ...named],
+    ...edgeLabelsOf(Spec?.Labels ?? {}),
     update: UpdateStatus?.State ?? "",
     updateMessage: UpdateStatus?.Message ?? "",
     createdMs: msOf(CreatedAt),
   };
+}
+
+function edgeLabelsOf(labels: Readonly<Record<string, string>>): Pick<ServiceView, "address" | "affinity" | "egress"> {
+  const entries = ["address", "affinity", "egress"].map((name) => [name, labels[`weft.${name}`]]);
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
 function modeOf(mode: NonNullable<DockerService["Spec"]>["Mode"] = {}): Pick<ServiceView, "mode" | "replicas"> {
@@ -207,6 +214,7 @@ export function networkView(network: DockerNetwork): NetworkView {
     // As in Docker, any value means yes.
     isEncrypted: network.Options?.["encrypted"] !== undefined,
     isIngress: network.Ingress ?? false,
+    ...(parseGoBool(network.Options?.["weft.multicast"] ?? "") === true && { hasMulticast: true }),
     createdMs: msOf(network.Created),
   };
 }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { DoctorReport, NodeTraffic, UnderlayStatus } from "../api/mod.ts";
+import type { AddressStatus, DoctorReport, NodeTraffic, PeerStatus, UnderlayStatus } from "../api/mod.ts";
 import { anySignal } from "../base/async.ts";
 import { hasCode, messageOf } from "../base/errors.ts";
 import {
@@ -35,6 +35,7 @@ const dockerTasksMs = 2000;
 const hostMs = 10_000;
 const doctorMs = 30_000;
 const tunnelsMs = 10_000;
+const addressesMs = 2000;
 const retryMs = 1000;
 /** If more objects than this have changed, the whole list is read again, which is cheaper. */
 const maximumIds = 200;
@@ -156,11 +157,15 @@ async function sendTraffic(daemon: Daemon, report: (message: Message) => void, s
   }
 }
 
-/** Sends the doctor's findings, and the state of the tunnels. */
+/** Sends the doctor's findings, and the state of tunnels, floating addresses and peers. */
 async function sendReports(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
   const onDoctor = ({ findings }: DoctorReport) => report({ kind: "findings", findings });
   const onTunnels = ({ nodes }: UnderlayStatus) => report({ kind: "tunnels", nodes });
+  const onAddresses = (addresses: readonly AddressStatus[]) => report({ kind: "addresses", addresses });
+  const onPeers = (peers: readonly PeerStatus[]) => report({ kind: "peers", peers });
   await Promise.all([
+    refetch(daemon, { path: "/weft/addresses", everyMs: addressesMs, onResponse: onAddresses }, signal),
+    refetch(daemon, { path: "/weft/peers", everyMs: tunnelsMs, onResponse: onPeers }, signal),
     refetch(daemon, { path: "/weft/doctor", everyMs: doctorMs, onResponse: onDoctor }, signal),
     refetch(daemon, { path: "/weft/underlay", everyMs: tunnelsMs, onResponse: onTunnels }, signal),
   ]);

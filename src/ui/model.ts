@@ -1,4 +1,4 @@
-import type { Finding, NodeTraffic, NodeTunnels } from "../api/mod.ts";
+import type { AddressStatus, Finding, NodeTraffic, NodeTunnels, PeerStatus } from "../api/mod.ts";
 
 /** The lists of objects that the page knows. The server reads them from Docker's API. */
 export interface Lists {
@@ -53,6 +53,10 @@ export interface ServiceView {
   readonly image: string;
   readonly ports: readonly PortView[];
   readonly networks: readonly Attachment[];
+  /** The values of the labels `weft.address`, `weft.affinity` and `weft.egress`. */
+  readonly address?: string | undefined;
+  readonly affinity?: string | undefined;
+  readonly egress?: string | undefined;
   /** The state of the last update, such as `updating`, `paused` or `rollback_paused`; empty when there was none. */
   readonly update: string;
   readonly updateMessage: string;
@@ -102,6 +106,7 @@ export interface NetworkView {
   readonly isAttachable: boolean;
   readonly isEncrypted: boolean;
   readonly isIngress: boolean;
+  readonly hasMulticast?: true;
   readonly createdMs: number;
 }
 
@@ -137,6 +142,9 @@ export type Message =
   | { readonly kind: "findings"; readonly findings: readonly Finding[] }
   /** The WireGuard tunnels of all nodes; empty if the swarm has none. They are sent again and again. */
   | { readonly kind: "tunnels"; readonly nodes: readonly NodeTunnels[] }
+  /** All floating addresses, and all WireGuard peers. They are sent again and again. */
+  | { readonly kind: "addresses"; readonly addresses: readonly AddressStatus[] }
+  | { readonly kind: "peers"; readonly peers: readonly PeerStatus[] }
   /** Every list was sent once. */
   | { readonly kind: "ready" }
   /** The daemon does not answer, for the reason in `why`, a sentence. The data on the page is old until the next `host`. */

@@ -30,13 +30,16 @@ import { diskUsageRoutes } from "./system-df.ts";
 import { taskRoutes } from "./tasks.ts";
 import { unsupportedRoutes } from "./unsupported.ts";
 import { volumeRoutes } from "./volumes.ts";
+import { weftAddressRoutes } from "./weft-addresses.ts";
 import { weftBackupRoutes } from "./weft-backup.ts";
 import { weftBugReportRoutes } from "./weft-bug-report.ts";
 import { weftDataRoutes } from "./weft-data.ts";
 import { weftDoctorRoutes } from "./weft-doctor.ts";
 import { weftEncryptionRoutes } from "./weft-encryption.ts";
 import { weftFirewallRoutes } from "./weft-firewall.ts";
+import { weftForwardRoutes } from "./weft-forward.ts";
 import { weftHttpRoutes } from "./weft-http.ts";
+import { weftPeerRoutes } from "./weft-peers.ts";
 import { weftRebalanceRoutes } from "./weft-rebalance.ts";
 import { weftRegistryRoutes } from "./weft-registries.ts";
 import { weftTrafficRoutes } from "./weft-traffic.ts";
@@ -79,6 +82,9 @@ export const allRoutes: readonly Route[] = [
   ...weftBugReportRoutes,
   ...weftEncryptionRoutes,
   ...weftFirewallRoutes,
+  ...weftForwardRoutes,
+  ...weftPeerRoutes,
+  ...weftAddressRoutes,
   ...weftHttpRoutes,
   ...weftRebalanceRoutes,
   ...weftDataRoutes,

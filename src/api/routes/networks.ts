@@ -1,7 +1,8 @@
 import * as z from "zod";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import type { ContainerRecord } from "../../engine/mod.ts";
-import { type Network, predefinedNames } from "../../network/mod.ts";
+import { hasMulticast, type Network, predefinedNames } from "../../network/mod.ts";
+import { unsupportedNodesWarning } from "../../swarm/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
@@ -99,7 +100,10 @@ async function encryptionOf(network: Network, modules: ApiModules): Promise<Netw
 
 async function create(call: Call, modules: ApiModules): Promise<Reply> {
   const made = await modules.networks.create(parseNetwork(await call.json(), call.version), call.signal);
-  return json({ Id: made.network.id, Warning: made.warning }, 201);
+  const nodes =
+    hasMulticast(made.network.spec) && modules.swarm.info().controlAvailable ? await modules.swarm.nodes() : [];
+  const warning = unsupportedNodesWarning(nodes, "multicast and broadcast from containers there stay on their host");
+  return json({ Id: made.network.id, Warning: warning ?? made.warning }, 201);
 }
 
 async function remove(call: Call, modules: ApiModules): Promise<Reply> {

@@ -1,7 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
-import { labelWarnings } from "../../swarm/mod.ts";
+import { edgeLabelWarnings, labelWarnings } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -81,7 +82,8 @@ async function update(call: Call, modules: ApiModules): Promise<Reply> {
 
 /** Adds warnings about labels and ports of the service that have no effect. */
 async function withProblems(warnings: readonly string[] | null, service: Service, modules: ApiModules) {
-  const problems = labelWarnings(service.spec?.annotations?.labels ?? {});
+  const labels = service.spec?.annotations?.labels ?? {};
+  const problems = [...labelWarnings(labels), ...edgeLabelWarnings(labels, await modules.swarm.nodes())];
   if (await isPublishIneffective(service, modules)) problems.push(discardedPorts);
   return await withRouteProblems(
     problems.length === 0 ? warnings : [...(warnings ?? []), ...problems],

@@ -6,6 +6,7 @@ import { withSignal } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts";
 import type { Doctor } from "../../doctor/mod.ts";
+import type { Edge } from "../../edge/mod.ts";
 import { FullDisk } from "../../engine/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
 import { ableLabel, hasHaproxy, type ReceivedRoutes } from "../../http-routing/mod.ts";
@@ -24,7 +25,8 @@ export function openNode(
     readonly kernel: HostKernel;
     readonly networks: () => NodeNetworks;
     readonly engine: Promise<TaskEngine>;
-    readonly doctor: Promise<Doctor>;
+    /** The modules that handle managers' queries. */
+    readonly queried: Promise<{ readonly doctor: Doctor; readonly edge: Edge }>;
     readonly routes: ReceivedRoutes;
   },
   signal: AbortSignal,
@@ -51,7 +53,10 @@ export function openNode(
         recovered: later.engine,
         probe: async (host, until) => (await probeHost(host, until)) !== "silent",
       },
-      handleQuery: async (question, until) => (await withSignal(later.doctor, until)).handleQuery(question, until),
+      handleQuery: async (query, until) => {
+        const { edge, doctor } = await withSignal(later.queried, until);
+        return await (edge.handle(query, until) ?? doctor.handleQuery(query, until));
+      },
       hostname: hostname(),
       engineVersion: dockerVersion,
       get labels() {

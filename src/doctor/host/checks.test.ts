@@ -95,6 +95,7 @@ const healthy: HostReadings = {
   counters,
   volumeRemarks: [],
   missingFiles: complete,
+  peers: [],
   runtimes: [
     { name: "runc", version: "1.1.5+ds1", source: "1.1.5+ds1-1+deb12u1" },
     { name: "containerd", version: "1.6.20~ds1", source: "1.6.20~ds1-1+deb12u3", pid: 7 },

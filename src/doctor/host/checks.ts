@@ -1,10 +1,12 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { CauseCode } from "../causes.ts";
 import { cause, type HostCheck } from "./check.ts";
+import { edgeChecks } from "./edge.ts";
 import { findEncryptionProblems } from "./encryption.ts";
 import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
+import { peerCheck } from "./peers.ts";
 import type { Fill, HostReadings } from "./readings.ts";
 import { findOldEncryption, findSwarmProblems } from "./swarm.ts";
 import { tunnelPathCheck } from "./tunnel-paths.ts";
@@ -201,6 +203,8 @@ export const hostChecks: readonly HostCheck[] = [
       return findEncryptionProblems(now.encryption, before.encryption);
     },
   },
+  peerCheck,
+  ...edgeChecks,
 ];
 
 function table(

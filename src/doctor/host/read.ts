@@ -1,5 +1,6 @@
 import { readdir, readFile, statfs } from "node:fs/promises";
 import type { IpAddress } from "../../base/ip.ts";
+import type { Edge } from "../../edge/mod.ts";
 import { type ContainerList, volumeWarnings } from "../../engine/mod.ts";
 import type { Gossip, GossipMember } from "../../gossip/mod.ts";
 import { cardCounters, type Kernel } from "../../kernel/mod.ts";
@@ -21,6 +22,7 @@ export interface ReadOptions {
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay">;
   readonly examiner: Pick<NetworkInspector, "claims" | "outsideServers">;
+  readonly edge: Pick<Edge, "report" | "peers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
   /** The servers that `--dns` names. */
   readonly dnsServers: () => readonly IpAddress[];
@@ -55,6 +57,7 @@ export async function readHost(
     node: options.node,
     swarm,
     underlay: options.swarm.underlay.here(),
+    edge: options.edge.report(),
     encryption,
     ...firewall,
     networks: used,

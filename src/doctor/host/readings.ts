@@ -1,4 +1,5 @@
 import type { Cidr, IpAddress } from "../../base/ip.ts";
+import type { EdgeReport, PeerStatus } from "../../edge/mod.ts";
 import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipProblems } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport } from "../../network/mod.ts";
@@ -42,6 +43,9 @@ export interface HostReadings {
   readonly runtimes: readonly Runtime[];
   /** Messages about volumes that exist with other options than their containers request. */
   readonly volumeRemarks: readonly { readonly of: string; readonly remark: string }[];
+  readonly edge?: EdgeReport | undefined;
+  /** Missing in regular checks, which send no requests to other nodes. */
+  readonly peers?: readonly PeerStatus[] | undefined;
   /** Missing in regular checks, for which it costs too much. */
   readonly missingFiles?: MissingFiles | undefined;
   /** Undefined for regular looks, which send nothing. */

@@ -2,6 +2,7 @@ import { shell } from "../../base/foreign-text.ts";
 import type { NetworkView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
 import { Command, Empty, Facts } from "./components.tsx";
+import { Peers } from "./edge.tsx";
 import { plural, rate } from "./format.ts";
 import { linkTo } from "./route.ts";
 import type { Index, Member } from "./state.ts";
@@ -58,6 +59,7 @@ export function Networks({ index }: { readonly index: Index }) {
           ))}
         </p>
       )}
+      <Peers all={index.world.peers} />
     </>
   );
 }
@@ -109,6 +111,7 @@ export function Network({ network, index }: { readonly network: NetworkView; rea
   const [one, other] = index.world.host?.engine === "weft" ? members.filter(({ name }) => !name.includes(" ")) : [];
   const traits = [
     network.isEncrypted ? "encrypted between hosts" : "",
+    network.hasMulticast ? "multicast and broadcast" : "",
     network.isInternal ? "no way out" : "",
     network.isAttachable ? "plain containers may join" : "",
   ].filter((text) => text !== "");
@@ -154,6 +157,7 @@ export function Network({ network, index }: { readonly network: NetworkView; rea
           </tbody>
         </table>
       )}
+      <Peers all={index.world.peers.filter(({ networks }) => networks.includes(network.name))} />
       <h2>Commands</h2>
       <div class="commands">
         <Command text={shell`docker network inspect ${network.name}`} />

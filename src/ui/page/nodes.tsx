@@ -2,6 +2,7 @@ import { shell } from "../../base/foreign-text.ts";
 import type { NodeView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
 import { Command, Empty, Facts, State } from "./components.tsx";
+import { FloatingAddresses } from "./edge.tsx";
 import { bytes, duration } from "./format.ts";
 import { nodeState } from "./node-grid.tsx";
 import { linkTo } from "./route.ts";
@@ -56,6 +57,7 @@ export function Nodes({ index }: { readonly index: Index }) {
           </tbody>
         </table>
       )}
+      <FloatingAddresses all={index.world.addresses} />
     </>
   );
 }

@@ -113,6 +113,9 @@ export function Service({
         rows={[
           ["Image", <code key="image">{service.image}</code>],
           ["Ports", service.ports.length === 0 ? "" : <Ports ports={service.ports} />],
+          ["Published only at", service.address],
+          ["Egress", service.egress],
+          ["Affinity", service.affinity],
           ["Stack", service.stack],
           [
             "Networks",

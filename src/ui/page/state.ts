@@ -1,4 +1,4 @@
-import type { Finding, NodeTunnels } from "../../api/mod.ts";
+import type { AddressStatus, Finding, NodeTunnels, PeerStatus } from "../../api/mod.ts";
 import type {
   ContainerView,
   HostView,
@@ -23,6 +23,8 @@ export interface PageState extends Tables {
   readonly lost: string | undefined;
   readonly findings: readonly Finding[];
   readonly tunnels: readonly NodeTunnels[];
+  readonly addresses: readonly AddressStatus[];
+  readonly peers: readonly PeerStatus[];
 }
 
 export const emptyState: PageState = {
@@ -31,6 +33,8 @@ export const emptyState: PageState = {
   lost: undefined,
   findings: [],
   tunnels: [],
+  addresses: [],
+  peers: [],
   nodes: new Map(),
   services: new Map(),
   tasks: new Map(),
@@ -49,6 +53,10 @@ export function applyMessage(world: PageState, message: Message): PageState {
       return { ...world, lost: message.why };
     case "findings":
       return { ...world, findings: message.findings };
+    case "addresses":
+      return { ...world, addresses: message.addresses };
+    case "peers":
+      return { ...world, peers: message.peers };
     case "tunnels":
       return { ...world, tunnels: message.nodes };
     case "quiet":

@@ -1,0 +1,68 @@
+import type { AddedAddress, AddressStatus } from "../api/mod.ts";
+import type { Command } from "./command.ts";
+import { callDaemon, responseOf, sendToDaemon } from "./daemon.ts";
+import { print, printLine, table } from "./output.ts";
+
+/** The commands for addresses that move between the swarm's nodes. */
+export const addressCommands: readonly Command[] = [
+  {
+    name: "address add",
+    summary: "Give the swarm an address that one healthy node holds",
+    details: `Published ports answer at the address, and nothing else does. It moves when its node is lost or drained.
+Run it on a manager, or name one in DOCKER_HOST.`,
+    takes: [{ name: "ADDRESS", about: "a free IPv4 or IPv6 address, usually in the nodes' subnet" }],
+    options: {
+      interface: { value: "NAME", about: "the interface that gets it (default: the one in its subnet)" },
+      "on-move": {
+        value: "PROGRAM",
+        about:
+          "a program that a node runs with the address as its argument when it takes over, for clouds; only nodes that have it take part",
+      },
+    },
+    example: "weft address add 192.0.2.50",
+    run: async ({ words: [address = ""], value }, signal) => {
+      const json = { address, link: value("interface"), program: value("on-move") };
+      const added = (await responseOf(
+        await sendToDaemon({ path: "/weft/addresses", json }, process.env, signal),
+      )) as AddedAddress;
+      printLine(`Added ${added.address}. Node ${added.holder} holds it.`);
+      for (const warning of added.warnings) process.stderr.write(`Warning: ${warning}\n`);
+      return 0;
+    },
+  },
+  {
+    name: "address ls",
+    summary: "List the floating addresses and their nodes",
+    options: { json: { about: "print JSON" } },
+    example: "weft address ls",
+    run: async ({ has }, signal) => {
+      const addresses = (await callDaemon("/weft/addresses", process.env, signal)) as readonly AddressStatus[];
+      print(formatAddresses(addresses), addresses, has("json"));
+      return 0;
+    },
+  },
+  {
+    name: "address rm",
+    summary: "Remove a floating address",
+    takes: [{ name: "ADDRESS", about: "the address" }],
+    example: "weft address rm 192.0.2.50",
+    run: async ({ words: [address = ""] }, signal) => {
+      await callDaemon("/weft/addresses/remove", process.env, signal, { address });
+      printLine(`Removed ${address}.`);
+      return 0;
+    },
+  },
+];
+
+function formatAddresses(addresses: readonly AddressStatus[]): string {
+  if (addresses.length === 0) return "There are no floating addresses. Add one with: weft address add ADDRESS\n";
+  const rows = addresses.map(({ address, holder, standby }) => [
+    address,
+    holder ?? "none",
+    standby.join(",") || "none",
+  ]);
+  const notes = addresses.flatMap(({ address, unable }) =>
+    unable.map(({ node, reason }) => `${node} cannot hold ${address}: ${reason}\n`),
+  );
+  return [table([["ADDRESS", "NODE", "STANDBY"], ...rows]), ...notes].join("");
+}

@@ -1,0 +1,99 @@
+import { execFile } from "node:child_process";
+import * as z from "zod";
+import type { Clock } from "../../base/clock.ts";
+import { allVisible } from "../../base/foreign-text.ts";
+import type { IpAddress } from "../../base/ip.ts";
+import type { Log } from "../../base/log.ts";
+import type { Kernel, LinkInfo } from "../../kernel/mod.ts";
+import { Collection, type Seal, type Store } from "../../store/mod.ts";
+import { addressObject, handoverTable } from "./desired.ts";
+
+const recordSchema = z.object({ link: z.string(), term: z.int().nullable() });
+
+/**
+ * Says that the address was not this host's own when it became a floating one, so that weftd may remove it from `link`.
+ * `term` is set while the host holds it and its program has succeeded.
+ */
+export type BindingRecord = z.infer<typeof recordSchema>;
+
+export function bindingRecords(base: { readonly store: Store; readonly seal: Seal }): Collection<BindingRecord> {
+  const codec = { version: 1, upgrade: (json: unknown) => recordSchema.parse(json) };
+  return new Collection({ store: base.store, seal: base.seal, prefix: "floating-address", codec });
+}
+
+export interface BindingDeps {
+  readonly kernel: Pick<Kernel, "reconcile" | "announce">;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** The pauses between announcements. The last one is repeated, because switches and routers forget or restart. */
+const announcementsMs = [100, 400, 1000, 5000] as const;
+const handoverMs = 60_000;
+export const programTimeoutMs = 60_000;
+
+/** One floating address in this host's kernel. Disposing it leaves the address where it is. */
+export class Binding implements Disposable {
+  readonly #deps: BindingDeps;
+  readonly #address: IpAddress;
+  #announcing: Disposable | undefined;
+  #handover: Disposable | undefined;
+
+  constructor(deps: BindingDeps, address: IpAddress) {
+    this.#deps = deps;
+    this.#address = address;
+  }
+
+  /** Adds the address, or adopts it from the previous process. */
+  add(link: string, signal: AbortSignal): Promise<void> {
+    return this.#deps.kernel.reconcile(`floating/${this.#address}`, [addressObject(this.#address, link)], signal);
+  }
+
+  async remove(signal: AbortSignal): Promise<void> {
+    this[Symbol.dispose]();
+    await this.#deps.kernel.reconcile(`floating/${this.#address}`, [], signal);
+    await this.#deps.kernel.reconcile(this.#handoverUnit, [], signal);
+  }
+
+  announce({ name, mac }: Pick<LinkInfo, "name" | "mac">, step = 0): void {
+    this.#announcing?.[Symbol.dispose]();
+    if (mac === undefined) return;
+    this.#deps.kernel.announce("host", name, this.#address, mac);
+    const pauseMs = announcementsMs[Math.min(step, announcementsMs.length - 1)] ?? 0;
+    this.#announcing = this.#deps.clock.after(pauseMs, () => this.announce({ name, mac }, step + 1));
+  }
+
+  /** Lets the previous holder's connections go on for a while. Never rejects, because the move matters more. */
+  async handOverFrom(from: Parameters<typeof handoverTable>[1], signal: AbortSignal): Promise<void> {
+    const { kernel, clock, log } = this.#deps;
+    const warn = (error: unknown) =>
+      log.warn("cannot pass open connections to the previous holder", { address: this.#address, error });
+    await kernel.reconcile(this.#handoverUnit, [handoverTable(this.#address, from)], signal).catch(warn);
+    this.#handover = clock.after(handoverMs, () => void kernel.reconcile(this.#handoverUnit, [], signal).catch(warn));
+  }
+
+  /** Runs the operator's program. @returns why it has failed; undefined if it has not. */
+  runProgram(program: string, hostname: string, signal: AbortSignal): Promise<string | undefined> {
+    const env = { PATH: process.env["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin", WEFT_NODE: hostname };
+    return new Promise((resolve) => {
+      const options = { env, cwd: "/", timeout: programTimeoutMs, killSignal: "SIGKILL", signal } as const;
+      execFile(program, [this.#address], options, (error, _stdout, stderr) => {
+        if (error === null) return resolve(undefined);
+        const end = error.killed
+          ? `did not end within ${programTimeoutMs / 1000} s`
+          : `ended with ${error.code ?? error.signal}`;
+        const lastLine = allVisible(stderr.trim().split("\n").at(-1) ?? "");
+        resolve(`${program} ${end}${lastLine === "" ? "" : `: ${lastLine}`}`);
+      }).stdin?.end();
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.#announcing?.[Symbol.dispose]();
+    this.#handover?.[Symbol.dispose]();
+  }
+
+  get #handoverUnit(): string {
+    return `floating/handover/${this.#address}`;
+  }
+}

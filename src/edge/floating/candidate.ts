@@ -1,0 +1,317 @@
+import type { Instant } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+import { mayExecute } from "../../base/programs.ts";
+import { Wakeup } from "../../base/wakeup.ts";
+import type { LinkInfo, RouteInfo } from "../../kernel/mod.ts";
+import type { Collection } from "../../store/mod.ts";
+import type { FloatingAddress, HostProbe, NodeEntry } from "../../swarm/mod.ts";
+import { Binding, type BindingDeps, type BindingRecord } from "./binding.ts";
+import type { Claims } from "./claims.ts";
+import { type Placement, placementOf } from "./desired.ts";
+import { type Claim, type Decision, decide, hasAddress, type KnownClaim } from "./election.ts";
+import { anyAnswers, isHolderAlive } from "./liveness.ts";
+
+export interface CandidateDeps extends BindingDeps {
+  readonly claims: Pick<Claims, "othersOn" | "publish" | "withdraw" | "forget" | "isSynced">;
+  readonly records: Pick<Collection<BindingRecord>, "put" | "delete">;
+  readonly host: () => { readonly links: readonly LinkInfo[]; readonly routes: readonly RouteInfo[] };
+  /** The swarm's nodes by id. */
+  readonly nodes: () => ReadonlyMap<string, NodeEntry>;
+  readonly nodeId: () => string;
+  readonly hostname: string;
+  /** Whether this node is drained or shuts down. */
+  readonly isLeaving: () => boolean;
+  /** Resolves when only published ports would answer at the address. */
+  readonly filterInForce: () => Promise<void>;
+  readonly probe: HostProbe;
+}
+
+const probePauseMs = 200;
+/** The time that each node in line has to take the address before the next one does. */
+const turnMs = 500;
+/** After a failure the node leaves the address to the others for this long. */
+const cooldownMs = 10_000;
+/** A node without a subnet or program for the address looks again after this time. */
+const recheckMs = 10_000;
+const maxWitnesses = 3;
+
+interface Held {
+  readonly placement: Placement;
+  readonly term: number;
+  /** Set while the operator's program runs. */
+  running: AbortController | undefined;
+}
+
+/** This node's part in holding one floating address. */
+export class Candidate {
+  readonly spec: FloatingAddress;
+  readonly #deps: CandidateDeps;
+  readonly #binding: Binding;
+  readonly #wakeup = new Wakeup();
+  #record: BindingRecord | undefined;
+  #held: Held | undefined;
+  #failure: { readonly problem: string; readonly until: Instant } | undefined;
+  /** Since when nobody has held the address, and whether a probe has shown that already. */
+  #vacancy: { readonly since: Instant; readonly isConfirmed: boolean; readonly isAlone: boolean } | undefined;
+  #isAnsweredByOthers = false;
+  #highestTerm: number;
+  #conflicts = 0;
+  /** The other nodes' claims by node id, as this holder has last seen them. */
+  readonly #rivals = new Map<string, Claim>();
+  #claim: Claim | undefined;
+
+  constructor(
+    deps: CandidateDeps,
+    { spec, record }: { readonly spec: FloatingAddress; readonly record: BindingRecord | undefined },
+  ) {
+    this.#deps = deps;
+    this.spec = spec;
+    this.#record = record;
+    this.#highestTerm = record?.term ?? 0;
+    this.#binding = new Binding(deps, spec.address);
+  }
+
+  /** This node's claim; undefined until it has looked at the host. */
+  get claim(): Claim | undefined {
+    return this.#claim;
+  }
+
+  wake(): void {
+    this.#wakeup.notify();
+  }
+
+  /** Goes on holding the address if the previous process did, and removes it otherwise. */
+  async adopt(signal: AbortSignal): Promise<void> {
+    const record = this.#record;
+    const host = this.#deps.host();
+    const link = host.links.find(({ name }) => name === record?.link);
+    if (record !== undefined && link !== undefined && this.#isOn(link)) {
+      await this.#binding.add(link.name, signal);
+      const found = placementOf(this.spec, host);
+      const placement =
+        typeof found !== "string" && found.link.name === link.name ? found : { link, linkAddress: undefined };
+      this.#held = { placement, term: record.term ?? 0, running: undefined };
+      if (record.term === null) this.#announce(this.#held, signal);
+      else this.#binding.announce(link);
+    }
+    this.#publish(await this.#place());
+  }
+
+  /** Returns when the signal aborts, and leaves the address where it is. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#deps;
+    using _binding = this.#binding;
+    while (!signal.aborted) {
+      const pauseMs = await this.#step(signal).catch((error: unknown) => {
+        if (!signal.aborted) log.warn("cannot manage a floating address", { address: this.spec.address, error });
+        this.#fail(messageOf(error));
+        return turnMs;
+      });
+      const waiting =
+        pauseMs === undefined ? this.#wakeup.wait(signal) : this.#wakeup.waitAtMost(pauseMs, clock, signal);
+      // Only the signal rejects this.
+      await waiting.catch(() => {});
+    }
+  }
+
+  /** Removes all traces, after `run` has returned. Idempotent. */
+  async remove(signal: AbortSignal): Promise<void> {
+    await this.#binding.remove(signal);
+    this.#deps.claims.withdraw(this.spec.address);
+    if (this.#record !== undefined) await this.#deps.records.delete(this.spec.address);
+    this.#record = undefined;
+  }
+
+  /** @returns the time until the next step; undefined if only a change calls for one. */
+  async #step(signal: AbortSignal): Promise<number | undefined> {
+    const placement = await this.#place();
+    const held = this.#held;
+    if (held !== undefined && (typeof placement === "string" || placement.link.name !== held.placement.link.name)) {
+      await this.#release(typeof placement === "string" ? placement : "its interface has changed", signal);
+    }
+    const decision = this.#decide(placement);
+    if (decision.kind !== "take") {
+      this.#vacancy = undefined;
+      this.#isAnsweredByOthers = false;
+    }
+    if (typeof placement === "string") return recheckMs;
+    switch (decision.kind) {
+      case "stay":
+        this.#followRivals(signal);
+        return undefined;
+      case "yield":
+        if (this.#claim?.state !== "leaving") this.#conflicts += 1;
+        await this.#release("another node holds it", signal);
+        return 0;
+      case "watch":
+        return await this.#watch(decision.holder, placement, signal);
+      case "take":
+        return await this.#takeInTurn(decision, placement, signal);
+    }
+  }
+
+  #decide(placement: Placement | string): Decision {
+    const { claims } = this.#deps;
+    const others = claims.othersOn(this.spec.address);
+    this.#highestTerm = Math.max(this.#highestTerm, ...others.map(({ term }) => term));
+    const own = this.#publish(placement);
+    return claims.isSynced ? decide(own, others) : { kind: "stay" };
+  }
+
+  /** @returns where the address would go, or why this node cannot hold it. */
+  async #place(): Promise<Placement | string> {
+    const { address, program } = this.spec;
+    const host = this.#deps.host();
+    if (this.#failure !== undefined && this.#deps.clock.now() < this.#failure.until) return this.#failure.problem;
+    if (this.#held === undefined && host.links.some((link) => this.#isOn(link))) return "it has this address already";
+    if (program !== undefined && this.#held === undefined && !mayExecute(program))
+      return `it has no program ${program}`;
+    const placement = placementOf(this.spec, host);
+    if (typeof placement === "string") return placement;
+    const { name, up, hasCarrier } = placement.link;
+    if (!up || !hasCarrier) return `its interface ${name} is down`;
+    // The record is written in advance, so that a move does not wait for the disk.
+    if (this.#held === undefined && this.#record?.link !== name) {
+      await this.#deps.records.put(address, { link: name, term: null });
+      this.#record = { link: name, term: null };
+    }
+    return placement;
+  }
+
+  #isOn({ addresses }: LinkInfo): boolean {
+    return addresses.some(({ address }) => address === this.spec.address);
+  }
+
+  #publish(placement: Placement | string): Claim {
+    const held = this.#held;
+    const isLeaving = this.#deps.isLeaving();
+    const inability = typeof placement === "string" ? placement : isLeaving ? "it is drained or shuts down" : "";
+    const holding = held?.running !== undefined ? "taking" : isLeaving ? "leaving" : "holding";
+    const conflict = this.#isAnsweredByOthers ? "another machine answers at this address" : "";
+    this.#claim = {
+      address: this.spec.address,
+      nodeId: this.#deps.nodeId(),
+      state: held !== undefined ? holding : inability === "" ? "ready" : "unable",
+      term: held?.term ?? 0,
+      conflicts: this.#conflicts,
+      problem: held === undefined ? (inability || conflict).slice(0, 400) : "",
+      ...(held?.placement.linkAddress !== undefined && { linkAddress: held.placement.linkAddress }),
+    };
+    this.#deps.claims.publish(this.#claim);
+    return this.#claim;
+  }
+
+  async #watch(holder: KnownClaim, { linkAddress }: Placement, signal: AbortSignal): Promise<number> {
+    const { probe, nodes, claims, clock, log } = this.#deps;
+    const node = nodes().get(holder.nodeId);
+    if (await isHolderAlive({ probe, holder, node, isOnLink: linkAddress !== undefined }, signal)) return probePauseMs;
+    log.info("the holder of a floating address does not answer", { address: holder.address, node: node?.hostname });
+    claims.forget(holder);
+    const others = [...nodes()].filter(
+      ([id, { isDown }]) => !isDown && id !== holder.nodeId && id !== this.#deps.nodeId(),
+    );
+    const witnesses = others.slice(0, maxWitnesses).map(([, { address }]) => address);
+    const since = clock.now();
+    const isAlone = witnesses.length > 0 && !(await anyAnswers(probe, witnesses, signal));
+    this.#vacancy = { since, isConfirmed: true, isAlone };
+    return 0;
+  }
+
+  async #takeInTurn(
+    { rank, from }: Extract<Decision, { kind: "take" }>,
+    placement: Placement,
+    signal: AbortSignal,
+  ): Promise<number> {
+    const { clock, probe } = this.#deps;
+    this.#vacancy ??= { since: clock.now(), isConfirmed: from !== undefined, isAlone: false };
+    const vacancy = this.#vacancy;
+    const waitMs = vacancy.since + rank * turnMs - clock.now();
+    if (waitMs > 0) return waitMs;
+    if (!vacancy.isConfirmed) {
+      // Meanwhile the claims of nodes that have just learnt of the address arrive.
+      if (placement.linkAddress === undefined) await clock.sleep(turnMs, signal);
+      else this.#isAnsweredByOthers = await anyAnswers(probe, [this.spec.address], signal);
+      this.#publish(placement);
+      if (this.#isAnsweredByOthers) return turnMs;
+      this.#vacancy = { ...vacancy, since: clock.now(), isConfirmed: true };
+      return 0;
+    }
+    await this.#deps.filterInForce();
+    const previous = from?.linkAddress;
+    if (previous !== undefined) await this.#binding.handOverFrom({ link: placement.link.name, previous }, signal);
+    // A node that reaches nobody is probably the one that is cut off, so it gives way when the others are back.
+    const held: Held = { placement, term: vacancy.isAlone ? 0 : this.#highestTerm + 1, running: undefined };
+    this.#highestTerm = Math.max(this.#highestTerm, held.term);
+    this.#held = held;
+    await this.#binding.add(placement.link.name, signal);
+    this.#deps.log.info("this node holds a floating address", {
+      address: this.spec.address,
+      link: placement.link.name,
+    });
+    this.#noteRivals();
+    this.#announce(held, signal);
+    return 0;
+  }
+
+  /** Makes the network send the address's packets here. */
+  #announce(held: Held, signal: AbortSignal): void {
+    const { program } = this.spec;
+    this.#binding.announce(held.placement.link);
+    if (program === undefined) {
+      this.#save(held.term);
+      return;
+    }
+    held.running?.abort();
+    const running = new AbortController();
+    held.running = running;
+    const until = AbortSignal.any([signal, running.signal]);
+    // The promise never rejects.
+    void this.#binding.runProgram(program, this.#deps.hostname, until).then((problem) => {
+      if (until.aborted) return;
+      if (problem !== undefined) return this.#fail(problem);
+      held.running = undefined;
+      this.#save(held.term);
+      this.wake();
+    });
+  }
+
+  /** When another holder has let go, clients and the provider may still send to it. */
+  #followRivals(signal: AbortSignal): void {
+    const held = this.#held;
+    if (held === undefined) return;
+    const others = this.#deps.claims.othersOn(this.spec.address).filter((one) => !hasAddress(one));
+    const before = others.map(({ nodeId }) => this.#rivals.get(nodeId));
+    this.#noteRivals();
+    if (others.some(({ conflicts }, index) => conflicts > (before[index]?.conflicts ?? 0)))
+      this.#announce(held, signal);
+    else if (before.some((claim) => claim !== undefined && hasAddress(claim)))
+      this.#binding.announce(held.placement.link);
+  }
+
+  #noteRivals(): void {
+    for (const claim of this.#deps.claims.othersOn(this.spec.address)) this.#rivals.set(claim.nodeId, claim);
+  }
+
+  async #release(reason: string, signal: AbortSignal): Promise<void> {
+    this.#held?.running?.abort();
+    await this.#binding.remove(signal);
+    this.#held = undefined;
+    this.#save(null);
+    this.#deps.log.info("this node has given up a floating address", { address: this.spec.address, reason });
+  }
+
+  #fail(problem: string): void {
+    this.#failure = { problem, until: this.#deps.clock.now() + cooldownMs };
+    this.wake();
+  }
+
+  /** The term only matters after a restart, so nothing waits for the disk. */
+  #save(term: number | null): void {
+    const { address } = this.spec;
+    if (this.#record === undefined) return;
+    this.#record = { ...this.#record, term };
+    this.#deps.records
+      .put(address, this.#record)
+      .catch((error: unknown) => this.#deps.log.warn("cannot store a floating address", { address, error }));
+  }
+}

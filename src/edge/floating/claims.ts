@@ -1,0 +1,118 @@
+import { Hub } from "../../base/async.ts";
+import { allVisible } from "../../base/foreign-text.ts";
+import type { IpAddress } from "../../base/ip.ts";
+import type { Log } from "../../base/log.ts";
+import type { Gossip, TableEvent } from "../../gossip/mod.ts";
+import type { OpenSwarm } from "../../node/mod.ts";
+import { parseJson } from "../../swarm/mod.ts";
+import { type Claim, claimSchema, hasAddress, type KnownClaim } from "./election.ts";
+
+/** Gossip is divided by network. No real network has this id, and only nodes of swarms with floating addresses join it. */
+const networkId = "weft-floating-addresses";
+const table = "weft_address_table";
+
+interface ClaimsDeps {
+  readonly swarm: Pick<OpenSwarm, "gossip" | "gossipChanges" | "info">;
+  readonly log: Log;
+}
+
+/** Exchanges the nodes' claims by gossip, and remembers those of holders that gossip has lost. */
+export class Claims implements Disposable {
+  readonly changes = new Hub<void>();
+  readonly #deps: ClaimsDeps;
+  readonly #own = new Map<IpAddress, Claim>();
+  /** By gossip key, which contains the name that a node has until its weftd ends. */
+  readonly #others = new Map<string, KnownClaim>();
+  readonly #listening: Disposable;
+  #joined: { readonly gossip: Gossip; readonly watch: Disposable; isSynced: boolean } | undefined;
+
+  constructor(deps: ClaimsDeps) {
+    this.#deps = deps;
+    this.#listening = deps.swarm.gossipChanges.listen(() => this.#follow());
+  }
+
+  /** Whether the other nodes' claims have arrived. */
+  get isSynced(): boolean {
+    return this.#joined?.isSynced === true;
+  }
+
+  othersOn(address: IpAddress): readonly KnownClaim[] {
+    const { nodeId } = this.#deps.swarm.info();
+    return [...this.#others.values()].filter((claim) => claim.address === address && claim.nodeId !== nodeId);
+  }
+
+  publish(claim: Claim): void {
+    if (JSON.stringify(this.#own.get(claim.address)) === JSON.stringify(claim)) return;
+    this.#own.set(claim.address, claim);
+    this.#follow();
+    this.#send(claim);
+    this.changes.emit();
+  }
+
+  withdraw(address: IpAddress): void {
+    this.#own.delete(address);
+    this.#joined?.gossip.remove(table, networkId, `${this.#joined.gossip.nodeName} ${address}`);
+    this.#forget((claim) => claim.address === address);
+    this.#follow();
+  }
+
+  /** Drops the claim of a holder that does not answer. It counts again when gossip delivers it anew. */
+  forget({ address, nodeId }: Claim): void {
+    this.#forget((claim) => claim.address === address && claim.nodeId === nodeId);
+  }
+
+  [Symbol.dispose](): void {
+    this.#listening[Symbol.dispose]();
+    this.#joined?.watch[Symbol.dispose]();
+    this.#joined = undefined;
+  }
+
+  #forget(isMeant: (claim: KnownClaim) => boolean): void {
+    for (const [key, claim] of this.#others) if (isMeant(claim)) this.#others.delete(key);
+  }
+
+  #send(claim: Claim): void {
+    const gossip = this.#joined?.gossip;
+    gossip?.amend(table, networkId, `${gossip.nodeName} ${claim.address}`, Buffer.from(JSON.stringify(claim)));
+  }
+
+  #follow(): void {
+    const current = this.#deps.swarm.gossip();
+    const gossip = this.#own.size > 0 ? current : undefined;
+    if (gossip === this.#joined?.gossip) return;
+    this.#joined?.watch[Symbol.dispose]();
+    if (this.#joined?.gossip === current) current?.leaveNetwork(networkId);
+    this.#joined = undefined;
+    for (const key of this.#others.keys()) this.#lose(key);
+    if (gossip === undefined) return;
+    const syncing = gossip.joinNetwork(networkId);
+    const joined = { gossip, watch: gossip.watch(table, networkId, (event) => this.#receive(event)), isSynced: false };
+    this.#joined = joined;
+    for (const claim of this.#own.values()) this.#send(claim);
+    syncing.then(
+      () => {
+        joined.isSynced = true;
+        this.changes.emit();
+      },
+      (error: unknown) => this.#deps.log.warn("cannot join the gossip about floating addresses", { error }),
+    );
+  }
+
+  #receive({ kind, key, value }: TableEvent): void {
+    const claim = kind === "put" ? claimSchema.safeParse(parseJson(Buffer.from(value).toString())).data : undefined;
+    if (claim === undefined) this.#lose(key);
+    else {
+      this.#forget((one) => !one.isPresent && one.address === claim.address && one.nodeId === claim.nodeId);
+      this.#others.set(key, { ...allVisible(claim), isPresent: true });
+    }
+    this.changes.emit();
+  }
+
+  #lose(key: string): void {
+    const claim = this.#others.get(key);
+    if (claim === undefined) return;
+    this.#others.delete(key);
+    const isReplaced = this.othersOn(claim.address).some(({ nodeId }) => nodeId === claim.nodeId);
+    if (hasAddress(claim) && !isReplaced) this.#others.set(key, { ...claim, isPresent: false });
+  }
+}

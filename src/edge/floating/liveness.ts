@@ -1,0 +1,38 @@
+import type { IpAddress } from "../../base/ip.ts";
+import type { HostProbe, NodeEntry } from "../../swarm/mod.ts";
+import type { KnownClaim } from "./election.ts";
+
+export interface HolderCheck {
+  readonly probe: HostProbe;
+  readonly holder: KnownClaim;
+  /** The holder in the managers' records; undefined if it was removed from the swarm. */
+  readonly node: NodeEntry | undefined;
+  /** Whether the floating address is in one of this host's subnets, so that it can be probed. */
+  readonly isOnLink: boolean;
+}
+
+/**
+ * Whether a holder is alive. Kernels answer the probes, so a weftd that is slow or restarts keeps its address. Two
+ * probes in a row must stay without an answer, which takes a second.
+ */
+export async function isHolderAlive(
+  { probe, holder, node, isOnLink }: HolderCheck,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const host = node === undefined || (node.isDown && !holder.isPresent) ? [] : [node.address];
+  if (!isOnLink) return (await anyAnswers(probe, host, signal)) || (await anyAnswers(probe, host, signal));
+  if (await anyAnswers(probe, [holder.address], signal)) return true;
+  // A running weftd gives the address up if its link fails. If it has not, this host's link may be the broken one.
+  return await anyAnswers(probe, [holder.address, ...(holder.isPresent ? host : [])], signal);
+}
+
+export async function anyAnswers(
+  probe: HostProbe,
+  hosts: readonly (IpAddress | string)[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const answer = async (host: string) => ((await probe(host, signal)) === "silent" ? Promise.reject() : true);
+  const isAnswered = await Promise.any(hosts.filter((host) => host !== "").map(answer)).catch(() => false);
+  signal.throwIfAborted();
+  return isAnswered;
+}

@@ -1,0 +1,13 @@
+import { type IpAddress, tryParseIp } from "../base/ip.ts";
+import type { NodeEntry, Resource } from "../swarm/mod.ts";
+
+/** For each label of a node: the addresses of the nodes that have the same value. Pure. */
+export function nearNodesOf(
+  nodes: readonly Resource<NodeEntry>[],
+  nodeId: string,
+): ReadonlyMap<string, ReadonlySet<IpAddress>> {
+  const labels = Object.entries(nodes.find(({ name }) => name === nodeId)?.value.labels ?? {});
+  const addressesWith = (key: string, text: string) =>
+    nodes.flatMap(({ value }) => (value.labels[key] === text ? (tryParseIp(value.address) ?? []) : []));
+  return new Map(labels.map(([key, text]) => [key, new Set(addressesWith(key, text))]));
+}

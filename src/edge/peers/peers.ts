@@ -1,0 +1,174 @@
+import type { Clock } from "../../base/clock.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import { familyOf, formatCidr, formatHostPort, networkOf, tryParseCidr } from "../../base/ip.ts";
+import { type Network, type Networks, peerZone } from "../../network/mod.ts";
+import { layoutOf, type Peer, peerId, peerKind, type Resource, type Swarm } from "../../swarm/mod.ts";
+import { isPublicKey } from "../../underlay/mod.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import { callNode, hostnameOf } from "../requests.ts";
+import { chooseGateways, isPrivateHost } from "./choose-gateways.ts";
+import type { Gateway } from "./gateway.ts";
+import {
+  absent,
+  type GatewayStatus,
+  type PeerProfile,
+  type PeerRequest,
+  type PeerStatus,
+  tunnelMtuBytes,
+  tunnelStateSchema,
+} from "./model.ts";
+
+export interface PeersDeps {
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "findNode" | "queryNode" | "control" | "resources">;
+  readonly findNetwork: Networks["find"];
+  readonly hostname: string;
+  readonly clock: Clock;
+}
+
+/** Reserved for benchmarks (RFC 2544), so no home or office uses it. Proxy apps take the lower half of 198.18. */
+const defaultRange = "198.18.128.0/17";
+const namePattern = /^[a-z0-9][a-z0-9_-]{0,39}$/i;
+/** Longer than a node waits for an attachment. */
+const startTimeoutMs = 25_000;
+
+/** The swarm's peers as users see and change them. */
+export class Peers {
+  readonly #deps: PeersDeps;
+  readonly #gateway: Pick<Gateway, "read">;
+
+  constructor(deps: PeersDeps, gateway: Pick<Gateway, "read">) {
+    this.#deps = deps;
+    this.#gateway = gateway;
+  }
+
+  /** Resolves when all gateways serve the peer. If one cannot, the peer is removed again. */
+  async add(request: PeerRequest, signal: AbortSignal): Promise<PeerProfile> {
+    const { swarm } = this.#deps;
+    const { name } = request;
+    const control = swarm.control();
+    const wanted = { ...(await this.#check(request)), gateways: await chooseGateways(swarm, request.via, signal) };
+    const peer = peerKind.schema.parse(
+      JSON.parse(await control.putResource(peerKind.name, name, JSON.stringify(wanted))),
+    );
+    const gateways = await this.#gatewaysOf(peer, "open", signal);
+    const failed = gateways.find(({ state }) => state !== "ready");
+    if (failed === undefined) return profileOf({ name, value: peer }, gateways);
+    await this.remove(name, signal);
+    const reason = failed.error || `it is not ready after ${startTimeoutMs / 1000} s`;
+    throw new EngineError(
+      "unavailable",
+      `node ${failed.hostname} cannot serve peer ${name}, so it was not added: ${reason}`,
+    );
+  }
+
+  /** Returns the gateways that have not confirmed it. They follow when they reach a manager again. */
+  async remove(name: string, signal: AbortSignal): Promise<readonly GatewayStatus[]> {
+    const control = this.#deps.swarm.control();
+    const peer = (await control.resources(peerKind)).find((one) => one.name === name);
+    await control.removeResource(peerKind.name, name);
+    const gateways = peer === undefined ? [] : await this.#gatewaysOf(peer.value, "removed", signal);
+    return gateways.filter(({ state }) => state !== "absent");
+  }
+
+  /** On a manager all peers with all their gateways. Other nodes only know their own tunnels. */
+  async list(signal: AbortSignal): Promise<readonly PeerStatus[]> {
+    const { swarm, hostname } = this.#deps;
+    const { controlAvailable, nodeId } = swarm.info();
+    const peers = controlAvailable ? await swarm.control().resources(peerKind) : swarm.resources.list(peerKind);
+    const ownGateways = async (peer: Peer): Promise<readonly GatewayStatus[]> => {
+      const own = peer.gateways.find((gateway) => gateway.nodeId === nodeId);
+      if (own === undefined) return [];
+      return [{ ...(await this.#gateway.read(peerId(peer))), hostname, endpoint: formatHostPort(own.host, peer.port) }];
+    };
+    const statusOf = async ({ name, value }: Resource<Peer>): Promise<PeerStatus> => ({
+      name,
+      networks: value.networks.map((network) => network.name),
+      gateways: await (controlAvailable ? this.#gatewaysOf(value, undefined, signal) : ownGateways(value)),
+    });
+    return (await Promise.all(peers.map(statusOf))).filter(({ gateways }) => gateways.length > 0);
+  }
+
+  async #check(request: PeerRequest): Promise<Omit<Peer, "gateways">> {
+    const { name, publicKey, port = 0 } = request;
+    if (!namePattern.test(name)) {
+      const expected = "at most 40 letters, digits, dashes and underscores";
+      throw new EngineError("invalid", `${JSON.stringify(name)} cannot name a peer: expected ${expected}`);
+    }
+    const key = Buffer.from(publicKey, "base64");
+    if (!isPublicKey(key) || key.toString("base64") !== publicKey) {
+      throw new EngineError("invalid", "the public key is not a WireGuard key: expected 32 bytes in base64");
+    }
+    const range = tryParseCidr(request.range ?? defaultRange);
+    if (range === undefined || familyOf(range.address) !== 4 || range.prefix < 8) {
+      throw new EngineError(
+        "invalid",
+        `the range is ${JSON.stringify(request.range)}: expected one such as ${defaultRange}`,
+      );
+    }
+    const found = await Promise.all(request.networks.map((term) => this.#deps.findNetwork(term)));
+    const networks = [...new Map(found.map((network) => [network.id, network])).values()].map(peerNetworkOf);
+    return { publicKey, port, range: networkOf(range), networks };
+  }
+
+  /** Requests the state from each gateway. With a goal, nodes wait for it. */
+  async #gatewaysOf(peer: Peer, goal: "open" | "removed" | undefined, signal: AbortSignal) {
+    const { swarm, clock } = this.#deps;
+    const nodes = await swarm.nodes();
+    const deadline = clock.now() + startTimeoutMs;
+    const request = { kind: "peer.state", id: peerId(peer), goal } as const;
+    const stateOn = async (node: Node | undefined) => {
+      if (node === undefined) throw new Error("it is not in the swarm any more");
+      if (node.status?.state === NodeStatus_State.DOWN) throw new Error("it is down");
+      for (;;) {
+        const tunnel = await callNode(swarm, { nodeId: node.id, request, result: tunnelStateSchema }, signal);
+        const isPending = goal === "open" && (tunnel.state === "starting" || tunnel.state === "absent");
+        if (!isPending || clock.now() > deadline) return tunnel;
+      }
+    };
+    return await Promise.all(
+      peer.gateways.map(async ({ nodeId, host }): Promise<GatewayStatus> => {
+        const node = nodes.find(({ id }) => id === nodeId);
+        const unreachable = (error: unknown) => ({ ...absent, state: "unreachable", error: messageOf(error) }) as const;
+        const state = await stateOn(node).catch(unreachable);
+        return {
+          ...state,
+          hostname: node === undefined ? nodeId : hostnameOf(node),
+          endpoint: formatHostPort(host, peer.port),
+        };
+      }),
+    );
+  }
+}
+
+function peerNetworkOf({ id, spec, scope, pools }: Network): Peer["networks"][number] {
+  const { name, driver, ingress, internal: isInternal } = spec;
+  if (driver !== "overlay" || scope !== "swarm" || ingress) {
+    const what = ingress ? "carries the routing mesh" : "is not an overlay of this swarm";
+    throw new EngineError(
+      "invalid",
+      `network ${name} ${what}, so a peer cannot join it; 'weft forward' reaches any container`,
+    );
+  }
+  const subnets = pools.map(({ subnet }) => networkOf(subnet)).filter(({ address }) => familyOf(address) === 4);
+  return { id, name, subnets, isInternal };
+}
+
+function profileOf({ name, value: peer }: Resource<Peer>, statuses: readonly GatewayStatus[]): PeerProfile {
+  const layout = layoutOf(peer);
+  return {
+    name,
+    address: layout.address,
+    domain: peerZone.name,
+    mtuBytes: tunnelMtuBytes,
+    networks: peer.networks.map((network) => ({ name: network.name, subnets: network.subnets.map(formatCidr) })),
+    gateways: peer.gateways.map(({ host, publicKey }, index) => ({
+      hostname: statuses[index]?.hostname ?? "",
+      endpoint: formatHostPort(host, peer.port),
+      publicKey,
+      resolver: layout.gateways[index]?.resolver ?? "",
+      aliases: (layout.gateways[index]?.mappings ?? []).map(({ alias }) => formatCidr(alias)),
+      isPrivate: isPrivateHost(host),
+    })),
+  };
+}

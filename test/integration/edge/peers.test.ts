@@ -1,0 +1,142 @@
+// A laptop with wg-quick reaches services through two gateways.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { formSwarm } from "../../support/app-image.ts";
+import { found, must, told, weft } from "../../support/doctor.ts";
+import { assertRefused, inNamespace, webService, weftOk, weftOn } from "../../support/edge.ts";
+import { command, eventually, restart, withLab } from "../../support/lab.ts";
+import { openLaptop } from "../../support/laptop.ts";
+
+test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
+  await withLab("peers", 3, async (lab) => {
+    await formSwarm(lab);
+    await using laptop = await openLaptop(lab);
+    const onManager = ["--constraint", "node.role==manager"];
+    await lab.ok(1, "network", "create", "-d", "overlay", "--subnet", "10.8.0.0/24", "back");
+    await lab.ok(1, "network", "create", "-d", "overlay", "--subnet", "10.9.0.0/24", "--internal", "other");
+    await lab.ok(1, ...webService("db", "--network", "back", "--label", "weft.ip.back=10.8.0.50", ...onManager));
+    await lab.ok(1, ...webService("secret", "--network", "other", "--label", "weft.ip.other=10.9.0.50", ...onManager));
+    const untilServed = (url: string) =>
+      eventually(`${url} answers`, 60_000, async () => (await laptop.get(url)) === "host1");
+
+    await t.test("is refused with bad input, and nothing changes", async () => {
+      const add = (...words: readonly string[]) => weftOn(lab, 1, "peer", "add", ...words);
+      await assertRefused(add("alice"), /--network is missing/);
+      await assertRefused(add("a b", "--network", "back"), /cannot name a peer/);
+      await assertRefused(add("alice", "--network", "nowhere"), /not found/);
+      await assertRefused(add("alice", "--network", "ingress"), /routing mesh/);
+      await assertRefused(add("alice", "--network", "back", "--range", "10.8.0.0/16"), /overlaps network back/);
+      await assertRefused(
+        add("alice", "--network", "back", "--via", "host2=a b"),
+        /expected an IP address or DNS name/,
+      );
+      assert.match(await weftOk(lab, "peer", "ls"), /There are no peers/);
+    });
+
+    await t.test("reaches names and virtual IPs of its network", async () => {
+      const file = await weftOk(lab, "peer", "add", "alice", "--network", "back", "--via", "host2", "--via", "host3");
+      assert.match(await told(lab, 1, "WEFT712"), /alice has never reached/);
+      await laptop.connect(file);
+      await untilServed("http://db.back.weft/");
+      assert.equal(await laptop.get("http://10.8.0.50/"), "host1");
+      assert.equal((await laptop.get("http://db.back.weft/big"))?.length, 4 << 20);
+      assert.match(
+        await weftOk(lab, "peer", "ls"),
+        /alice +back +host2 +10\.30\.10\.112:51821 +\d+ s ago +10\.30\.10\.250:/,
+      );
+      assert.deepEqual(await found(lab, 1), []);
+      await assertRefused(weftOn(lab, 1, "peer", "add", "alice", "--network", "back"), /peer alice exists/);
+    });
+
+    await t.test("reaches nothing else, even if its file says so", async () => {
+      const [link = "", gateway = ""] = (
+        await inNamespace(laptop.namespace, "wg", "show", "all", "peers")
+      ).stdout.split(/\s/);
+      const { stdout } = await inNamespace(laptop.namespace, "wg", "show", link, "allowed-ips");
+      const allowed = stdout.split("\n")[0]?.split(/\s/).slice(1) ?? [];
+      await must(
+        inNamespace(
+          laptop.namespace,
+          "wg",
+          "set",
+          link,
+          "peer",
+          gateway,
+          "allowed-ips",
+          [...allowed, "10.9.0.0/24", "172.16.0.0/12"].join(),
+        ),
+      );
+      for (const subnet of ["10.9.0.0/24", "172.16.0.0/12"])
+        await must(inNamespace(laptop.namespace, "ip", "route", "add", subnet, "dev", link));
+      const bridge = await lab.ok(
+        2,
+        "network",
+        "inspect",
+        "-f",
+        "{{(index .IPAM.Config 0).Gateway}}",
+        "docker_gwbridge",
+      );
+      assert.equal(await laptop.get("http://10.9.0.50/"), undefined);
+      assert.notEqual((await laptop.run("ping", "-c1", "-W1", bridge)).code, 0);
+      assert.match((await laptop.run("dig", "secret.other.weft")).stdout, /NXDOMAIN/);
+    });
+
+    await t.test("keeps its access over a restart of its gateway's weftd", async () => {
+      await restart(lab, 2);
+      assert.equal(await laptop.get("http://10.8.0.50/"), "host1");
+      await untilServed("http://db.back.weft/");
+    });
+
+    await t.test("goes on through its second gateway when the first is lost", async () => {
+      await lab.powerOff(2);
+      await untilServed("http://db.back.weft/");
+      await lab.powerOn(2);
+      await untilServed("http://10.8.0.50/");
+    });
+
+    await t.test("loses its access with the removal, which frees the network", async () => {
+      await lab.ok(1, "service", "rm", "secret");
+      await weftOk(lab, "peer", "add", "bob", "--network", "other");
+      await assertRefused(lab.docker(1, "network", "rm", "other"), /in use by peer bob/);
+      for (const name of ["alice", "bob"]) await weftOk(lab, "peer", "rm", name);
+      assert.equal(await laptop.get("http://10.8.0.50/"), undefined);
+      await eventually(
+        "the network is removed",
+        60_000,
+        async () => (await lab.docker(1, "network", "rm", "other")).code === 0,
+      );
+    });
+
+    await t.test("is told when its home network has the overlay's subnet, and works by names", async () => {
+      await must(inNamespace(laptop.namespace, "ip", "address", "add", "10.8.0.77/24", "dev", "eth0"));
+      const words = [
+        "env",
+        `DOCKER_HOST=unix://${lab.host(1).socket}`,
+        ...weft,
+        "peer",
+        "add",
+        "carol",
+        "--network",
+        "back",
+      ];
+      const { stdout, stderr } = await inNamespace(laptop.namespace, ...words);
+      assert.match(stderr, /Network back uses 10\.8\.0\.0\/24, like this computer's eth0/);
+      await laptop.connect(stdout);
+      await untilServed("http://db.back.weft/");
+    });
+
+    await t.test("gets a QR code on a terminal", async () => {
+      const line = [
+        "env",
+        `DOCKER_HOST=unix://${lab.host(1).socket}`,
+        ...weft,
+        "peer",
+        "add",
+        "phone",
+        "--network",
+        "back",
+      ].join(" ");
+      assert.match((await command(["script", "-qec", line, "/dev/null"])).stdout, /█ ▄▄▄▄▄ █/);
+    });
+  });
+});
