@@ -1,5 +1,6 @@
 import type { KeyedMutex } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
+import { invariant } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
 import type { HostOptions } from "../swarm/host-options.ts";
 import { translatingRpc } from "../swarm/rpc-errors.ts";
@@ -8,7 +9,7 @@ import type { JoinTokens, KeyRotationReport, Swarm, UnderlayRequest } from "../s
 import type { Cluster, Node } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { relockFor } from "./control/manager-lock.ts";
-import type { Asked, QuestionName, Told } from "./quorum/leader-questions.ts";
+import { fieldsOf, type LeaderStub } from "./quorum/leader-transport.ts";
 import type { RunningManager } from "./running-manager.ts";
 
 interface AdministrationOptions extends Pick<HostOptions, "store" | "random"> {
@@ -49,7 +50,8 @@ export class Administration
 
   async update(...change: Parameters<Swarm["update"]>): Promise<void> {
     const [spec, version, rotate] = change;
-    await this.#change("swarm.update", change, async ({ control, own }) => {
+    const remote = (leader: LeaderStub) => leader.updateSwarm({ spec, version, rotate });
+    await this.#exclusively<unknown>(remote, async ({ control, own }) => {
       const wanted = { spec, isRotated: rotate.unlockKey };
       const relock = relockFor(control.cluster(), wanted, own.keys, this.#options.random);
       await translatingRpc(() => control.updateCluster(spec, version, rotate, relock));
@@ -60,7 +62,11 @@ export class Administration
   }
 
   async unlockKey(): Promise<Secret<string> | undefined> {
-    return await this.#change("swarm.unlockKey", [], async ({ control, own }) => {
+    const remote = async (leader: LeaderStub) => {
+      const { value } = await leader.getUnlockKey({});
+      return value === undefined ? undefined : new Secret(value);
+    };
+    return await this.#exclusively(remote, async ({ control, own }) => {
       const key = unlockKeyOf(control.cluster());
       if (key === undefined) return undefined;
       if (own.keys.isProvisional) {
@@ -73,20 +79,34 @@ export class Administration
   }
 
   async rotateNetworkKeys(): Promise<KeyRotationReport> {
-    return await this.#onLeader("swarm.rotateNetworkKeys", [], ({ manager }) => manager.term.networkKeys.rotate());
+    const remote = async (leader: LeaderStub): Promise<KeyRotationReport> => {
+      const { gossip, encryption, updated, away } = await leader.rotateNetworkKeys({});
+      invariant(gossip !== undefined && encryption !== undefined, "the leader reports the tags of both keys");
+      return { gossip: fieldsOf(gossip), encryption: fieldsOf(encryption), told: updated, away };
+    };
+    return await this.#onLeader(remote, ({ manager }) => manager.term.networkKeys.rotate());
   }
 
   async queryNode(...query: Parameters<Swarm["queryNode"]>): Promise<string> {
     const [nodeId, text] = query;
-    return await this.#onLeader("swarm.askNode", query, ({ manager }) => manager.term.queries.query(nodeId, text));
+    return await this.#onLeader(
+      async (leader) => (await leader.queryNode({ id: nodeId, query: text })).value,
+      ({ manager }) => manager.term.queries.query(nodeId, text),
+    );
   }
 
   async enableUnderlay(request: UnderlayRequest): Promise<void> {
-    await this.#onLeader("swarm.enableUnderlay", [request], ({ control }) => control.enableUnderlay(request));
+    await this.#onLeader<unknown>(
+      (leader) => leader.enableUnderlay({ settings: request }),
+      ({ control }) => control.enableUnderlay(request),
+    );
   }
 
   async disableUnderlay(): Promise<void> {
-    await this.#onLeader("swarm.disableUnderlay", [], ({ manager }) => manager.term.underlay.disable());
+    await this.#onLeader<unknown>(
+      (leader) => leader.disableUnderlay({}),
+      ({ manager }) => manager.term.underlay.disable(),
+    );
   }
 
   async checkRecords(signal: AbortSignal): Promise<void> {
@@ -103,7 +123,11 @@ export class Administration
   }
 
   async updateNode(...change: Parameters<Swarm["updateNode"]>): Promise<void> {
-    await this.#onLeader("swarm.updateNode", change, ({ control }) => control.updateNode(...change));
+    const [id, version, spec] = change;
+    await this.#onLeader<unknown>(
+      (leader) => leader.updateNode({ id, version, spec }),
+      ({ control }) => control.updateNode(...change),
+    );
   }
 
   /**
@@ -120,7 +144,10 @@ export class Administration
 
   /** Lets a manager leave the swarm, even if the other managers lose their quorum by it. */
   async release(nodeId: string): Promise<void> {
-    await this.#onLeader("swarm.release", [nodeId], ({ control }) => control.release(nodeId));
+    await this.#onLeader<unknown>(
+      (leader) => leader.releaseManager({ id: nodeId }),
+      ({ control }) => control.release(nodeId),
+    );
   }
 
   /**
@@ -139,29 +166,24 @@ export class Administration
   }
 
   async removeNode(...change: Parameters<Swarm["removeNode"]>): Promise<void> {
-    await this.#onLeader("swarm.removeNode", change, ({ control }) => control.removeNode(...change));
+    const [id, force] = change;
+    await this.#onLeader<unknown>(
+      (leader) => leader.removeNode({ id, force }),
+      ({ control }) => control.removeNode(...change),
+    );
   }
 
   #managing(): RunningManager {
     return this.#options.managing();
   }
 
-  /** Makes a change here if this manager leads, otherwise asks the leader for it. */
-  async #onLeader<K extends QuestionName>(
-    name: K,
-    values: Asked<K>,
-    here: (managing: RunningManager) => Promise<Told<K>>,
-  ): Promise<Told<K>> {
-    const managing = this.#managing();
-    return await managing.leaderClient.change(name, values, () => here(managing));
+  async #onLeader<T>(remote: (leader: LeaderStub) => Promise<T>, local: (manager: RunningManager) => Promise<T>) {
+    const manager = this.#managing();
+    return await manager.leaderClient.change({ local: () => local(manager), remote });
   }
 
-  /** Like `#ask`, for changes that must not happen during a change of the membership. */
-  async #change<K extends QuestionName>(
-    name: K,
-    values: Asked<K>,
-    here: (managing: RunningManager) => Promise<Told<K>>,
-  ): Promise<Told<K>> {
-    return await this.#onLeader(name, values, () => this.#options.changing.run("", () => here(this.#managing())));
+  /** Like `#onLeader`, for changes that must not happen during a change of the membership. */
+  async #exclusively<T>(remote: (leader: LeaderStub) => Promise<T>, local: (manager: RunningManager) => Promise<T>) {
+    return await this.#onLeader(remote, () => this.#options.changing.run("", () => local(this.#managing())));
   }
 }

@@ -1,42 +1,77 @@
-import type { SwarmNetworks } from "../network/mod.ts";
-import type { NodeStreams, ServiceChanges } from "../swarm/swarm.ts";
+import { EngineError } from "../base/errors.ts";
+import { Secret } from "../base/secret.ts";
+import { translatingRpc } from "../swarm/rpc-errors.ts";
 import type { Administration } from "./administration.ts";
-import type { LeaderHandlers } from "./quorum/leader-client.ts";
+import type { LeaderHandlers } from "./quorum/leader-server.ts";
+import type { RunningManager } from "./running-manager.ts";
 
 /** The functions that other managers may call while this one leads. */
 export function leaderHandlers(
-  services: ServiceChanges & NodeStreams,
+  { services, control }: Pick<RunningManager, "services" | "control">,
   administration: Administration,
-  networks: Pick<SwarmNetworks, "create" | "remove">,
 ): LeaderHandlers {
   return {
-    "swarm.update": (change) => administration.update(...change),
-    "swarm.unlockKey": () => administration.unlockKey(),
-    "swarm.rotateNetworkKeys": () => administration.rotateNetworkKeys(),
-    "swarm.updateNode": (change) => administration.updateNode(...change),
-    "swarm.removeNode": (change) => administration.removeNode(...change),
-    "swarm.release": ([nodeId]) => administration.release(nodeId),
-    "swarm.askNode": (question) => administration.queryNode(...question),
-    "swarm.enableUnderlay": ([request]) => administration.enableUnderlay(request),
-    "swarm.disableUnderlay": () => administration.disableUnderlay(),
-    "networks.create": ([spec], signal) => networks.create(spec, signal),
-    "networks.remove": ([id], signal) => networks.remove(id, signal),
-    "services.createService": ([spec]) => services.createService(spec),
-    "services.updateService": (change) => services.updateService(...change),
-    "services.removeService": ([id]) => services.removeService(id),
-    "services.rebalance": ([terms, dryRun]) => services.rebalance(terms, dryRun),
-    "services.createSecret": ([spec]) => services.createSecret(spec),
-    "services.updateSecret": (change) => services.updateSecret(...change),
-    "services.removeSecret": ([id]) => services.removeSecret(id),
-    "services.createConfig": ([spec]) => services.createConfig(spec),
-    "services.updateConfig": (change) => services.updateConfig(...change),
-    "services.removeConfig": ([id]) => services.removeConfig(id),
-    "services.putVersion": (version) => services.putVersion(...version),
-    "services.saveRegistry": (login) => services.saveRegistry(...login),
-    "services.removeRegistry": ([server]) => services.removeRegistry(server),
-    "services.putResource": (resource) => services.putResource(...resource),
-    "services.removeResource": (resource) => services.removeResource(...resource),
-    "services.serviceLogs": ([selector, options], signal) => services.serviceLogs(selector, options, signal),
-    "services.traffic": (_, signal) => services.traffic(signal),
+    updateSwarm: ({ spec, version, rotate }) =>
+      administration.update(required(spec), version, required(rotate)).then(empty),
+    getUnlockKey: async () => ({ value: (await administration.unlockKey())?.reveal() }),
+    rotateNetworkKeys: async () => {
+      const { gossip, encryption, told, away } = await administration.rotateNetworkKeys();
+      return { gossip, encryption, updated: [...told], away: [...away] };
+    },
+    updateNode: ({ id, version, spec }) => administration.updateNode(id, version, required(spec)).then(empty),
+    removeNode: ({ id, force }) => administration.removeNode(id, force).then(empty),
+    releaseManager: ({ id }) => administration.release(id).then(empty),
+    queryNode: async ({ id, query }) => ({ value: await administration.queryNode(id, query) }),
+    enableUnderlay: ({ settings }) => administration.enableUnderlay(required(settings)).then(empty),
+    disableUnderlay: () => administration.disableUnderlay().then(empty),
+
+    createNetwork: ({ spec }) => translatingRpc(() => control.createNetwork(required(spec))),
+    removeNetwork: ({ id }) => translatingRpc(() => control.removeNetwork(id)).then(empty),
+
+    createService: ({ spec }) => services.createService(required(spec)),
+    updateService: ({ id, version, spec, options }) =>
+      services.updateService(id, version, required(spec), {
+        rollback: options?.rollback === "previous" ? "previous" : "",
+        registryAuthFrom: options?.registryAuthFrom === "previous-spec" ? "previous-spec" : "spec",
+      }),
+    removeService: ({ id }) => services.removeService(id).then(empty),
+    rebalance: async (request) => {
+      const { moves, skipped } = await services.rebalance(request.services, request.dryRun);
+      return { moves: [...moves], skipped: [...skipped] };
+    },
+
+    createSecret: ({ spec }) => services.createSecret(required(spec)),
+    updateSecret: ({ id, version, spec }) => services.updateSecret(id, version, required(spec)).then(empty),
+    removeSecret: ({ id }) => services.removeSecret(id).then(empty),
+    createConfig: ({ spec }) => services.createConfig(required(spec)),
+    updateConfig: ({ id, version, spec }) => services.updateConfig(id, version, required(spec)).then(empty),
+    removeConfig: ({ id }) => services.removeConfig(id).then(empty),
+    putVersion: async ({ kind, name, data }) => {
+      const report = await services.putVersion(kind === "config" ? kind : "secret", name, new Secret(data));
+      return { version: report.version, services: [...report.services] };
+    },
+    saveRegistry: ({ server, auth }) => services.saveRegistry(server, new Secret(auth)).then(empty),
+    removeRegistry: ({ server }) => services.removeRegistry(server).then(empty),
+    putResource: async ({ kind, name, json }) => ({ value: await services.putResource(kind, name, json) }),
+    removeResource: ({ kind, name }) => services.removeResource(kind, name).then(empty),
+
+    serviceLogs: ({ selector, options }, { signal }) => {
+      const { stdout, stderr, follow, tail, since } = required(options);
+      return services.serviceLogs(required(selector), { stdout, stderr, follow, tail, since }, signal);
+    },
+    async *traffic(_request, { signal }) {
+      for await (const { nodeId, rows } of services.traffic(signal)) {
+        yield { nodeId, rows: rows.map(({ talks = [], ...row }) => ({ ...row, flows: [...talks] })) };
+      }
+    },
   };
+}
+
+function empty(): Record<string, never> {
+  return {};
+}
+
+function required<T>(field: T | undefined): T {
+  if (field === undefined) throw new EngineError("invalid", "the request of another manager lacks a required field");
+  return field;
 }

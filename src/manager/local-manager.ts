@@ -11,7 +11,7 @@ import { SwarmKeys } from "../swarm/state/swarm-keys.ts";
 import type { SwarmChange } from "../swarm/swarm.ts";
 import type { Manager } from "./control/manager.ts";
 import { loadObjects, type ManagerStore, openRecords, unlockManagerStore } from "./manager-store.ts";
-import type { LeaderHandlers } from "./quorum/leader-client.ts";
+import type { LeaderHandlers } from "./quorum/leader-server.ts";
 import { Quorum } from "./quorum/quorum.ts";
 import {
   openRunningManager,

@@ -6,6 +6,7 @@ import type { Member } from "../swarm/membership.ts";
 import { addressOf, managersOf } from "../swarm/other-managers.ts";
 import type { ManagerPeer } from "../swarm/remotes.ts";
 import type { ServiceControl } from "../swarm/swarm.ts";
+import { Leader } from "../wire/gen/leader_pb.ts";
 import { type EpochQuestion, Managers } from "../wire/gen/managers_pb.ts";
 import type { Node } from "../wire/gen/swarm_objects_pb.ts";
 import { adoptKeys } from "./adopt-keys.ts";
@@ -16,7 +17,8 @@ import { Services } from "./control/service-control.ts";
 import type { ManagerStore } from "./manager-store.ts";
 import { admitManager } from "./quorum/admission.ts";
 import { EpochMonitor } from "./quorum/epoch-monitor.ts";
-import { answerQuestion, LeaderClient, type LeaderHandlers } from "./quorum/leader-client.ts";
+import { LeaderClient } from "./quorum/leader-client.ts";
+import { type LeaderHandlers, leaderService, serveLegacyCall } from "./quorum/leader-server.ts";
 import { LeaderServices } from "./quorum/leader-services.ts";
 import { Quorum, type QuorumOptions } from "./quorum/quorum.ts";
 import { VoterReconciler } from "./quorum/voter-reconciler.ts";
@@ -72,7 +74,7 @@ export async function openRunningManager(
   own.records.onCopy = (changes) =>
     adoptKeys({ own, member, credentials: ownCredentials(), clock, log }, changes, ended.signal);
   const managers: Partial<ServiceImpl<typeof Managers>> = {
-    ask: (question, context) => answerQuestion(handlers(), question, { objects, signal: context.signal }),
+    ask: (call, context) => serveLegacyCall({ handlers, objects }, call, context),
     enlist: ({ address: reachedAt, etcd }, context) => {
       const candidate = { nodeId: context.values.get(callerKey).identity?.nodeId ?? "", address: reachedAt, etcd };
       return admitManager({ own, quorum, nodeId, address }, candidate, ended.signal);
@@ -107,6 +109,7 @@ export async function openRunningManager(
           const reportEpoch = (question: EpochQuestion, context: HandlerContext) => {
             return epochs.respond({ ...question, nodeId: context.values.get(callerKey).identity?.nodeId ?? "" });
           };
+          router.service(Leader, leaderService({ handlers, lead, objects }));
           router.service(Managers, { ...lead.serving(Managers, () => managers), tellEpoch: reportEpoch });
         },
       },

@@ -69,16 +69,22 @@ export class ClusterNetworks implements SwarmNetworks {
 
   async create(spec: NetworkSpec, signal: AbortSignal): Promise<Network> {
     signal.throwIfAborted();
-    const { control, leaderClient: leader } = this.#managing("create");
-    const here = async () => decodeNetwork(await control.createNetwork(encodeNetworkSpec(spec)));
-    return await leader.change("networks.create", [spec], here);
+    const { control, leaderClient } = this.#managing("create");
+    const message = encodeNetworkSpec(spec);
+    const created = await leaderClient.change({
+      local: () => control.createNetwork(message),
+      remote: (leader) => leader.createNetwork({ spec: message }),
+    });
+    return decodeNetwork(created);
   }
 
   async remove(networkId: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    const { control, leaderClient: leader } = this.#managing("remove");
-    const here = () => control.removeNetwork(networkId);
-    await leader.change("networks.remove", [networkId], here);
+    const { control, leaderClient } = this.#managing("remove");
+    await leaderClient.change<unknown>({
+      local: () => control.removeNetwork(networkId),
+      remote: (leader) => leader.removeNetwork({ id: networkId }),
+    });
   }
 
   async attach(

@@ -68,9 +68,7 @@ export class SwarmNode implements Swarm {
   ) {
     this.#options = options;
     this.resources = new ResourceTable(options);
-    this.#own = new LocalManager(options, own, () =>
-      leaderHandlers(this.#managing().services, this.#administration, this.networks),
-    );
+    this.#own = new LocalManager(options, own, () => leaderHandlers(this.#managing(), this.#administration));
     this.#joining = new Joining(options.log, this.#closed.signal);
     this.nodeSockets = new ManagerPortSockets({ ...options, routeTo: (id) => this.#member.runtime.node?.routeTo(id) });
     const listener: MembershipListener = {

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
+import { Leader } from "../../wire/gen/leader_pb.ts";
 import { Managers } from "../../wire/gen/managers_pb.ts";
 import { Questions } from "../../wire/gen/questions_pb.ts";
 import { CA, NodeCA } from "../../wire/gen/swarm_ca_pb.ts";
@@ -35,7 +36,7 @@ describe("authorize()", () => {
   it("every method by every caller", () => {
     const table: string[] = [];
     const ofSwarmkit = [CA, NodeCA, Dispatcher, ResourceAllocator, LogBroker, Logs, Health];
-    for (const service of [...ofSwarmkit, Heartbeats, Questions, Managers]) {
+    for (const service of [...ofSwarmkit, Heartbeats, Questions, Managers, Leader]) {
       for (const method of service.methods) {
         const may = Object.entries(callers).filter(([, who]) => {
           try {
@@ -76,6 +77,7 @@ describe("authorize()", () => {
       "Managers.Ask: manager",
       "Managers.Enlist: manager",
       "Managers.TellEpoch: manager removed-manager demoted-manager",
+      ...Leader.methods.map(({ name }) => `Leader.${name}: manager`),
     ]);
   });
 

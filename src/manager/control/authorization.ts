@@ -2,6 +2,7 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import { Code, ConnectError, createContextKey, type Interceptor } from "@connectrpc/connect";
 import * as z from "zod";
 import { type Identity, type Role, unitOf } from "../../swarm/ca/model.ts";
+import { Leader } from "../../wire/gen/leader_pb.ts";
 import type { Cluster } from "../../wire/gen/swarm_objects_pb.ts";
 import { messageOf, orUndefined } from "../../wire/json/fields.ts";
 
@@ -50,6 +51,7 @@ const allowed = new Map<string, typeof anyone | readonly Role[]>([
   ["docker.swarmkit.v1.LogBroker/PublishLogs", nodes],
   ["docker.swarmkit.v1.Health/Check", managers],
   ["weft.Heartbeats/Exchange", nodes],
+  ...Leader.methods.map(({ name }) => [`${Leader.typeName}/${name}`, managers] as const),
   ["weft.Managers/Ask", managers],
   ["weft.Managers/Enlist", managers],
   ["weft.Managers/TellEpoch", managers],

@@ -1,12 +1,18 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { ConnectError } from "@connectrpc/connect";
+import { ConnectError, createRouterTransport } from "@connectrpc/connect";
 import { systemClock } from "../../base/clock.ts";
+import { EngineError } from "../../base/errors.ts";
 import { dialManager } from "../../swarm/connection.ts";
+import { Leader } from "../../wire/gen/leader_pb.ts";
+import { Managers } from "../../wire/gen/managers_pb.ts";
 import { notLeading } from "../control/leader-router.ts";
 import { LeaderClient, type LeaderClientOptions } from "./leader-client.ts";
+import { type LeaderHandlers, leaderService, serveLegacyCall } from "./leader-server.ts";
+import { connectToLeader, type LeaderStub } from "./leader-transport.ts";
 
 const { signal } = new AbortController();
+const remote = async (leader: LeaderStub) => (await leader.queryNode({ id: "n", query: "?" })).value;
 
 it("a change that reached no leader is made by the next one", async () => {
   // Nobody listens at this address.
@@ -14,7 +20,7 @@ it("a change that reached no leader is made by the next one", async () => {
   const leaders = [{ kind: "elsewhere", transport: gone.transport, close: () => gone.close() }, { kind: "here" }];
   const lead = { find: async () => leaders.shift() } as unknown as LeaderClientOptions["lead"];
   const leaderClient = new LeaderClient({ lead, objects: {} as LeaderClientOptions["objects"], clock: systemClock });
-  assert.equal(await leaderClient.change("swarm.askNode", ["n", "?"], async () => "made here"), "made here");
+  assert.equal(await leaderClient.change({ local: async () => "made here", remote }), "made here");
   assert.equal(leaders.length, 0);
   gone.close();
 });
@@ -24,7 +30,7 @@ it("a change that this manager could not make, because it leads no more, is made
   const leaderClient = new LeaderClient({ lead, objects: {} as LeaderClientOptions["objects"], clock: systemClock });
   const answers = [() => Promise.reject(notLeading()), async () => "made"];
   assert.equal(
-    await leaderClient.change("swarm.askNode", ["n", "?"], () => (answers.shift() as () => Promise<string>)()),
+    await leaderClient.change({ local: () => (answers.shift() as () => Promise<string>)(), remote }),
     "made",
   );
 });
@@ -33,10 +39,33 @@ it("without a leader users read Docker's words, whatever they have asked for", a
   const lead = { find: () => Promise.reject(new ConnectError("nobody")) } as unknown as LeaderClientOptions["lead"];
   const leaderClient = new LeaderClient({ lead, objects: {} as LeaderClientOptions["objects"], clock: systemClock });
   const refusal = { code: "internal", message: /^rpc error: code = Unknown desc = The swarm does not have a leader\./ };
-  await assert.rejects(
-    leaderClient.change("networks.remove", ["n"], async () => {}),
-    refusal,
-  );
-  const stream = leaderClient.stream({ name: "services.traffic", values: [] }, async function* () {}, signal);
+  await assert.rejects(leaderClient.change({ local: async () => "made here", remote }), refusal);
+  const stream = leaderClient.stream({ local: async function* () {}, remote: (leader) => leader.traffic({}) }, signal);
   await assert.rejects(stream.next(), refusal);
 });
+
+for (const form of ["Leader", "Managers.Ask"]) {
+  it(`results, streams, refusals and the index of the write arrive from a leader that serves ${form}`, async () => {
+    const handlers: Partial<LeaderHandlers> = {
+      queryNode: ({ id, query }) => ({ value: `${id} ${query}` }),
+      removeNode: () => Promise.reject(new EngineError("conflict", "the node is not down")),
+      async *traffic() {
+        yield* [{ nodeId: "a" }, { nodeId: "b" }];
+      },
+    };
+    const lead = { find: async () => ({ kind: "here", local: undefined }) as const };
+    const server = { handlers: () => handlers as LeaderHandlers, lead, objects: { index: 7n } };
+    const transport = createRouterTransport((router) => {
+      if (form === "Leader") router.service(Leader, leaderService(server));
+      else router.service(Managers, { ask: (call, context) => serveLegacyCall(server, call, context) });
+    });
+    const awaited: bigint[] = [];
+    const replicated = async (index: bigint) => void awaited.push(index);
+    const leader = connectToLeader({ transport, objects: { get: () => undefined }, replicated }, signal);
+
+    assert.equal(await remote(leader), "n ?");
+    assert.deepEqual(awaited, [7n]);
+    await assert.rejects(leader.removeNode({ id: "n" }), { code: "conflict", message: "the node is not down" });
+    assert.deepEqual(await Array.fromAsync(leader.traffic({}), ({ nodeId }) => nodeId), ["a", "b"]);
+  });
+}

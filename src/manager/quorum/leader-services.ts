@@ -1,66 +1,109 @@
 import type { ObjectStore } from "../../swarm/state/objects.ts";
-import type { NodeStreams, NodeTraffic, ServiceChanges, ServiceControl, ServiceLogLine } from "../../swarm/swarm.ts";
+import type {
+  NodeStreams,
+  NodeTraffic,
+  RebalanceReport,
+  ServiceChanges,
+  ServiceControl,
+  ServiceLogLine,
+  TrafficRow,
+} from "../../swarm/swarm.ts";
+import type { NodeTraffic_Row, RebalanceReport as RebalanceMessage } from "../../wire/gen/leader_pb.ts";
 import { CopiedRecords } from "../control/service-records.ts";
 import type { LeaderClient } from "./leader-client.ts";
-import type { Asked, Told } from "./leader-questions.ts";
+import { fieldsOf, type LeaderStub, noResult } from "./leader-transport.ts";
 
-/** Changes of services that only the leader makes. */
-type Change =
-  | `${"create" | "update" | "remove"}${"Service" | "Secret" | "Config"}`
-  | "rebalance"
-  | "putVersion"
-  | "saveRegistry"
-  | "removeRegistry"
-  | `${"put" | "remove"}Resource`;
+type Local = ServiceChanges & NodeStreams;
 
-/** The services as any manager offers them: reads are answered here, changes are made by the leader. */
+/** The services as any manager offers them: reads are served here, changes are made by the leader. */
 export class LeaderServices extends CopiedRecords implements ServiceControl {
-  readonly #here: ServiceChanges & NodeStreams;
-  readonly #leaderClient: LeaderClient;
+  readonly #local: Local;
+  readonly #client: LeaderClient;
 
-  constructor(objects: ObjectStore, here: ServiceChanges & NodeStreams, leaderClient: LeaderClient) {
+  constructor(objects: ObjectStore, local: Local, client: LeaderClient) {
     super(objects);
-    this.#here = here;
-    this.#leaderClient = leaderClient;
+    this.#local = local;
+    this.#client = client;
   }
 
-  createService = this.#change("createService");
-  updateService = this.#change("updateService");
-  removeService = this.#change("removeService");
-  rebalance = this.#change("rebalance");
-  createSecret = this.#change("createSecret");
-  updateSecret = this.#change("updateSecret");
-  removeSecret = this.#change("removeSecret");
-  createConfig = this.#change("createConfig");
-  updateConfig = this.#change("updateConfig");
-  removeConfig = this.#change("removeConfig");
-  putVersion = this.#change("putVersion");
-  saveRegistry = this.#change("saveRegistry");
-  removeRegistry = this.#change("removeRegistry");
-  putResource = this.#change("putResource");
-  removeResource = this.#change("removeResource");
+  createService = this.#forward("createService", (leader, spec) => leader.createService({ spec }));
+  updateService = this.#forward("updateService", (leader, id, version, spec, options) =>
+    leader.updateService({ id, version, spec, options }),
+  );
+  removeService = this.#forward("removeService", (leader, id) => leader.removeService({ id }).then(noResult));
+  rebalance = this.#forward("rebalance", (leader, services, dryRun) =>
+    leader.rebalance({ services: [...services], dryRun }).then(decodeRebalance),
+  );
+  createSecret = this.#forward("createSecret", (leader, spec) => leader.createSecret({ spec }));
+  updateSecret = this.#forward("updateSecret", (leader, id, version, spec) =>
+    leader.updateSecret({ id, version, spec }).then(noResult),
+  );
+  removeSecret = this.#forward("removeSecret", (leader, id) => leader.removeSecret({ id }).then(noResult));
+  createConfig = this.#forward("createConfig", (leader, spec) => leader.createConfig({ spec }));
+  updateConfig = this.#forward("updateConfig", (leader, id, version, spec) =>
+    leader.updateConfig({ id, version, spec }).then(noResult),
+  );
+  removeConfig = this.#forward("removeConfig", (leader, id) => leader.removeConfig({ id }).then(noResult));
+  putVersion = this.#forward("putVersion", (leader, kind, name, data) =>
+    leader.putVersion({ kind, name, data: data.reveal() }).then(fieldsOf),
+  );
+  saveRegistry = this.#forward("saveRegistry", (leader, server, auth) =>
+    leader.saveRegistry({ server, auth: auth.reveal() }).then(noResult),
+  );
+  removeRegistry = this.#forward("removeRegistry", (leader, server) =>
+    leader.removeRegistry({ server }).then(noResult),
+  );
+  putResource = this.#forward("putResource", (leader, kind, name, json) =>
+    leader.putResource({ kind, name, json }).then(({ value }) => value),
+  );
+  removeResource = this.#forward("removeResource", (leader, kind, name) =>
+    leader.removeResource({ kind, name }).then(noResult),
+  );
 
-  /** Nodes send their logs to the leader, so it is asked. */
-  serviceLogs(...request: Parameters<ServiceControl["serviceLogs"]>): AsyncIterable<ServiceLogLine> {
-    const [selector, options, signal] = request;
-    const question = { name: "services.serviceLogs", values: [selector, options] } as const;
-    return this.#leaderClient.stream(question, () => this.#here.serviceLogs(...request), signal);
+  /** Nodes send their logs to the leader. */
+  serviceLogs(...request: Parameters<NodeStreams["serviceLogs"]>): AsyncIterable<ServiceLogLine> {
+    const [{ serviceIds, taskIds }, options, signal] = request;
+    const selector = { serviceIds: [...serviceIds], taskIds: [...taskIds] };
+    async function* remote(leader: LeaderStub): AsyncGenerator<ServiceLogLine> {
+      for await (const line of leader.serviceLogs({ selector, options })) {
+        yield { ...fieldsOf(line), stream: line.stream === "stderr" ? "stderr" : "stdout" };
+      }
+    }
+    return this.#client.stream({ local: () => this.#local.serviceLogs(...request), remote }, signal);
   }
 
   /** Nodes send their traffic to the leader as well. */
   traffic(signal: AbortSignal): AsyncIterable<NodeTraffic> {
-    return this.#leaderClient.stream(
-      { name: "services.traffic", values: [] },
-      () => this.#here.traffic(signal),
-      signal,
-    );
+    async function* remote(leader: LeaderStub): AsyncGenerator<NodeTraffic> {
+      for await (const { nodeId, rows } of leader.traffic({})) yield { nodeId, rows: rows.map(decodeTrafficRow) };
+    }
+    return this.#client.stream({ local: () => this.#local.traffic(signal), remote }, signal);
   }
 
-  #change<K extends Change>(name: K) {
-    type Result = Promise<Told<`services.${K}`>>;
-    return (...values: Asked<`services.${K}`>): Result => {
-      const method = this.#here[name] as (...values: readonly unknown[]) => Result;
-      return this.#leaderClient.change(`services.${name}`, values, () => method.apply(this.#here, [...values]));
-    };
+  #forward<K extends keyof ServiceChanges>(
+    name: K,
+    remote: (leader: LeaderStub, ...values: Parameters<ServiceChanges[K]>) => Promise<Result<K>>,
+  ) {
+    return (...values: Parameters<ServiceChanges[K]>): Promise<Result<K>> =>
+      this.#client.change({
+        local: () => Reflect.apply(this.#local[name], this.#local, values),
+        remote: (leader) => remote(leader, ...values),
+      });
   }
+}
+
+type Result<K extends keyof ServiceChanges> = Awaited<ReturnType<ServiceChanges[K]>>;
+
+function decodeRebalance({ moves, skipped }: RebalanceMessage): RebalanceReport {
+  return {
+    moves: moves.map((move) => ({
+      ...fieldsOf(move),
+      order: move.order === "start-first" ? move.order : "stop-first",
+    })),
+    skipped: skipped.map(fieldsOf),
+  };
+}
+
+function decodeTrafficRow({ flows, ...row }: NodeTraffic_Row): TrafficRow {
+  return { ...fieldsOf(row), ...(flows.length === 0 ? {} : { talks: flows.map(fieldsOf) }) };
 }

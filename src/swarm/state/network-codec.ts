@@ -3,7 +3,7 @@ import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../base/errors.ts";
 import { formatCidr, parseCidr, parseIp, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import type { IpamPool, Network, NetworkSpec } from "../../network/mod.ts";
-import type { Network as NetworkObject } from "../../wire/gen/swarm_objects_pb.ts";
+import { type Network as NetworkObject, NetworkSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { type NetworkSpec as NetworkSpecMessage, NetworkSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { type IPAMConfig, IPAMConfig_AddressFamily } from "../../wire/gen/swarm_types_pb.ts";
 import { driverOf, vnisOf } from "./network-facts.ts";
@@ -74,11 +74,26 @@ export function encodeNetworkSpec(spec: NetworkSpec): NetworkSpecMessage {
   });
 }
 
+/** The reverse of `encodeNetworkSpec`. */
+export function decodeNetworkSpec(spec: NetworkSpecMessage): NetworkSpec {
+  const pools = (spec.ipam?.configs ?? []).map((config) => {
+    const subnet = tryParseCidr(config.subnet);
+    return { ...(subnet === undefined ? {} : { subnet }), ...decodePoolAddresses(config) };
+  });
+  return {
+    ...decodeNetwork(create(NetworkSchema, { spec })).spec,
+    ipam: { driver: spec.ipam?.driver?.name ?? "", options: spec.ipam?.driver?.options ?? {}, pools },
+  };
+}
+
 function decodePool(config: IPAMConfig): IpamPool {
+  return { subnet: parseCidr(config.subnet), ...decodePoolAddresses(config) };
+}
+
+function decodePoolAddresses(config: IPAMConfig): Pick<IpamPool, "ipRange" | "gateway" | "auxiliary"> {
   const ipRange = tryParseCidr(config.range);
   const gateway = tryParseIp(config.gateway);
   return {
-    subnet: parseCidr(config.subnet),
     ...(ipRange === undefined ? {} : { ipRange }),
     ...(gateway === undefined ? {} : { gateway }),
     auxiliary: Object.fromEntries(Object.entries(config.reserved).map(([name, ip]) => [name, parseIp(ip)])),

@@ -24,7 +24,7 @@ export type Question = Message<"weft.Question"> & {
   name: string;
 
   /**
-   * JSON; see manager/quorum/leader-questions.ts.
+   * JSON; see manager/quorum/legacy-calls.ts.
    *
    * @generated from field: string arguments = 2;
    */
@@ -220,7 +220,7 @@ export const UnheardSchema: GenMessage<Unheard> = /*@__PURE__*/
  */
 export const Managers: GenService<{
   /**
-   * A change that a user asked for at another manager. Only the leader answers.
+   * The calls of leader.proto, in the form of release 0.1.0.
    *
    * @generated from rpc weft.Managers.Ask
    */

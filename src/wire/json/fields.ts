@@ -1,7 +1,5 @@
-import { type DescMessage, isMessage, type MessageShape } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { type Cidr, type IpAddress, tryParseIp } from "../../base/ip.ts";
-import { Secret } from "../../base/secret.ts";
 
 // Fields for the JSON messages that the hosts of a swarm send each other. During an upgrade the hosts run different
 // releases, so a schema of such a message only ever gets new fields, each with a default. Unknown fields are ignored.
@@ -26,17 +24,4 @@ export const ipField = z.string().refine((text): text is IpAddress => tryParseIp
 export const portField = z.int().min(0).max(65535);
 export const countField = z.int().min(0);
 export const textMap = z.record(z.string(), z.string());
-export const bytesField = z.instanceof(Uint8Array);
 export const cidrField = messageOf<Cidr>({ address: ipField, prefix: z.int().min(0).max(128) });
-
-export const secretText = secretOf((value) => typeof value === "string");
-export const secretBytes = secretOf((value) => value instanceof Uint8Array);
-
-function secretOf<T extends string | Uint8Array>(isRight: (value: unknown) => value is T): z.ZodType<Secret<T>> {
-  return z.custom<Secret<T>>((value) => value instanceof Secret && isRight(value.reveal()));
-}
-
-/** One of swarmkit's own messages. */
-export function protobufField<S extends DescMessage>(schema: S): z.ZodType<MessageShape<S>> {
-  return z.custom<MessageShape<S>>((value) => isMessage(value, schema));
-}

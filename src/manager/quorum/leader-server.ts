@@ -1,0 +1,72 @@
+// The serving side of the service `Leader`.
+import { create, type DescMethod, type Message, type MessageInitShape } from "@bufbuild/protobuf";
+import { Code, ConnectError, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
+import { EngineError } from "../../base/errors.ts";
+import { isNotProcessed } from "../../swarm/rpc-errors.ts";
+import { Leader, RefusalSchema } from "../../wire/gen/leader_pb.ts";
+import type { AnswerSchema, Question } from "../../wire/gen/managers_pb.ts";
+import { type LeaderRouter, notLeading } from "../control/leader-router.ts";
+import { indexHeader } from "./leader-transport.ts";
+import { decodeLegacyRequest, encodeLegacyResponse } from "./legacy-calls.ts";
+
+/** What the leader does for each call. Handlers refuse with `EngineError`. */
+export type LeaderHandlers = ServiceImpl<typeof Leader>;
+
+export interface LeaderServerOptions {
+  readonly handlers: () => LeaderHandlers;
+  readonly lead: Pick<LeaderRouter<unknown>, "find">;
+  readonly objects: { readonly index: bigint };
+}
+
+export function leaderService(options: LeaderServerOptions): Partial<ServiceImpl<typeof Leader>> {
+  const handlers = Leader.methods.map((method) => {
+    async function* stream(request: Message, context: HandlerContext) {
+      try {
+        if ((await options.lead.find(context.signal)).kind !== "here") throw notLeading();
+        yield* handle(options.handlers(), { method, request }, context);
+      } catch (error) {
+        if (isNotProcessed(error)) throw notLeading();
+        if (!(error instanceof EngineError)) throw error;
+        const refusal = { desc: RefusalSchema, value: { code: error.code } };
+        throw new ConnectError(error.message, Code.FailedPrecondition, undefined, [refusal]);
+      }
+    }
+    async function unary(request: Message, context: HandlerContext) {
+      const [response] = await Array.fromAsync(stream(request, context));
+      context.responseHeader.set(indexHeader, String(options.objects.index));
+      return response;
+    }
+    return [method.localName, method.methodKind === "unary" ? unary : stream];
+  });
+  return Object.fromEntries(handlers);
+}
+
+/** Serves `Managers.Ask` for a manager of release 0.1.0. */
+export async function* serveLegacyCall(
+  { handlers, objects }: Omit<LeaderServerOptions, "lead">,
+  call: Question,
+  context: HandlerContext,
+): AsyncGenerator<MessageInitShape<typeof AnswerSchema>> {
+  try {
+    const [method, request] = decodeLegacyRequest(call);
+    for await (const response of handle(handlers(), { method, request }, context)) {
+      yield {
+        value: encodeLegacyResponse(method, response),
+        index: method.methodKind === "unary" ? objects.index : 0n,
+      };
+    }
+  } catch (error) {
+    if (isNotProcessed(error)) throw notLeading();
+    if (!(error instanceof EngineError)) throw error;
+    yield { code: error.code, message: error.message };
+  }
+}
+
+async function* handle(
+  handlers: LeaderHandlers,
+  { method, request }: { readonly method: DescMethod; readonly request: Message },
+  context: HandlerContext,
+): AsyncGenerator<Message> {
+  const result = Reflect.get(handlers, method.localName)(request, context);
+  for await (const response of method.methodKind === "unary" ? [result] : result) yield create(method.output, response);
+}
