@@ -103,6 +103,15 @@ export class Hub<T> {
     for (const listener of [...this.#listeners]) listener(event);
   }
 
+  /** Resolves once `isMet` returns true, now or after an event. Rejects with the signal's reason. */
+  async until(isMet: () => boolean, signal: AbortSignal): Promise<void> {
+    while (!isMet()) {
+      const { promise, resolve } = Promise.withResolvers<unknown>();
+      using _listening = this.listen(resolve);
+      await withSignal(promise, signal);
+    }
+  }
+
   get size(): number {
     return this.#listeners.size;
   }

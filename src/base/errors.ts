@@ -32,7 +32,7 @@ export class EngineError extends Error {
   }
 }
 
-/** A broken invariant. It ends the scope in which it is found. */
+/** A bug in weftd. Like any unexpected error it fails the request or restarts the loop, and is logged. */
 export class InvariantError extends Error {
   constructor(message: string, options?: { readonly cause?: unknown }) {
     super(message, options);

@@ -1,6 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { anySignal, deferred, KeyedMutex, withSignal } from "../base/async.ts";
+
+import { anySignal, KeyedMutex } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
+import { Condition } from "../base/condition.ts";
 import { EngineError } from "../base/errors.ts";
 import type { IpAddress } from "../base/ip.ts";
 import type { Network, NetworkSpec, NodeNetworks, SwarmNetworks } from "../network/mod.ts";
@@ -41,7 +43,7 @@ export class StoreNetworks implements SwarmNetworks {
   readonly role = "manager";
   readonly #deps: StoreNetworksDeps;
   readonly #mutex = new KeyedMutex();
-  #changed = deferred<void>();
+  readonly #changed = new Condition();
   #listed: readonly Network[] | undefined;
   /** How many containers are joining each network, which must not be removed in the meantime. */
   readonly #coming = new Map<string, number>();
@@ -67,8 +69,7 @@ export class StoreNetworks implements SwarmNetworks {
   /** Called when the store's list has changed. */
   changed(): void {
     this.#listed = undefined;
-    this.#changed.resolve();
-    this.#changed = deferred<void>();
+    this.#changed.notify();
   }
 
   create(spec: NetworkSpec, signal: AbortSignal): Promise<Network> {
@@ -181,6 +182,6 @@ export class StoreNetworks implements SwarmNetworks {
    */
   async #seen(isSo: () => boolean): Promise<void> {
     const limit = this.#deps.clock.timeout(echoMs);
-    while (!isSo() && !limit.aborted) await withSignal(this.#changed.promise, limit).catch(() => {}); // in time or not
+    while (!isSo() && !limit.aborted) await this.#changed.wait(limit).catch(() => {}); // in time or not
   }
 }

@@ -1,4 +1,5 @@
 import type { Instant } from "../base/clock.ts";
+import { backoffMs } from "../base/retry.ts";
 import { type Endpoint, formatEndpoint } from "./swim/model.ts";
 
 const firstRetryMs = 1_000;
@@ -8,7 +9,7 @@ const checkIntervalMs = 5_000;
 interface Seed {
   readonly endpoint: Endpoint;
   readonly at: Instant;
-  readonly retryMs: number;
+  readonly retries: number;
 }
 
 /**
@@ -20,9 +21,7 @@ export class Bootstrap {
 
   /** Replaces the list. All addresses are tried at once. */
   set(endpoints: readonly Endpoint[], now: Instant): void {
-    this.#seeds = new Map(
-      endpoints.map((endpoint) => [formatEndpoint(endpoint), { endpoint, at: now, retryMs: firstRetryMs }]),
-    );
+    this.#seeds = new Map(endpoints.map((endpoint) => [formatEndpoint(endpoint), { endpoint, at: now, retries: 0 }]));
   }
 
   nextDeadline(): Instant {
@@ -36,11 +35,15 @@ export class Bootstrap {
       if (seed.at > now) continue;
       const { endpoint } = seed;
       if (isMember(endpoint)) {
-        this.#seeds.set(key, { endpoint, at: now + checkIntervalMs, retryMs: firstRetryMs });
+        this.#seeds.set(key, { endpoint, at: now + checkIntervalMs, retries: 0 });
         continue;
       }
       wanted.push(endpoint);
-      this.#seeds.set(key, { endpoint, at: now + seed.retryMs, retryMs: Math.min(maxRetryMs, seed.retryMs * 2) });
+      this.#seeds.set(key, {
+        endpoint,
+        at: now + backoffMs({ firstMs: firstRetryMs, maxMs: maxRetryMs }, seed.retries),
+        retries: seed.retries + 1,
+      });
     }
     return wanted;
   }

@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
 import { closeSync, mkdirSync, openSync, readFileSync, statSync } from "node:fs";
 import { readdir, readFile, readlink } from "node:fs/promises";
-import { request } from "node:http";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { fetchText } from "../base/http-client.ts";
 
 /** A command that survives this process. `ended` aborts when it ends. */
 export interface Detached {
@@ -56,16 +56,12 @@ export function run(command: readonly string[], options?: { readonly input?: str
 
 /** Whether something answers `GET /_ping` on a unix socket. */
 export function isAnswering(socketPath: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const ping = request({ socketPath, path: "/_ping", timeout: 2000 }, (response) => {
-      response.resume();
-      // A refusal is an answer too, because an authorization plugin may deny this request.
-      resolve(true);
-    });
-    ping.on("error", () => resolve(false));
-    ping.on("timeout", () => ping.destroy());
-    ping.end();
-  });
+  const ping = { url: "http://localhost/_ping", socketPath, timeoutMs: 2000, maxBytes: 1 << 20 };
+  // Every status counts, because an authorization plugin may deny this request.
+  return fetchText(ping, new AbortController().signal).then(
+    () => true,
+    () => false,
+  );
 }
 
 /**

@@ -1,5 +1,5 @@
 import { rm } from "node:fs/promises";
-import { anySignal, withSignal } from "../base/async.ts";
+import { anySignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
@@ -28,11 +28,7 @@ export async function stepDown(
   const isDone = () => objects.get("node", nodeId)?.role !== NodeRole.MANAGER;
   try {
     await administration.release(nodeId);
-    while (!isDone()) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      using _listening = objects.changes.listen(() => resolve());
-      if (!isDone()) await withSignal(promise, until);
-    }
+    await objects.changes.until(isDone, until);
   } catch (error) {
     log.warn("the other managers still count this one: demote it there", { node: nodeId, error });
   }

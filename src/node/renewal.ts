@@ -4,6 +4,7 @@ import { crashPoint } from "../base/crash-point.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
+import { backoffMs } from "../base/retry.ts";
 import { Wakeup } from "../base/wakeup.ts";
 import type { CertificateStore } from "../swarm/ca/certificate-store.ts";
 import { parseBundle, verifyChain, verifyRoots } from "../swarm/ca/chain.ts";
@@ -103,7 +104,7 @@ export class Renewal {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
-    let retryMs = renewalRetryMs;
+    let retries = 0;
     for (;;) {
       const waitMs = this.#turnMs() - clock.wall().getTime();
       if (!this.#isForced && waitMs > 0) {
@@ -115,12 +116,11 @@ export class Renewal {
         await this.#renew(signal);
         // With a changed certificate the node opens a new session, which repeats requests from the meantime.
         this.#isForced = false;
-        retryMs = renewalRetryMs;
+        retries = 0;
       } catch (error) {
         if (signal.aborted) return;
         log.warn("cannot renew the certificate, trying again", { error });
-        await this.#rungWithin(retryMs, signal);
-        retryMs = Math.min(maxRenewalRetryMs, retryMs * 2);
+        await this.#rungWithin(backoffMs({ firstMs: renewalRetryMs, maxMs: maxRenewalRetryMs }, retries++), signal);
       }
     }
   }

@@ -2,6 +2,7 @@ import { createSocket } from "node:dgram";
 import type { Socket } from "node:net";
 import type { Clock, Instant } from "../base/clock.ts";
 import { type HostPort, parseIp } from "../base/ip.ts";
+import { backoffMs } from "../base/retry.ts";
 import type { Member } from "./directory.ts";
 
 interface StreamsOptions {
@@ -17,7 +18,7 @@ interface StreamsOptions {
 const loopback = parseIp("127.0.0.1");
 /** With more than this waiting, datagrams are dropped, as a full link would do. */
 const maxWaitingBytes = 256 * 1024;
-const pauseMs = { first: 500, longest: 5000 } as const;
+const backoff = { firstMs: 500, maxMs: 5000 };
 
 interface Attempt {
   readonly stop: AbortController;
@@ -71,7 +72,7 @@ export class Streams implements Disposable {
     const { clock, connect } = this.#options;
     const { signal } = attempt.stop;
     const over = () => {
-      attempt.againAt = clock.now() + Math.min(pauseMs.longest, pauseMs.first * 2 ** attempt.failures);
+      attempt.againAt = clock.now() + backoffMs(backoff, attempt.failures);
     };
     const socket = await connect(manager, signal).catch(over);
     if (socket === undefined) return;

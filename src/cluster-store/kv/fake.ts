@@ -1,4 +1,5 @@
-import { deferred, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
+import { Condition } from "../../base/condition.ts";
 import { withoutSlash } from "./http.ts";
 import { type Kv, type KvEntry, KvError, type KvWrite } from "./kv.ts";
 
@@ -9,7 +10,7 @@ export class FakeKv implements Kv {
   isAway = false;
   readonly #entries = new Map<string, KvEntry>();
   #version = 0;
-  #changed = deferred<void>();
+  readonly #changed = new Condition();
 
   async get(key: string, signal: AbortSignal): Promise<KvEntry | undefined> {
     await this.#reach(signal);
@@ -30,7 +31,7 @@ export class FakeKv implements Kv {
     this.#version += 1;
     const createdAt = before?.createdAt ?? this.#version;
     this.#entries.set(name, { key: name, value, version: this.#version, createdAt });
-    this.#notify();
+    this.#changed.notify();
     return true;
   }
 
@@ -39,15 +40,15 @@ export class FakeKv implements Kv {
     const name = withoutSlash(key);
     if (version !== undefined && this.#entries.get(name)?.version !== version) return false;
     this.#entries.delete(name);
-    this.#notify();
+    this.#changed.notify();
     return true;
   }
 
   async *follow(prefix: string, signal: AbortSignal): AsyncIterable<readonly KvEntry[]> {
     for (;;) {
-      const { promise } = this.#changed;
+      const changed = this.#changed.next();
       yield await this.list(prefix, signal);
-      await withSignal(promise, signal);
+      await withSignal(changed, signal);
     }
   }
 
@@ -64,19 +65,13 @@ export class FakeKv implements Kv {
   /** Sets whether the store is away. */
   setAway(isAway: boolean): void {
     this.isAway = isAway;
-    this.#notify();
+    this.#changed.notify();
   }
 
   /** Deletes everything, like a restart without the disk. */
   clear(): void {
     this.#entries.clear();
-    this.#notify();
-  }
-
-  #notify(): void {
-    const { resolve } = this.#changed;
-    this.#changed = deferred<void>();
-    resolve();
+    this.#changed.notify();
   }
 
   async #reach(signal: AbortSignal): Promise<void> {

@@ -1,9 +1,9 @@
-import { Agent, request as httpRequest, type IncomingMessage } from "node:http";
-import { request as httpsRequest, Agent as TlsAgent } from "node:https";
-import { text } from "node:stream/consumers";
+import { Agent, type IncomingMessage } from "node:http";
+import { Agent as TlsAgent } from "node:https";
 import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
+import { fetchStream, readBody } from "../../base/http-client.ts";
 import { callTimeoutMs, KvError } from "./kv.ts";
 
 export interface StoreHttpOptions {
@@ -45,6 +45,9 @@ const notReached: ReadonlySet<unknown> = new Set([
   ...["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ENOTFOUND", "EAI_AGAIN", "EHOSTDOWN"],
 ]);
 
+/** The longest response is the list of a network's endpoints, with a kilobyte or two for each. */
+const maxResponseBytes = 256 << 20;
+
 /** HTTP to a store with several addresses. */
 export class StoreHttp implements AsyncDisposable {
   readonly #options: StoreHttpOptions;
@@ -65,7 +68,7 @@ export class StoreHttp implements AsyncDisposable {
   async request(wanted: StoreRequest, signal: AbortSignal): Promise<StoreResponse> {
     const { response, release, isLate } = await this.open(wanted, signal);
     try {
-      return { status: response.statusCode ?? 0, headers: response.headers, body: await text(response) };
+      return { status: response.statusCode ?? 0, headers: response.headers, body: await textOf(response) };
     } catch (error) {
       if (signal.aborted) throw signal.reason;
       // The time limit also covers the body: a store may begin its answer long before it has one.
@@ -96,7 +99,7 @@ export class StoreHttp implements AsyncDisposable {
         const response = await this.#send(addresses[at] as string, wanted, until);
         // A store without a leader answers, but cannot do anything. Another member may know the new leader.
         if ((response.statusCode ?? 0) >= 500 && isRead && i < addresses.length - 1) {
-          failure = new Error(`${addresses[at]} answers ${response.statusCode}: ${(await text(response)).trim()}`);
+          failure = new Error(`${addresses[at]} answers ${response.statusCode}: ${(await textOf(response)).trim()}`);
           release();
           continue;
         }
@@ -129,22 +132,14 @@ export class StoreHttp implements AsyncDisposable {
   #send(address: string, wanted: StoreRequest, signal: AbortSignal): Promise<IncomingMessage> {
     const { tls, headers } = this.#options;
     const { method, path, body, contentType = "application/json" } = wanted;
-    const send = tls === undefined ? httpRequest : httpsRequest;
-    return new Promise((resolve, reject) => {
-      const request = send(`${tls === undefined ? "http" : "https"}://${address}${path}`, {
-        method,
-        agent: this.#agent,
-        signal,
-        headers: {
-          ...headers,
-          ...(body !== undefined && { "Content-Type": contentType, "Content-Length": Buffer.byteLength(body) }),
-        },
-      });
-      request.on("response", resolve);
-      request.on("error", (error) => reject(signal.aborted ? signal.reason : error));
-      request.end(body);
-    });
+    const url = `${tls === undefined ? "http" : "https"}://${address}${path}`;
+    const bodyHeaders = body === undefined ? {} : { "Content-Type": contentType };
+    return fetchStream({ url, method, body, agent: this.#agent, headers: { ...headers, ...bodyHeaders } }, signal);
   }
+}
+
+async function textOf(response: IncomingMessage): Promise<string> {
+  return (await readBody(response, maxResponseBytes)).toString();
 }
 
 /** A key as part of a URL's path. The slashes in the key stay. */

@@ -1,6 +1,7 @@
 import { type Deferred, deferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
+import { backoffMs } from "../../base/retry.ts";
 import type { Kv } from "./kv.ts";
 
 const maxRetryDelayMs = 50;
@@ -66,7 +67,7 @@ export class Swaps {
       if (!isLost) tries = 0;
       else
         await this.#clock.sleep(
-          this.#random.below(Math.min(maxRetryDelayMs, 2 ** tries)),
+          this.#random.below(backoffMs({ firstMs: 1, maxMs: maxRetryDelayMs }, tries)),
           new AbortController().signal,
         );
     }

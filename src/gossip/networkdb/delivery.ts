@@ -1,4 +1,5 @@
 import type { Instant } from "../../base/clock.ts";
+import { backoffMs } from "../../base/retry.ts";
 import { type Delivery, type DeliveryAck, encodeDbMessage } from "./codec.ts";
 import { isActive, type NetworkDb, type RemoteNode, type Source, type Turn } from "./model.ts";
 
@@ -132,7 +133,7 @@ function send(turn: Turn, to: RemoteNode, outbox: Outbox): void {
   // The receiver may not have responded because it does not know this node.
   else out.push({ kind: "user-packet", to: relay ?? to.name, payload, withAlive: attempts > 0 });
   outbox.attempts += 1;
-  outbox.sendAt = now + Math.min(maxTimeoutMs, firstTimeoutMs * 2 ** attempts);
+  outbox.sendAt = now + backoffMs({ firstMs: firstTimeoutMs, maxMs: maxTimeoutMs }, attempts);
 }
 
 /** The oldest events that fit into `limitBytes`, but at least one. */

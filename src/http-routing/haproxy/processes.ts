@@ -1,5 +1,6 @@
 import { watch } from "node:fs";
 import { withSignal } from "../../base/async.ts";
+import { Condition } from "../../base/condition.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
 import { files } from "./config.ts";
 import { crashMark, processesMark, refusedMark } from "./supervisor.ts";
@@ -9,7 +10,7 @@ export class Processes {
   readonly #folder: InsideDirectory;
   readonly #onCrash: () => void;
   #isWatching = false;
-  #changed = Promise.withResolvers<void>();
+  readonly #changed = new Condition();
 
   constructor(folder: InsideDirectory, onCrash: () => void) {
     this.#folder = folder;
@@ -31,7 +32,7 @@ export class Processes {
   /** Resolves when all HAProxy processes but the newest have ended, and with them the requests that they had begun. */
   async alone(signal: AbortSignal): Promise<void> {
     for (;;) {
-      const changed = this.#changed.promise;
+      const changed = this.#changed.next();
       if (this.#count() <= 1) return;
       await withSignal(changed, signal);
     }
@@ -57,7 +58,6 @@ export class Processes {
   }
 
   #notify(): void {
-    this.#changed.resolve();
-    this.#changed = Promise.withResolvers();
+    this.#changed.notify();
   }
 }

@@ -1,15 +1,9 @@
 import { createHmac, createPrivateKey, createPublicKey, type KeyObject, sign } from "node:crypto";
-import { Agent, request } from "node:https";
+import { Agent } from "node:https";
 import * as z from "zod";
+import { fetchText, type HttpResponse } from "../../base/http-client.ts";
 import { parseJsonObject } from "../../base/json.ts";
 import type { Secret } from "../../base/secret.ts";
-
-/** An answer of the authority. */
-interface Reply {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
-  readonly text: string;
-}
 
 /** An error, as the authority describes it (RFC 8555 section 6.7.1). */
 const problemSchema = z.object({
@@ -84,7 +78,7 @@ export class AcmeClient {
    * @param payload the content of the request; undefined only reads.
    * @throws {Error} with the authority's reason; a `NameRefusal` if the reason is one of several names.
    */
-  async post(target: string, payload: object | undefined, signal: AbortSignal): Promise<Reply> {
+  async post(target: string, payload: object | undefined, signal: AbortSignal): Promise<HttpResponse> {
     const url = String(this.#directory[target] ?? target);
     for (let attempt = 1; ; attempt++) {
       if (this.#nonce === "") await this.#send("HEAD", String(this.#directory["newNonce"] ?? ""), undefined, signal);
@@ -134,31 +128,12 @@ export class AcmeClient {
     return JSON.stringify({ protected: head, payload: body, signature });
   }
 
-  #send(method: string, url: string, body: string | undefined, signal: AbortSignal): Promise<Reply> {
-    return new Promise((resolve, reject) => {
-      const headers = { "user-agent": "weft", ...(body !== undefined && { "content-type": "application/jose+json" }) };
-      const outgoing = request(
-        url,
-        { method, headers, agent: this.#agent, signal, timeout: responseTimeoutMs },
-        (reply) => {
-          const chunks: Buffer[] = [];
-          let length = 0;
-          reply.on("data", (chunk: Buffer) => {
-            length += chunk.length;
-            if (length > maxBytes) reply.destroy(new Error("the authority's answer is too long"));
-            else chunks.push(chunk);
-          });
-          reply.on("error", reject);
-          reply.on("end", () => {
-            this.#nonce = String(reply.headers["replay-nonce"] ?? "");
-            resolve({ status: reply.statusCode ?? 0, headers: reply.headers, text: Buffer.concat(chunks).toString() });
-          });
-        },
-      );
-      outgoing.on("timeout", () => outgoing.destroy(new Error("the authority does not answer")));
-      outgoing.on("error", reject);
-      outgoing.end(body);
-    });
+  async #send(method: string, url: string, body: string | undefined, signal: AbortSignal): Promise<HttpResponse> {
+    const headers = { "user-agent": "weft", ...(body !== undefined && { "content-type": "application/jose+json" }) };
+    const request = { url, method, headers, body, agent: this.#agent, timeoutMs: responseTimeoutMs, maxBytes };
+    const response = await fetchText(request, signal);
+    this.#nonce = String(response.headers["replay-nonce"] ?? "");
+    return response;
   }
 }
 
@@ -166,7 +141,7 @@ function encoded(text: string): string {
   return Buffer.from(text).toString("base64url");
 }
 
-function problemOf({ text }: Reply): Problem {
+function problemOf({ text }: HttpResponse): Problem {
   try {
     return problemSchema.parse(JSON.parse(text));
   } catch {

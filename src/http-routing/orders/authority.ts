@@ -1,4 +1,5 @@
 // The X.509 library reads decorator metadata, so the polyfill must come first.
+import { backoffMs } from "../../base/retry.ts";
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -54,7 +55,7 @@ const orderMs = 120_000;
 /** The longest time for an order whose names are proved by DNS records. */
 const slowOrderMs = 30 * 60_000;
 const nameMs = 2000;
-const pollMs = { first: 250, most: 5000 };
+const pollBackoff = { firstMs: 250, maxMs: 5000 };
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
 /**
@@ -124,14 +125,14 @@ export async function orderCertificate(
  * @throws with the reason if the object becomes invalid.
  */
 async function settled(read: () => Promise<AcmeObject>, signal: AbortSignal): Promise<AcmeObject> {
-  for (let pauseMs = pollMs.first; ; pauseMs = Math.min(pauseMs * 2, pollMs.most)) {
+  for (let polls = 0; ; polls++) {
     const found = await read();
     if (found.status === "valid") return found;
     if (!["pending", "processing", "ready"].includes(found.status)) {
       const error = found.error ?? found.challenges?.find((challenge) => challenge.error !== undefined)?.error;
       throw new Error(`the authority refuses: ${error?.detail ?? found.status}`);
     }
-    await sleep(pauseMs, undefined, { signal });
+    await sleep(backoffMs(pollBackoff, polls), undefined, { signal });
   }
 }
 

@@ -1,4 +1,4 @@
-import { request } from "node:http";
+import { fetchText } from "../../base/http-client.ts";
 
 /** The address at which a node takes requests of clients and of the authority. */
 export interface ProxyNode {
@@ -44,27 +44,9 @@ export async function checkChallengePath(
   return { kind: "shut", reason: `${at} answers the certificate authority's request with status ${first.status}` };
 }
 
-interface Reply {
-  readonly status: number;
-  readonly text: string;
-}
-
-/** Asks one node; undefined if nobody answers there. */
-function probe({ address, port }: ProxyNode, name: string, signal: AbortSignal): Promise<Reply | undefined> {
-  return new Promise((resolve) => {
-    const path = `/.well-known/acme-challenge/${token}`;
-    const until = AbortSignal.any([signal, AbortSignal.timeout(responseTimeoutMs)]);
-    const options = { host: address, port, path, headers: { host: name }, agent: false, signal: until } as const;
-    const outgoing = request(options, (reply) => {
-      let text = "";
-      reply.setEncoding("utf8");
-      reply.on("data", (chunk: string) => {
-        text = `${text}${chunk}`.slice(0, 1000);
-      });
-      reply.on("error", () => resolve(undefined));
-      reply.on("end", () => resolve({ status: reply.statusCode ?? 0, text }));
-    });
-    outgoing.on("error", () => resolve(undefined));
-    outgoing.end();
-  });
+/** Undefined if the node does not respond. */
+async function probe({ address, port }: ProxyNode, name: string, signal: AbortSignal) {
+  const url = `http://${address.includes(":") ? `[${address}]` : address}:${port}/.well-known/acme-challenge/${token}`;
+  const request = { url, headers: { host: name }, agent: false, timeoutMs: responseTimeoutMs, maxBytes: 1 << 20 };
+  return await fetchText(request, signal).catch(() => undefined);
 }

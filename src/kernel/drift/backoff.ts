@@ -1,4 +1,5 @@
 import type { Instant } from "../../base/clock.ts";
+import { backoffMs } from "../../base/retry.ts";
 
 /** How often a unit was repaired recently, and how many repairs failed in a row. */
 export interface History {
@@ -10,8 +11,8 @@ export interface History {
 
 export const noHistory: History = { repairs: [], failures: 0, isLogged: false };
 
-/** Repairs within this time count as one quarrel with another program. */
-const quarrelMs = 20_000;
+/** Repairs within this time count as one conflict with another program. */
+const conflictMs = 20_000;
 /** So many repairs are done without a pause. */
 const warnAfterRepairs = 20;
 /**
@@ -25,14 +26,15 @@ const maxDelayMs = 30_000;
  * Pure.
  */
 export function delayMs(history: History, now: Instant): number {
-  const lately = history.repairs.filter((at) => now - at < quarrelMs).length;
-  const quarrel = lately < warnAfterRepairs ? 0 : 1000 * 2 ** Math.min(lately - warnAfterRepairs, 10);
-  const failing = history.failures === 0 ? 0 : retryMs * 2 ** Math.min(history.failures - 1, 20);
-  return Math.min(Math.max(quarrel, failing), maxDelayMs);
+  const lately = history.repairs.filter((at) => now - at < conflictMs).length;
+  const conflict =
+    lately < warnAfterRepairs ? 0 : backoffMs({ firstMs: 1000, maxMs: maxDelayMs }, lately - warnAfterRepairs);
+  const failing = history.failures === 0 ? 0 : backoffMs({ firstMs: retryMs, maxMs: maxDelayMs }, history.failures - 1);
+  return Math.max(conflict, failing);
 }
 
 export function afterRepair({ repairs, isLogged }: History, now: Instant): History {
-  const lately = repairs.filter((at) => now - at < quarrelMs * 3);
+  const lately = repairs.filter((at) => now - at < conflictMs * 3);
   return {
     repairs: [...lately.slice(-2 * warnAfterRepairs), now],
     failures: 0,
@@ -47,11 +49,11 @@ export function afterFailure(history: History): History {
 /** Whether the trouble is worth a warning, because it does not end by itself. There is only one. */
 export function shouldWarn(history: History, now: Instant): boolean {
   if (history.isLogged) return false;
-  const lately = history.repairs.filter((at) => now - at < quarrelMs).length;
+  const lately = history.repairs.filter((at) => now - at < conflictMs).length;
   return history.failures >= 5 || lately >= warnAfterRepairs;
 }
 
 /** Whether the unit's history can be forgotten. */
 export function isOver({ repairs, failures }: History, now: Instant): boolean {
-  return failures === 0 && repairs.every((at) => now - at > quarrelMs * 3);
+  return failures === 0 && repairs.every((at) => now - at > conflictMs * 3);
 }

@@ -7,8 +7,8 @@ import {
   type ServiceImpl,
   type Transport,
 } from "@connectrpc/connect";
-import { deferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { Condition } from "../../base/condition.ts";
 import { fromLeader, isReset, notProcessed } from "../../swarm/rpc-errors.ts";
 import { callerHeader, callerKey, encodeCaller } from "./authorization.ts";
 
@@ -27,7 +27,7 @@ export type Leader<Local> =
 export class LeaderRouter<Local> implements Disposable {
   readonly #clock: Clock;
   #leader: Leader<Local> = { kind: "nobody" };
-  #changed = deferred<void>();
+  readonly #changed = new Condition();
 
   constructor(clock: Clock, leader?: Leader<Local>) {
     this.#clock = clock;
@@ -39,8 +39,7 @@ export class LeaderRouter<Local> implements Disposable {
     const before = this.#leader;
     this.#leader = leader;
     if (before.kind === "elsewhere") before.close();
-    this.#changed.resolve();
-    this.#changed = deferred();
+    this.#changed.notify();
   }
 
   /** Replaces the connection to the same leader. Calls on the old connection have some seconds to end. */
@@ -77,7 +76,7 @@ export class LeaderRouter<Local> implements Disposable {
   }
 
   async #change(until: AbortSignal, signal: AbortSignal): Promise<void> {
-    await withSignal(this.#changed.promise, until).catch(() => {
+    await this.#changed.wait(until).catch(() => {
       signal.throwIfAborted();
       throw new ConnectError("the swarm has no leader at the moment", Code.Unavailable);
     });

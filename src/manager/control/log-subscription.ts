@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
-import { deferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { Condition } from "../../base/condition.ts";
 import { formatNanoTime } from "../../base/go-time.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
@@ -46,8 +46,8 @@ export class LogSubscription {
   readonly #services: ReadonlySet<string>;
   readonly #tasks: ReadonlySet<string>;
   #held: ServiceLogLine[] = [];
-  #arrived = deferred<void>();
-  #capacity = deferred<void>();
+  readonly #arrived = new Condition();
+  readonly #capacity = new Condition();
   #isClosed = false;
 
   constructor(options: LogSubscriptionOptions) {
@@ -114,7 +114,7 @@ export class LogSubscription {
       if (this.#options.tail === undefined) this.#push(line);
       else this.#options.tail.add(line);
     }
-    while (this.#held.length >= maxHeldLines && !this.#isClosed) await this.#capacity.promise;
+    while (this.#held.length >= maxHeldLines && !this.#isClosed) await this.#capacity.next();
     return !this.#isClosed;
   }
 
@@ -123,7 +123,7 @@ export class LogSubscription {
     const source = this.#sourceOf(nodeId);
     if (isComplete || this.#isClosed) {
       source.state = "done";
-      this.#arrived.resolve();
+      this.#arrived.notify();
     } else if (source.state === "publishing") this.unavailable(nodeId, "stopped telling its logs");
   }
 
@@ -142,15 +142,14 @@ export class LogSubscription {
       const data = new TextEncoder().encode(text);
       this.#push({ serviceId, nodeId, taskId, stream: "stderr", time, data, attributes: {} });
     }
-    this.#arrived.resolve();
+    this.#arrived.notify();
   }
 
   async *lines(signal: AbortSignal): AsyncGenerator<ServiceLogLine> {
     for (;;) {
       const held = this.#held;
       this.#held = [];
-      this.#capacity.resolve();
-      this.#capacity = deferred();
+      this.#capacity.notify();
       yield* held;
       if (this.#held.length > 0) continue;
       if (this.#isClosed) return;
@@ -158,8 +157,7 @@ export class LogSubscription {
         yield* this.#options.tail?.take() ?? [];
         return;
       }
-      this.#arrived = deferred();
-      await withSignal(this.#arrived.promise, signal);
+      await this.#arrived.wait(signal);
     }
   }
 
@@ -171,8 +169,8 @@ export class LogSubscription {
 
   close(): void {
     this.#isClosed = true;
-    this.#arrived.resolve();
-    this.#capacity.resolve();
+    this.#arrived.notify();
+    this.#capacity.notify();
   }
 
   get #isFollowing(): boolean {
@@ -185,7 +183,7 @@ export class LogSubscription {
 
   #push(line: ServiceLogLine): void {
     this.#held.push(line);
-    this.#arrived.resolve();
+    this.#arrived.notify();
   }
 
   /**

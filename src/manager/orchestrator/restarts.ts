@@ -1,4 +1,5 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
+import { backoffMs } from "../../base/retry.ts";
 import { serviceDefaults } from "../../swarm/defaults.ts";
 import { endedWithHost, stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -126,7 +127,7 @@ export function restartDelayMs(view: ServiceView, slot: Slot, ended: Task): numb
 }
 
 function grownDelayMs(quickEnds: number): number {
-  return Math.min(maxDelayMs, serviceDefaults.restartDelayMs * 2 ** Math.max(0, quickEnds - 1));
+  return backoffMs({ firstMs: serviceDefaults.restartDelayMs, maxMs: maxDelayMs }, Math.max(0, quickEnds - 1));
 }
 
 /** The key under which early ends are counted. A new version starts at zero. */

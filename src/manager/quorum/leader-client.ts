@@ -1,5 +1,4 @@
 import { Code, ConnectError, type Transport } from "@connectrpc/connect";
-import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { fromRpc, isNotProcessed, isReset, translatingRpc } from "../../swarm/rpc-errors.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
@@ -101,10 +100,7 @@ export class LeaderClient {
     const { objects, clock } = this.#options;
     if (objects.index >= index) return;
     const timeout = clock.timeout(replicationTimeoutMs);
-    while (objects.index < index && !timeout.aborted) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      using _listening = objects.changes.listen(() => resolve());
-      await withSignal(promise, timeout).catch(() => {}); // the change is made, and will be seen here later
-    }
+    // The change is made even if this times out, and will be seen here later.
+    await objects.changes.until(() => objects.index >= index, timeout).catch(() => {});
   }
 }

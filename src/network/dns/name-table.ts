@@ -1,4 +1,5 @@
 import { Hub } from "../../base/async.ts";
+import { Condition } from "../../base/condition.ts";
 import { leaveGroup, valueFor } from "../../base/groups.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
 import type { ServiceTarget } from "../../wire/dns/mod.ts";
@@ -53,7 +54,7 @@ function startingScope(networkId: string, serviceId: string): string {
 class Learning {
   /** The number of reasons, by network; undefined stands for all networks. */
   readonly #counts = new Map<string | undefined, number>();
-  #change = Promise.withResolvers<void>();
+  readonly #change = new Condition();
 
   begin(networkId: string | undefined): Disposable {
     this.#counts.set(networkId, (this.#counts.get(networkId) ?? 0) + 1);
@@ -65,8 +66,7 @@ class Learning {
         const left = (this.#counts.get(networkId) ?? 1) - 1;
         if (left > 0) this.#counts.set(networkId, left);
         else this.#counts.delete(networkId);
-        this.#change.resolve();
-        this.#change = Promise.withResolvers();
+        this.#change.notify();
       },
     };
   }
@@ -80,7 +80,7 @@ class Learning {
   }
 
   async #untilEnded(networks: () => readonly { readonly id: string }[]): Promise<void> {
-    while (this.#concerns(networks())) await this.#change.promise;
+    while (this.#concerns(networks())) await this.#change.next();
   }
 
   #concerns(networks: readonly { readonly id: string }[]): boolean {

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { type Cidr, familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
@@ -70,7 +71,7 @@ export class RoutingMesh implements AsyncDisposable {
   /** The latest entry, also while it is being opened or closed. */
   #entry: MeshEntry | undefined;
   /** Resolves when old state may have been released. A new promise replaces it then. */
-  #released = Promise.withResolvers<void>();
+  readonly #released = new Condition();
 
   constructor(deps: MeshDeps) {
     this.#deps = deps;
@@ -155,13 +156,12 @@ export class RoutingMesh implements AsyncDisposable {
   /** Like `settle`, but also waits until the network's ports do not use state from before the restart. */
   async inForce(networkId: string): Promise<void> {
     await this.#deps.inherited.whenRecovered();
-    while (this.#opened?.networkId === networkId && this.#opened.isHeld) await this.#released.promise;
+    while (this.#opened?.networkId === networkId && this.#opened.isHeld) await this.#released.next();
     await this.settle();
   }
 
   #notifyReleased(): void {
-    this.#released.resolve();
-    this.#released = Promise.withResolvers();
+    this.#released.notify();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

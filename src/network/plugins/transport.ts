@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
-import { request as httpRequest, type IncomingMessage, type RequestOptions } from "node:http";
-import { request as httpsRequest } from "node:https";
+import { messageOf } from "../../base/errors.ts";
+import { fetchText, type HttpRequest } from "../../base/http-client.ts";
 import type { PluginAddress } from "./discovery.ts";
 
 /** compat: what Docker's engines send and expect. */
@@ -17,62 +17,35 @@ export interface PluginResponse {
 export class PluginUnreachable extends Error {}
 
 /** One POST to a plugin. @throws {PluginUnreachable}, or the signal's reason. */
-export function post(address: PluginAddress, path: string, body: string, signal: AbortSignal): Promise<PluginResponse> {
-  return new Promise((resolve, reject) => {
-    const unreachable = (error: Error) =>
-      reject(signal.aborted ? signal.reason : new PluginUnreachable(error.message, { cause: error }));
-    const options: RequestOptions = {
-      method: "POST",
-      path,
-      signal,
-      agent: false,
-      headers: {
-        accept: contentType,
-        "content-type": contentType,
-        "content-length": Buffer.byteLength(body),
-        host: "plugin",
-      },
-    };
-    let request: ReturnType<typeof httpRequest>;
-    try {
-      request = open(address, options, (response) => read(response).then(resolve, unreachable));
-    } catch (error) {
-      // The certificate file of the plugin cannot be read.
-      unreachable(error as Error);
-      return;
-    }
-    request.on("error", unreachable);
-    request.end(body);
-  });
-}
-
-function open(address: PluginAddress, options: RequestOptions, onResponse: (response: IncomingMessage) => void) {
-  if (address.kind === "unix") return httpRequest({ ...options, socketPath: address.path }, onResponse);
-  const { hostname, port, host } = new URL(address.url);
-  const headers = { ...(options.headers as Record<string, string>), host };
-  // The brackets of an IPv6 address belong to the URL, not to the address.
-  const at = { ...options, headers, host: hostname.replace(/^\[|\]$/g, ""), ...(port !== "" && { port }) };
-  if (address.kind === "http") return httpRequest(at, onResponse);
-  const { tls } = address;
-  return httpsRequest(
-    {
-      ...at,
-      rejectUnauthorized: tls.verifies,
-      ...(tls.caFile !== undefined && { ca: readFileSync(tls.caFile), allowPartialTrustChain: true }),
-      ...(tls.certificateFile !== undefined && { cert: readFileSync(tls.certificateFile) }),
-      ...(tls.keyFile !== undefined && { key: readFileSync(tls.keyFile) }),
-    },
-    onResponse,
-  );
-}
-
-async function read(response: IncomingMessage): Promise<PluginResponse> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > maxResponseBytes) throw new RangeError(`the plugin's answer is longer than ${maxResponseBytes} bytes`);
-    chunks.push(chunk);
+export async function post(
+  address: PluginAddress,
+  path: string,
+  body: string,
+  signal: AbortSignal,
+): Promise<PluginResponse> {
+  const headers = { accept: contentType, "content-type": contentType };
+  const limits = { timeoutMs: Number.POSITIVE_INFINITY, maxBytes: maxResponseBytes };
+  try {
+    const request = { ...endpointOf(address), ...limits, method: "POST", path, headers, body, agent: false };
+    const { status, text } = await fetchText(request, signal);
+    return { status, body: text };
+  } catch (error) {
+    signal.throwIfAborted();
+    throw new PluginUnreachable(messageOf(error), { cause: error });
   }
-  return { status: response.statusCode ?? 0, body: Buffer.concat(chunks).toString("utf8") };
+}
+
+/** @throws if a certificate file of the plugin cannot be read. */
+function endpointOf(address: PluginAddress): HttpRequest {
+  if (address.kind === "unix") return { url: "http://plugin", socketPath: address.path };
+  const url = `${address.kind}://${new URL(address.url).host}`;
+  if (address.kind === "http") return { url };
+  const { tls } = address;
+  return {
+    url,
+    rejectUnauthorized: tls.verifies,
+    ...(tls.caFile !== undefined && { ca: readFileSync(tls.caFile), allowPartialTrustChain: true }),
+    ...(tls.certificateFile !== undefined && { cert: readFileSync(tls.certificateFile) }),
+    ...(tls.keyFile !== undefined && { key: readFileSync(tls.keyFile) }),
+  };
 }

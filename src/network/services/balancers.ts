@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/clock.ts";
+import { Condition } from "../../base/condition.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { IpAddress, IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
@@ -72,7 +73,7 @@ export class Balancers implements AsyncDisposable {
   readonly #cutting: KeyedLoop<string>;
   #computing: Promise<void> | undefined;
   /** Resolves when a table may have been released. A new promise replaces it then. */
-  #released = Promise.withResolvers<void>();
+  readonly #released = new Condition();
 
   constructor(deps: BalancersDeps) {
     this.#deps = deps;
@@ -148,7 +149,7 @@ export class Balancers implements AsyncDisposable {
   async inForce(networkId: string): Promise<void> {
     // Before that it is not known which containers exist.
     await this.#deps.inherited.whenRecovered();
-    for (await this.settled(); this.#isHolding(networkId); await this.settled()) await this.#released.promise;
+    for (await this.settled(); this.#isHolding(networkId); await this.settled()) await this.#released.next();
   }
 
   #isHolding(networkId: string): boolean {
@@ -156,8 +157,7 @@ export class Balancers implements AsyncDisposable {
   }
 
   #notifyReleased(): void {
-    this.#released.resolve();
-    this.#released = Promise.withResolvers();
+    this.#released.notify();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

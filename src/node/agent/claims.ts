@@ -1,5 +1,6 @@
-import { anySignal, withSignal } from "../../base/async.ts";
+import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { Condition } from "../../base/condition.ts";
 import { tryParseCidr } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { Wakeup } from "../../base/wakeup.ts";
@@ -40,7 +41,7 @@ export class Claims {
   readonly #wakeup = new Wakeup();
   /** The manager's list; undefined until it has come. */
   #listed: ReadonlyMap<string, Task> | undefined;
-  #changed = Promise.withResolvers<void>();
+  readonly #changed = new Condition();
 
   constructor(options: ClaimsOptions) {
     this.#options = options;
@@ -55,8 +56,7 @@ export class Claims {
     }
     for (const [id, use] of this.#uses) if (isGivenBack(use) && !listed.has(id)) this.#uses.delete(id);
     this.#listed = listed;
-    this.#changed.resolve();
-    this.#changed = Promise.withResolvers<void>();
+    this.#changed.notify();
     this.#wakeup.notify();
   }
 
@@ -88,7 +88,7 @@ export class Claims {
       }
       const isConflicting = (task: Task) => this.#isUnwanted(task) && wanted.addresses.some((ip) => has(task, ip));
       if (this.#listed !== undefined && !onNetwork.some(isConflicting)) return undefined;
-      await withSignal(this.#changed.promise, signal);
+      await this.#changed.wait(signal);
     }
   }
 
@@ -112,7 +112,7 @@ export class Claims {
 
   /** Releases the attachments from before a restart, except these and those that were claimed since. */
   async keepOnly(attachmentIds: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    while (this.#listed === undefined) await withSignal(this.#changed.promise, signal);
+    while (this.#listed === undefined) await this.#changed.wait(signal);
     for (const [id, use] of this.#uses) {
       if (use === "inherited") this.#uses.set(id, attachmentIds.has(id) ? "used" : "released");
     }

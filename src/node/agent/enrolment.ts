@@ -1,9 +1,11 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
 import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
+import { backoffMs } from "../../base/retry.ts";
 import type { Secret } from "../../base/secret.ts";
 import { verifyChain, verifyRoots } from "../../swarm/ca/chain.ts";
 import { caServerName, type Identity, type NodeCredentials } from "../../swarm/ca/model.ts";
@@ -121,13 +123,13 @@ async function obtainCertificate(
     { csr: csrPem, token, availability, weftUnderlay: true },
     { signal: until, headers },
   );
-  for (let pauseMs = firstPollPauseMs; ; pauseMs = Math.min(maxPollPauseMs, pauseMs * 2)) {
+  for (let polls = 0; ; polls++) {
     const chainPem = await pollCertificate(client, { nodeId, csrPem }, anySignal(signal, clock.timeout(callTimeoutMs)));
     if (chainPem !== undefined) {
       const identity = verifyChain(chainPem, rootPem, clock.wall());
       return { identity, hasUnderlay, credentials: { keyPem, chainPem, rootPem } };
     }
-    await clock.sleep(pauseMs, signal);
+    await clock.sleep(backoffMs({ firstMs: firstPollPauseMs, maxMs: maxPollPauseMs }, polls), signal);
   }
 }
 

@@ -1,7 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { anySignal, KeyedMutex, withSignal } from "../../base/async.ts";
+import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { type Cidr, familyOf, parseCidr, tryParseCidr } from "../../base/ip.ts";
@@ -72,7 +74,7 @@ export class Worker {
   readonly #ingressWakeup = new Wakeup();
   /** The attachments from before a restart; undefined until the manager has listed them. */
   #inherited: ReadonlySet<string> | undefined;
-  #changed = Promise.withResolvers<void>();
+  readonly #changed = new Condition();
   #node: Node | undefined;
   #ingress: string | undefined;
 
@@ -106,7 +108,7 @@ export class Worker {
       if (task.networks.some(({ network }) => this.#needsAddressOn(network))) timeout.abort();
     });
     for (;;) {
-      const changed = this.#changed.promise;
+      const changed = this.#changed.next();
       if (await this.#installAll(task, signal)) return;
       try {
         await withSignal(changed, until);
@@ -144,7 +146,7 @@ export class Worker {
   async running(attachmentId: string, signal: AbortSignal): Promise<RunningAttachment> {
     let wasHere = false;
     for (;;) {
-      const changed = this.#changed.promise;
+      const changed = this.#changed.next();
       const task = this.#tasks.get(attachmentId);
       const progress = this.#progress.get(attachmentId);
       wasHere ||= task !== undefined;
@@ -289,8 +291,7 @@ export class Worker {
   }
 
   #notify(): void {
-    this.#changed.resolve();
-    this.#changed = Promise.withResolvers<void>();
+    this.#changed.notify();
   }
 }
 

@@ -1,5 +1,6 @@
 import { equals } from "@bufbuild/protobuf";
 import { withSignal } from "../../base/async.ts";
+import { Condition } from "../../base/condition.ts";
 import type { Log } from "../../base/log.ts";
 import { formerConfig, storedRoute } from "../../swarm/former-routes.ts";
 import { type Assignment, type WeftRoute, WeftRoute_Kind } from "../../wire/gen/swarm_dispatcher_pb.ts";
@@ -39,7 +40,7 @@ export class Dependencies {
   readonly #log: Log;
   readonly #listener: RouteListener | undefined;
   readonly #known = new Map<string, Received>();
-  #changed = Promise.withResolvers<void>();
+  readonly #changed = new Condition();
   /** The last write. Writes happen in the manager's order. */
   #writing: Promise<void> = Promise.resolve();
   /** Whether a write has failed, so that the store may lack something that is known here. */
@@ -83,7 +84,7 @@ export class Dependencies {
   /** Waits until the secret or config is here. */
   async get(kind: DependencyKind, id: string, signal: AbortSignal): Promise<Payload> {
     for (;;) {
-      const changed = this.#changed.promise;
+      const changed = this.#changed.next();
       const found = this.#known.get(`${kind} ${id}`);
       if (found !== undefined) return found;
       await withSignal(changed, signal);
@@ -101,8 +102,7 @@ export class Dependencies {
     if (received === undefined) return undefined;
     this.#known.set(keyOf(item), received);
     this.#notify(received, received.data);
-    this.#changed.resolve();
-    this.#changed = Promise.withResolvers<void>();
+    this.#changed.notify();
     return received.config;
   }
 

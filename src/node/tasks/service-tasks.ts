@@ -1,5 +1,6 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { withSignal } from "../../base/async.ts";
+import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import type { Log } from "../../base/log.ts";
 import type { Scope } from "../../base/scope.ts";
@@ -91,7 +92,7 @@ export class ServiceTasks {
   #taking: Promise<void> = Promise.resolve();
   #isSwept = false;
   #isLeaving = false;
-  #ended = Promise.withResolvers<void>();
+  readonly #ended = new Condition();
 
   constructor(options: ServiceTasksOptions) {
     this.#options = options;
@@ -133,7 +134,7 @@ export class ServiceTasks {
     await this.#ready;
     for (const runner of this.#runners.values()) runner.end();
     while (this.#runners.size > 0) {
-      const ended = this.#ended.promise;
+      const ended = this.#ended.next();
       if (this.#runners.size > 0) await withSignal(ended, signal);
     }
   }
@@ -251,8 +252,7 @@ export class ServiceTasks {
         log.error("a task is left as it is", { task: id, error });
         if (this.#runners.get(id) === runner) this.#runners.delete(id);
       }
-      this.#ended.resolve();
-      this.#ended = Promise.withResolvers<void>();
+      this.#ended.notify();
       onEnd();
     });
   }

@@ -3,6 +3,7 @@ import { type Timestamp, timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Client } from "@connectrpc/connect";
 import { anySignal, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { Condition } from "../../base/condition.ts";
 import { hasCode, messageOf } from "../../base/errors.ts";
 import { formatNanoTime } from "../../base/go-time.ts";
 import type { Log } from "../../base/log.ts";
@@ -115,11 +116,11 @@ async function* taskLines(
   const sources = new Set<string>();
   /** This contains at most one line from each source. A source continues when its line was sent. */
   const arrived: Step[] = [];
-  let arrival = Promise.withResolvers<void>();
+  const arrival = new Condition();
   const read = (id: string, rest: AsyncIterator<LogMessage>) => {
     void nextOf(id, rest).then((step) => {
       arrived.push(step);
-      arrival.resolve();
+      arrival.notify();
     });
   };
   const add = ({ id, spec }: ContainerRecord) => {
@@ -145,8 +146,7 @@ async function* taskLines(
       const step = arrived.shift();
       if (step === undefined) {
         if (sources.size === 0 && !follow) return;
-        arrival = Promise.withResolvers();
-        await withSignal(arrival.promise, until);
+        await arrival.wait(until);
       } else if (step.line === undefined) sources.delete(step.id);
       else {
         read(step.id, step.rest);

@@ -1,8 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { anySignal, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -95,7 +97,7 @@ export class TaskRunner {
   #desired: TaskState;
   readonly #isNewHere: boolean;
   #isAssigned = true;
-  #changed = Promise.withResolvers<void>();
+  readonly #changed = new Condition();
   #isUnhealthy = false;
   #imageRemark: string | undefined;
   #isGraceless = false;
@@ -129,8 +131,7 @@ export class TaskRunner {
     this.#task = task;
     if (task.desiredState > this.#desired) this.#desired = task.desiredState;
     if (this.#desired >= TaskState.SHUTDOWN) this.#halt();
-    this.#changed.resolve();
-    this.#changed = Promise.withResolvers<void>();
+    this.#changed.notify();
   }
 
   /** Called when the manager no longer assigns the task to this node, so that everything of it is removed. */
@@ -214,7 +215,7 @@ export class TaskRunner {
     using _listener = whenPortIsFree(engine.containers, container, () => {
       void this.#advance(TaskState.READY, unblockedMessage); // never rejects
     });
-    while (this.#desired <= TaskState.READY) await withSignal(this.#changed.promise, signal);
+    while (this.#desired <= TaskState.READY) await this.#changed.wait(signal);
   }
 
   /**

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, rmSync } from "node:fs";
-import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
-import { json } from "node:stream/consumers";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { fetchText } from "../../base/http-client.ts";
+import { parseJsonObject } from "../../base/json.ts";
 import type { Log } from "../../base/log.ts";
 import { atUsualPriority } from "../../base/priority.ts";
 import { EtcdClient } from "./client.ts";
@@ -133,10 +133,9 @@ export class EtcdMember implements AsyncDisposable {
    * start.
    */
   async clusterVersion(signal: AbortSignal): Promise<string | undefined> {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      get({ socketPath: this.clientSocket, path: "/version", signal }, resolve).on("error", reject);
-    });
-    const { etcdcluster = "" } = (await json(response)) as { readonly etcdcluster?: string };
+    const request = { url: "http://localhost/version", socketPath: this.clientSocket, maxBytes: 4096 };
+    const { text } = await fetchText({ ...request, timeoutMs: Number.POSITIVE_INFINITY }, signal);
+    const etcdcluster = String(parseJsonObject(text)["etcdcluster"] ?? "");
     return /^\d+\.\d+/.test(etcdcluster) ? etcdcluster : undefined;
   }
 

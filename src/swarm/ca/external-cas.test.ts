@@ -131,7 +131,7 @@ describe("an external CA", () => {
     await assert.rejects(sign({ success: false, errors: [{ code: 5100, message: "policy" }] }), /it refused: policy/);
     await assert.rejects(sign({ success: true, result: {} }), /contains no certificate/);
     await assert.rejects(sign("<html>"), /its answer is not JSON/);
-    await assert.rejects(sign(" ".repeat(256 * 1024 + 1)), /its answer is over 256 KiB/);
+    await assert.rejects(sign(" ".repeat(256 * 1024 + 1)), /the response is longer than 262144 bytes/);
     answer = { status: 404, body: "no such page" };
     const order = { csrPem: new Uint8Array(), subject: { CN: "x", names: [] }, hosts: [] };
     await assert.rejects(

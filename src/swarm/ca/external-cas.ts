@@ -1,8 +1,8 @@
-import { request as httpsRequest } from "node:https";
 import { isIP } from "node:net";
 import { connect as tlsConnect } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { fetchText } from "../../base/http-client.ts";
 import type { NodeCredentials } from "./model.ts";
 import { isForeignCertificate } from "./tls-errors.ts";
 
@@ -107,38 +107,15 @@ export class ExternalCas {
       hosts: order.hosts,
       ...(order.profile === undefined ? {} : { profile: order.profile }),
     });
-    const timeout = this.#options.clock.timeout(callTimeoutMs);
-    const until = AbortSignal.any([signal, timeout]);
-    const { promise, resolve, reject } = Promise.withResolvers<string>();
-    const request = httpsRequest(url, {
-      method: "POST",
-      agent: false,
-      signal: until,
-      headers: { "Content-Type": "application/json", "Content-Length": Buffer.byteLength(body) },
-      ...this.#tls(trustPem),
-    });
-    request.on("error", reject);
-    request.once("response", (response) => {
-      const chunks: Buffer[] = [];
-      let length = 0;
-      response.on("data", (chunk: Buffer) => {
-        length += chunk.length;
-        if (length > maxResponseBytes) request.destroy(new Error(`its answer is over ${maxResponseBytes / 1024} KiB`));
-        else chunks.push(chunk);
-      });
-      response.on("error", reject);
-      response.once("end", () => {
-        const text = Buffer.concat(chunks).toString();
-        if (response.statusCode === 200) resolve(text);
-        else reject(new Error(`it answered ${response.statusCode}: ${text.slice(0, shownBytes).trim()}`));
-      });
-    });
-    request.end(body);
-    try {
-      return await promise;
-    } catch (error) {
-      throw new Error(timeout.aborted ? `no answer within ${callTimeoutMs / 1000} s` : tlsReason(error));
-    }
+    const request = { url, body, method: "POST", agent: false, headers: { "Content-Type": "application/json" } };
+    const limits = { timeoutMs: callTimeoutMs, maxBytes: maxResponseBytes, clock: this.#options.clock };
+    const { status, text } = await fetchText({ ...request, ...limits, ...this.#tls(trustPem) }, signal).catch(
+      (error: unknown) => {
+        throw new Error(tlsReason(error));
+      },
+    );
+    if (status !== 200) throw new Error(`it answered ${status}: ${text.slice(0, shownBytes).trim()}`);
+    return text;
   }
 }
 
