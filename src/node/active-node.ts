@@ -1,5 +1,5 @@
 import type { Clock } from "../base/clock.ts";
-import { type Cidr, familyOf, type IpAddress, type IpFamily, tryParseIp } from "../base/ip.ts";
+import { type Cidr, familyOf, type IpAddress, type IpFamily } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
 import { Scope } from "../base/scope.ts";
@@ -47,12 +47,11 @@ import {
   taskNodeOf,
 } from "./tasks/mod.ts";
 import { withTunnelQueries } from "./underlay/control.ts";
+import { UnreachableHosts } from "./unreachable-hosts.ts";
 
 const keysPerSubsystem = 3;
 /** How many former peers a node contacts to get back into the gossip. One living node is enough. */
 const gossipPeers = 5;
-/** How long a manager's list of unreachable nodes is valid after its session ended. */
-const unreachableAgeMs = 15_000;
 
 export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity"> {
   readonly facts: EngineFacts;
@@ -105,6 +104,16 @@ export interface ActiveNodeStart {
   };
 }
 
+/** A session that has ended may be resumed under its id. */
+type Session = { readonly kind: "open" | "ended"; readonly id: string };
+
+/** What the managers say about this node. It outlives a session. */
+type Registration =
+  | { readonly kind: "pending" }
+  | { readonly kind: "known"; readonly node: Node }
+  /** A worker under managers that run dockerd. `refusal` says why it stays one although it was promoted. */
+  | { readonly kind: "foreign"; readonly node: Node; readonly refusal: string };
+
 /** A node in a swarm: its sessions, its gossip, the renewal of its certificate, and its work. */
 export class ActiveNode implements AsyncDisposable {
   readonly nodeId: string;
@@ -121,35 +130,25 @@ export class ActiveNode implements AsyncDisposable {
   readonly #scope: Scope;
   readonly #gossip: NodeGossip;
   readonly #renewal: Renewal;
-  #isSessionNew = true;
+  readonly #unreachable: UnreachableHosts;
+  #session: Session = { kind: "ended", id: "" };
+  #registration: Registration = { kind: "pending" };
   #keyTimes = "";
-  #sessionId = "";
-  #node: Node | undefined;
-  /** Addresses of nodes that do not answer, as a manager told them. */
-  #unreachable: readonly IpAddress[] = [];
-  /** Hosts of managers that do not answer, as this node found out. */
-  #goneManagers: readonly string[] = [];
-  /** Nodes that this one cannot reach, although others may. */
-  #cutOff: readonly IpAddress[] = [];
-  #unreachableOld: Disposable = { [Symbol.dispose]: () => {} };
-  /** Why this node stays a worker although it was promoted. */
-  #promotion = "";
   #reportedManagers: string;
   #isConfirming = false;
   /** The manager of the session, if that runs outside the tunnels. */
   #outsideTo: ManagerPeer | undefined;
-  #wantedRole: Role;
 
   constructor(options: ActiveNodeOptions, start: ActiveNodeStart, signal: AbortSignal) {
     this.#options = options;
     this.#start = start;
-    this.#wantedRole = this.#role;
     this.nodeId = start.nodeId;
     this.advertiseAddress = start.advertiseAddress;
     this.dataPathAddress = start.dataPathAddress;
     this.#remotes = new Remotes(start.managers);
     this.#reportedManagers = JSON.stringify(this.managers);
     this.#scope = new Scope({ ...options, parent: signal });
+    this.#unreachable = new UnreachableHosts(options.clock, (hosts) => options.networks().setUnreachable(hosts));
     this.down = new DownNodes(options.clock);
     this.#gossip = this.#openGossip();
     const ability = new EncryptionSupport({
@@ -203,14 +202,14 @@ export class ActiveNode implements AsyncDisposable {
           manager: options.managerProblem(),
         }),
       logs: new TaskLogs({ ...options, nodeId: this.nodeId }),
-      managerHosts: { probe: probeHost, onChange: (gone) => this.#setGoneManagers(gone) },
+      managerHosts: { probe: probeHost, onChange: (gone) => this.#unreachable.set("probe", gone) },
       advertiseAddress: start.advertiseAddress,
       listener: {
         onSession: (message) => this.#onSession(message),
         onSessionEnd: () => {
-          this.#isSessionNew = true;
+          this.#session = { ...this.#session, kind: "ended" };
           this.down.update(undefined);
-          this.#forgetUnreachableLater();
+          this.#unreachable.sessionEnded();
         },
         onAssignments: (message) => {
           this.shared.assign(message);
@@ -259,7 +258,7 @@ export class ActiveNode implements AsyncDisposable {
   /** Why this node does not work, for `docker info`. */
   get error(): string {
     if (this.#start.manager === undefined && this.#renewal.isExpired) return refusal("expired").message;
-    return this.#gossip.error || rejectionReason(this.agent.lastError) || this.#promotion;
+    return this.#gossip.error || rejectionReason(this.agent.lastError) || this.#refusedPromotion;
   }
 
   /** Moves the session into a tunnel that has begun to work. */
@@ -272,15 +271,15 @@ export class ActiveNode implements AsyncDisposable {
   /** Leaves the gossip. The manager already knows. */
   async leave(): Promise<void> {
     await this.#scope[Symbol.asyncDispose]();
-    this.#setUnreachable([]);
-    this.#setGoneManagers([]);
+    this.#unreachable.set("manager", []);
+    this.#unreachable.set("probe", []);
     await this.#gossip.leave();
-    this.#setCutOff([]);
+    this.#unreachable.set("gossip", []);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#scope[Symbol.asyncDispose]();
-    this.#unreachableOld[Symbol.dispose]();
+    this.#unreachable[Symbol.dispose]();
     await this.#gossip[Symbol.asyncDispose]();
   }
 
@@ -299,17 +298,17 @@ export class ActiveNode implements AsyncDisposable {
   }
 
   #onSession(message: SessionMessage): void {
-    if (this.#isSessionNew) this.#renewal.refresh();
-    this.#isSessionNew = false;
+    const previous = this.#session;
+    this.#session = { kind: "open", id: message.sessionId };
+    if (previous.kind === "ended") this.#renewal.refresh();
     this.#remotes.replace(message.managers);
     this.#reportManagers();
     if (this.#remotes.former !== undefined && !this.#isConfirming)
       this.#scope.run("swarm-new-managers", (until) => this.#confirm(until));
     // The session is new. After a suspension or a lost network others may call this node dead, so gossip synchronises
     // at once.
-    if (message.sessionId !== this.#sessionId) this.#gossip.rejoin();
-    this.#sessionId = message.sessionId;
-    this.#setUnreachable(message.weftUnreachable);
+    if (message.sessionId !== previous.id) this.#gossip.rejoin();
+    this.#unreachable.set("manager", message.weftUnreachable);
     this.down.update(message);
     void this.#renewal.setRoot(message.RootCA); // logs its own failure
     this.#setKeys(message.networkBootstrapKeys);
@@ -319,18 +318,28 @@ export class ActiveNode implements AsyncDisposable {
     const portBefore = this.#node === undefined ? this.#start.dataPathPort : this.dataPathPort;
     const isForeign = this.#start.manager === undefined && !message.weftManagers;
     const promotion = isForeign ? refusedPromotion(node) : "";
-    if (promotion !== "" && promotion !== this.#promotion) {
+    if (promotion !== "" && promotion !== this.#refusedPromotion) {
       this.#options.log.error("a promotion was refused", { error: promotion });
     }
-    this.#promotion = promotion;
-    this.#node = node;
-    this.#wantedRole = isForeign ? this.#role : roleOf(node.role);
+    this.#registration = isForeign ? { kind: "foreign", node, refusal: promotion } : { kind: "known", node };
     // The certificate is also renewed if the node already works in its role, but came into it without a certificate for
     // it.
     if (!this.#changeRole() && !isForeign && this.#certified !== this.#wantedRole) this.#renewal.force();
     if (this.dataPathPort !== portBefore) this.#start.onDataPathPort(this.dataPathPort);
     this.worker.setNode(node);
     if (node.certificate?.status?.state === IssuanceStatus_State.ROTATE) this.#renewal.force();
+  }
+
+  get #node(): Node | undefined {
+    return this.#registration.kind === "pending" ? undefined : this.#registration.node;
+  }
+
+  get #wantedRole(): Role {
+    return this.#registration.kind === "known" ? roleOf(this.#registration.node.role) : this.#role;
+  }
+
+  get #refusedPromotion(): string {
+    return this.#registration.kind === "foreign" ? this.#registration.refusal : "";
   }
 
   get #role(): Role {
@@ -372,35 +381,6 @@ export class ActiveNode implements AsyncDisposable {
     this.#gossip.rejoin();
   }
 
-  #setUnreachable(addresses: readonly string[]): void {
-    this.#unreachableOld[Symbol.dispose]();
-    const next = addresses.flatMap((address) => tryParseIp(address) ?? []);
-    if (next.join() === this.#unreachable.join()) return;
-    this.#unreachable = next;
-    this.#reportUnreachable();
-  }
-
-  #setGoneManagers(hosts: readonly string[]): void {
-    this.#goneManagers = hosts;
-    this.#reportUnreachable();
-  }
-
-  #setCutOff(addresses: readonly IpAddress[]): void {
-    this.#cutOff = addresses;
-    this.#reportUnreachable();
-  }
-
-  #reportUnreachable(): void {
-    const gone = this.#goneManagers.flatMap((address) => tryParseIp(address) ?? []);
-    this.#options.networks().setUnreachable(new Set([...this.#unreachable, ...gone, ...this.#cutOff]));
-  }
-
-  /** Forgets the unreachable nodes after a while, because without a manager nobody reports that a node is back. */
-  #forgetUnreachableLater(): void {
-    this.#unreachableOld[Symbol.dispose]();
-    this.#unreachableOld = this.#options.clock.after(unreachableAgeMs, () => this.#setUnreachable([]));
-  }
-
   /** Keys are compared by Lamport time only, as in other engines. A ring of another size is refused (T10). */
   #setKeys(keys: readonly EncryptionKey[]): void {
     const times = keys.map(({ lamportTime }) => lamportTime).join();
@@ -427,7 +407,7 @@ export class ActiveNode implements AsyncDisposable {
   #openGossip(): NodeGossip {
     const { openGossip, continuity, seal, clock, log } = this.#options;
     const { bindAddress, advertiseAddress, manager, formerPeers, onGossip } = this.#start;
-    const onCutOff = (addresses: readonly IpAddress[]) => this.#setCutOff(addresses);
+    const onCutOff = (addresses: readonly IpAddress[]) => this.#unreachable.set("gossip", addresses);
     return new NodeGossip({
       open: (keys) => openGossip({ bindAddress, advertiseAddress, portHostOrder: gossipPort, keys, onCutOff }),
       seeds: () => [

@@ -1,14 +1,13 @@
 import type { TLSSocket } from "node:tls";
 import { Code, ConnectError } from "@connectrpc/connect";
-import { Hub, KeyedMutex, withSignal } from "../../base/async.ts";
-import type { Clock, Instant } from "../../base/clock.ts";
+import { Hub, KeyedMutex } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Scope } from "../../base/scope.ts";
-import { checkStored, field, schemaOf } from "../../base/stored-json.ts";
 import {
   checkEtcd,
   type Elected,
@@ -20,31 +19,21 @@ import {
   monitorQuota,
   type SharedStore,
 } from "../../store/etcd/mod.ts";
-import { Collection, type Store } from "../../store/mod.ts";
+import type { Collection, Store } from "../../store/mod.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
 import type { ManagerPeer } from "../../swarm/remotes.ts";
 import type { Leadership, LeaderTerm } from "../control/leadership.ts";
 import type { ManagerProtocol } from "../control/server.ts";
+import { chosenId, type EtcdRecord, etcdId, etcdRecordsIn } from "./etcd-record.ts";
+import { afterElection, asLeader, hasKnownLeader, type LeaderState, ledSince } from "./leader-state.ts";
 import { alignEtcdLeader, monitorPeers } from "./peer-monitor.ts";
 import { Tunnel, voterSocket } from "./tunnel.ts";
 
 const shareMs = 60_000;
-/** The longest time for an election. */
-const electionMs = 60_000;
 /** How long a leader may take to hand over before it leaves, even to a manager that has to get a vote first. */
 const handOverMs = 10_000;
 const promotionPollMs = 300;
 const memberCallMs = 5000;
-
-/** Where the swarm's records are, if not on this host alone. It is written before anything depends on it. */
-interface Home {
-  /** Identifies the etcd cluster. All its members have the same token. */
-  readonly token: string;
-  /**
-   * Set if this host has a member of etcd: who belonged to the cluster when the member was made, and whether it votes.
-   */
-  readonly seat?: { readonly members: readonly string[]; readonly isVoter: boolean };
-}
 
 export interface QuorumOptions {
   readonly nodeId: string;
@@ -80,52 +69,50 @@ interface Shared {
   readonly scope: Scope;
 }
 
+/** Where the swarm's records are. `isChosen`: a person has chosen this manager, and the records do not say so yet. */
+type Storage =
+  | { readonly kind: "local"; readonly isChosen: boolean }
+  /** Before `begin`, while the records move into etcd, and after the end. */
+  | { readonly kind: "disconnected"; readonly etcd: EtcdRecord }
+  | { readonly kind: "shared"; readonly etcd: EtcdRecord; readonly shared: Shared };
+
 /**
- * This manager's place among the others. A single manager keeps the swarm's records in its own store. Several managers
+ * This manager's membership among the managers. A single manager keeps the swarm's records in its own store. Several managers
  * keep them in etcd, which weftd runs on each of them, and elect a leader.
  */
 export class Quorum implements Leadership, AsyncDisposable {
   readonly changes = new Hub<void>();
   readonly #options: QuorumOptions;
-  readonly #homes: Collection<Home>;
+  readonly #records: Collection<EtcdRecord>;
   readonly #moves = new KeyedMutex();
-  #home: Home | undefined;
-  #shared: Shared | undefined;
-  #elected: Elected | undefined;
-  #leader: LeaderTerm | undefined;
-  #hasKnownLeader: boolean;
-  /** Since when there has been a leader, and since when there is none again. */
-  #led: { readonly since: Instant; readonly lostAt?: Instant } | undefined;
-  #hasSteppedDown = false;
-  #isChosen: boolean;
+  #storage: Storage;
+  #state: LeaderState;
 
-  private constructor(options: QuorumOptions, home: Home | undefined, isChosen: boolean) {
+  private constructor(options: QuorumOptions, etcd: EtcdRecord | undefined, isChosen: boolean) {
     this.#options = options;
-    this.#homes = homesIn(options.local);
-    this.#home = home;
-    this.#isChosen = isChosen;
-    if (home === undefined) this.#leader = { nodeId: options.nodeId };
-    this.#hasKnownLeader = home === undefined;
-    this.#recordLeader();
+    this.#records = etcdRecordsIn(options.local);
+    this.#storage = etcd === undefined ? { kind: "local", isChosen } : { kind: "disconnected", etcd };
+    const alone = { kind: "led", leader: { nodeId: options.nodeId }, since: options.clock.now() } as const;
+    this.#state = etcd === undefined ? alone : { kind: "unknown" };
   }
 
   /** Opens the state from before a restart. Connects to nobody before `begin`. */
   static async open(options: QuorumOptions): Promise<Quorum> {
-    const homes = homesIn(options.local);
-    const home = (await homes.get(homeId))?.value;
-    const isChosen = (await homes.get(chosenId)) !== undefined;
-    if (EtcdMember.hasData(options.directory) && home?.seat !== undefined) return new Quorum(options, home, isChosen);
+    const records = etcdRecordsIn(options.local);
+    const etcd = (await records.get(etcdId))?.value;
+    const isChosen = (await records.get(chosenId)) !== undefined;
+    if (EtcdMember.hasData(options.directory) && etcd?.seat !== undefined) return new Quorum(options, etcd, isChosen);
     // A backup contains no data of etcd, and weftd may have been killed before the member was noted.
     EtcdMember.erase(options.directory);
-    return new Quorum(options, home === undefined ? undefined : { token: home.token }, isChosen);
+    return new Quorum(options, etcd === undefined ? undefined : { token: etcd.token }, isChosen);
   }
 
   /** Makes this node one of several managers, whose etcd cluster has this token. */
   static async join(options: QuorumOptions, token: string): Promise<Quorum> {
-    const known = (await homesIn(options.local).get(homeId))?.value;
+    const known = (await etcdRecordsIn(options.local).get(etcdId))?.value;
     if (known?.token !== token) {
       EtcdMember.erase(options.directory);
-      await homesIn(options.local).put(homeId, { token });
+      await etcdRecordsIn(options.local).put(etcdId, { token });
     }
     return await Quorum.open(options);
   }
@@ -133,11 +120,11 @@ export class Quorum implements Leadership, AsyncDisposable {
   /** Deletes everything that this host has of the managers' etcd. */
   static async erase(options: Pick<QuorumOptions, "local" | "directory">): Promise<void> {
     EtcdMember.erase(options.directory);
-    await homesIn(options.local).clear();
+    await etcdRecordsIn(options.local).clear();
   }
 
   get leader(): LeaderTerm | undefined {
-    return this.#leader;
+    return this.#state.kind === "led" ? this.#state.leader : undefined;
   }
 
   get alive(): ReadonlyMap<string, string> {
@@ -156,17 +143,18 @@ export class Quorum implements Leadership, AsyncDisposable {
 
   /** Whether this manager has known a leader since its start. Until then its records may be old. */
   get hasKnownLeader(): boolean {
-    return this.#hasKnownLeader;
+    return hasKnownLeader(this.#state);
   }
 
   /** How long this manager has known a leader. An election is no interruption. */
   get ledForMs(): number {
-    return this.#led === undefined ? 0 : this.#options.clock.now() - this.#led.since;
+    const since = ledSince(this.#state);
+    return since === undefined ? 0 : this.#options.clock.now() - since;
   }
 
   /** Whether a person has chosen this manager to go on alone, and the swarm's records do not say so yet. */
   get isChosen(): boolean {
-    return this.#isChosen;
+    return this.#storage.kind === "local" && this.#storage.isChosen;
   }
 
   /** The client with which the members of etcd are changed; undefined while this manager is alone. */
@@ -188,7 +176,7 @@ export class Quorum implements Leadership, AsyncDisposable {
   }
 
   get token(): string {
-    return this.#home?.token ?? "";
+    return this.#etcd?.token ?? "";
   }
 
   /**
@@ -210,15 +198,15 @@ export class Quorum implements Leadership, AsyncDisposable {
 
   /** Takes part again after a restart. The other managers must be able to reach this one from now on. */
   begin(): void {
-    const home = this.#home;
-    if (home === undefined || this.#shared !== undefined) return;
+    const etcd = this.#etcd;
+    if (etcd === undefined || this.#shared !== undefined) return;
     const shared = this.#open();
     const { member, client, election, scope } = shared;
-    this.#shared = shared;
+    this.#storage = { kind: "shared", etcd, shared };
     this.#options.store.follow(client);
-    election.changes.listen(() => this.#record());
-    if (home.seat !== undefined) member.run({ state: "existing", token: home.token, members: home.seat.members });
-    if (home.seat?.isVoter === false) scope.run("swarm-seat", (signal) => this.#untilVoter(shared, signal));
+    election.changes.listen(() => this.#onElection());
+    if (etcd.seat !== undefined) member.run({ state: "existing", token: etcd.token, members: etcd.seat.members });
+    if (etcd.seat?.isVoter === false) scope.run("swarm-seat", (signal) => this.#untilVoter(shared, signal));
     this.#maintain(shared);
     scope.keep("swarm-election", (signal) => election.run(signal));
   }
@@ -235,11 +223,8 @@ export class Quorum implements Leadership, AsyncDisposable {
   /** Resolves when another manager leads than this one, or after some seconds. */
   async anotherLeads(nodeId: string): Promise<void> {
     const timeout = this.#options.clock.timeout(handOverMs);
-    while (!timeout.aborted && (this.#leader === undefined || this.#leader.nodeId === nodeId)) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      using _listening = this.changes.listen(resolve);
-      await withSignal(promise, timeout).catch(() => {}); // it hands over later
-    }
+    const isReplaced = () => this.leader !== undefined && this.leader.nodeId !== nodeId;
+    await this.changes.until(isReplaced, timeout).catch(() => {}); // it hands over later
   }
 
   /** Lets another manager lead. */
@@ -258,35 +243,35 @@ export class Quorum implements Leadership, AsyncDisposable {
       await checkEtcd(program);
       EtcdMember.erase(directory);
       const seat = { members: [nodeId], isVoter: true };
-      this.#home = { token: newHexId(random), seat };
+      const etcd = { token: newHexId(random), seat };
+      const before = this.#storage;
+      this.#storage = { kind: "disconnected", etcd };
       const shared = this.#open();
       const { member, client, election, scope } = shared;
       try {
-        await member.start({ state: "new", token: this.#home.token, members: seat.members }, signal);
+        await member.start({ state: "new", token: etcd.token, members: seat.members }, signal);
         scope.keep("swarm-election", (until) => election.run(until));
         const term = await elected(election, nodeId, AbortSignal.any([signal, clock.timeout(shareMs)]));
-        const home = this.#home;
         crashPoint("quorum.filling");
-        await store.moveOut({ client, term: term.term, settle: () => this.#homes.put(homeId, home) }, signal);
+        await store.moveOut({ client, term: term.term, settle: () => this.#records.put(etcdId, etcd) }, signal);
         crashPoint("quorum.shared");
-        this.#elected = term;
+        this.#state = asLeader(this.#state, nodeId, term);
       } catch (error) {
-        this.#home = undefined;
+        this.#storage = before;
         await close(shared);
         EtcdMember.erase(directory);
         throw error;
       }
-      this.#shared = shared;
-      election.changes.listen(() => this.#record());
+      this.#storage = { kind: "shared", etcd, shared };
+      election.changes.listen(() => this.#onElection());
       this.#maintain(shared);
-      this.#record();
+      this.#onElection();
     });
   }
 
   /** Called when the swarm goes on without this manager. It stops leading, and knows no leader. */
   stepAside(): void {
-    this.#hasSteppedDown = true;
-    this.#leader = undefined;
+    this.#state = { kind: "superseded", previous: this.#state };
     void this.resign().catch(() => {}); // its lease ends anyway
     this.changes.emit();
   }
@@ -302,16 +287,12 @@ export class Quorum implements Leadership, AsyncDisposable {
       if (shared === undefined) return;
       const { store, local, directory, nodeId } = this.#options;
       // Both changes are in one commit, so that after a crash the others are still dismissed.
-      const changes = [this.#homes.deleteChange(homeId)];
-      if (reason === "chosen") changes.push(this.#homes.putChange(chosenId, { token: "" }));
+      const changes = [this.#records.deleteChange(etcdId)];
+      if (reason === "chosen") changes.push(this.#records.putChange(chosenId, { token: "" }));
       await store.moveToLocal(() => local.commit(changes));
-      this.#isChosen = reason === "chosen";
       crashPoint("quorum.home");
-      this.#shared = undefined;
-      this.#home = undefined;
-      this.#elected = undefined;
-      if (this.#leader?.nodeId !== nodeId) this.#leader = { nodeId };
-      this.#hasKnownLeader = true;
+      this.#storage = { kind: "local", isChosen: reason === "chosen" };
+      this.#state = asLeader(this.#state, nodeId);
       this.changes.emit();
       await close(shared);
       EtcdMember.erase(directory);
@@ -320,15 +301,15 @@ export class Quorum implements Leadership, AsyncDisposable {
 
   /** Called when the records say that this manager was chosen. */
   async settled(): Promise<void> {
-    await this.#homes.delete(chosenId);
-    this.#isChosen = false;
+    await this.#records.delete(chosenId);
+    if (this.#storage.kind === "local") this.#storage = { kind: "local", isChosen: false };
   }
 
   /** Starts this host's member of etcd, for which the leader has made a place. */
   async startEtcdMember(signal: AbortSignal): Promise<void> {
     await this.#moves.run("", async () => {
-      const [home, shared] = [this.#home, this.#shared];
-      if (home === undefined || home.seat !== undefined || shared === undefined) return;
+      const [etcd, shared] = [this.#etcd, this.#shared];
+      if (etcd === undefined || etcd.seat !== undefined || shared === undefined) return;
       const { members } = await shared.client.cluster.memberList({}, { signal, timeoutMs: memberCallMs });
       const names = members.map(({ peerURLs }) => nodeOf(peerURLs));
       const own = members[names.indexOf(this.#options.nodeId)];
@@ -340,17 +321,17 @@ export class Quorum implements Leadership, AsyncDisposable {
         return;
       }
       // This is saved before the member starts, so that after a crash it goes on with the data that it has begun.
-      await this.#save({ ...home, seat: { members: names, isVoter: false } });
+      await this.#save({ ...etcd, seat: { members: names, isVoter: false } });
       crashPoint("quorum.seat");
       shared.tunnel.setPeers(this.#peers());
-      shared.member.run({ state: "existing", token: home.token, members: names });
+      shared.member.run({ state: "existing", token: etcd.token, members: names });
       shared.scope.run("swarm-seat", (until) => this.#untilVoter(shared, until));
     });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     const shared = this.#shared;
-    this.#shared = undefined;
+    if (this.#storage.kind === "shared") this.#storage = { kind: "disconnected", etcd: this.#storage.etcd };
     this.#options.store.resign();
     if (shared !== undefined) await close(shared);
   }
@@ -364,8 +345,20 @@ export class Quorum implements Leadership, AsyncDisposable {
     scope.keep("swarm-etcd-leader", (signal) => alignEtcdLeader(peers, signal));
   }
 
+  get #etcd(): EtcdRecord | undefined {
+    return this.#storage.kind === "local" ? undefined : this.#storage.etcd;
+  }
+
+  get #shared(): Shared | undefined {
+    return this.#storage.kind === "shared" ? this.#storage.shared : undefined;
+  }
+
+  get #elected(): Elected | undefined {
+    return this.#state.kind === "led" ? this.#state.elected : undefined;
+  }
+
   get #isVoter(): boolean {
-    return this.#home?.seat?.isVoter === true;
+    return this.#etcd?.seat?.isVoter === true;
   }
 
   /** Waits until this host's member votes. From then on it answers everything itself, and no other member is needed. */
@@ -374,10 +367,10 @@ export class Quorum implements Leadership, AsyncDisposable {
     for (;;) {
       await this.#options.clock.sleep(promotionPollMs, signal);
       const status = await own.maintenance.status({}, { signal, timeoutMs: memberCallMs }).catch(() => undefined);
-      const { seat } = this.#home ?? {};
-      if (this.#home === undefined || seat === undefined) return;
+      const { seat } = this.#etcd ?? {};
+      if (this.#etcd === undefined || seat === undefined) return;
       if (status === undefined || status.isLearner || status.leader === 0n) continue;
-      await this.#save({ ...this.#home, seat: { ...seat, isVoter: true } });
+      await this.#save({ ...this.#etcd, seat: { ...seat, isVoter: true } });
       this.#options.log.info("this manager votes");
       return reconnect(shared);
     }
@@ -399,33 +392,21 @@ export class Quorum implements Leadership, AsyncDisposable {
     tunnel.setPeers(this.#peers());
     const socketPath = () => (this.#isVoter ? member.clientSocket : member.socketOf(voterSocket));
     const [client, electionClient] = [new EtcdClient(socketPath), new EtcdClient(socketPath)];
-    const isCandidate = () => this.#isVoter && !this.#hasSteppedDown;
+    const isCandidate = () => this.#isVoter && this.#state.kind !== "superseded";
     const election = new Election({ client: electionClient, name: nodeId, address, isCandidate, clock, log });
     return { member, client, electionClient, tunnel, election, scope: new Scope({ clock, log }) };
   }
 
   #peers(): readonly string[] {
-    return [...this.#options.managers().map(({ nodeId }) => nodeId), ...(this.#home?.seat?.members ?? [])];
+    return [...this.#options.managers().map(({ nodeId }) => nodeId), ...(this.#etcd?.seat?.members ?? [])];
   }
 
-  #record(): void {
-    if (this.#hasSteppedDown) return;
-    const { leader } = this.#shared?.election ?? {};
-    if (leader?.name !== this.#elected?.name || leader?.term !== this.#elected?.term) {
-      this.#elected = leader;
-      this.#leader = leader === undefined ? undefined : { nodeId: leader.name };
-      this.#hasKnownLeader ||= leader !== undefined;
-      this.#recordLeader();
-      this.#options.store.resign();
-    }
+  #onElection(): void {
+    const before = this.#state;
+    if (before.kind === "superseded") return;
+    this.#state = afterElection(before, this.#shared?.election.leader, this.#options.clock.now());
+    if (this.#state !== before) this.#options.store.resign();
     this.changes.emit();
-  }
-
-  #recordLeader(): void {
-    const now = this.#options.clock.now();
-    const { since = now, lostAt = now } = this.#led ?? {};
-    if (this.#leader === undefined) this.#led &&= { since, lostAt };
-    else this.#led = { since: now - lostAt > electionMs ? now : since };
   }
 
   /**
@@ -433,11 +414,11 @@ export class Quorum implements Leadership, AsyncDisposable {
    * again, or until it is no manager any more.
    */
   async #onMemberRemoved(): Promise<void> {
-    const [home, shared] = [this.#home, this.#shared];
-    if (home === undefined || shared === undefined) return;
+    const [etcd, shared] = [this.#etcd, this.#shared];
+    if (etcd === undefined || shared === undefined) return;
     this.#options.log.info("this manager has no vote any more");
     try {
-      await this.#save({ token: home.token });
+      await this.#save({ token: etcd.token });
       shared.member.forget();
       reconnect(shared);
     } catch (error) {
@@ -445,29 +426,10 @@ export class Quorum implements Leadership, AsyncDisposable {
     }
   }
 
-  async #save(home: Home): Promise<void> {
-    await this.#homes.put(homeId, home);
-    this.#home = home;
+  async #save(etcd: EtcdRecord): Promise<void> {
+    await this.#records.put(etcdId, etcd);
+    if (this.#storage.kind !== "local") this.#storage = { ...this.#storage, etcd };
   }
-}
-
-const homeId = "etcd";
-const chosenId = "chosen";
-
-const homeSchema = schemaOf<Home>({
-  token: field.string,
-  seat: schemaOf<NonNullable<Home["seat"]>>({ members: field.strings, isVoter: field.boolean }).optional(),
-});
-
-function homesIn(store: Store): Collection<Home> {
-  const codec = { version: 1, upgrade: (json: unknown) => checkStored(homeSchema, json) };
-  // These records contain nothing secret, so they are never encrypted.
-  const seal = { seal: refuseToSeal, open: refuseToSeal };
-  return new Collection({ store, prefix: "swarm-home", codec, seal });
-}
-
-function refuseToSeal(): never {
-  throw new EngineError("internal", "this record is not sealed");
 }
 
 /** The node whose member has these addresses, `unix://<node id>:1`. */
@@ -477,11 +439,8 @@ export function nodeOf(peerUrls: readonly string[]): string {
 
 async function elected(election: Election, name: string, signal: AbortSignal): Promise<Elected> {
   for (;;) {
-    const { leader } = election;
-    if (leader?.name === name) return leader;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    using _listening = election.changes.listen(resolve);
-    await withSignal(promise, signal);
+    await election.changes.until(() => election.leader?.name === name, signal);
+    if (election.leader?.name === name) return election.leader;
   }
 }
 
