@@ -1,4 +1,4 @@
-// The static checks: format and lint, types, imports between rooms, lockfile, conformance copy, lint fixture. Each
+// The static checks: format and lint, types, imports between modules, lockfile, conformance copy, lint fixture. Each
 // prints one line.
 import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -101,7 +101,7 @@ const checks: readonly Check[] = [
   { name: "format and lint", run: () => command(biome, "check", "--error-on-warnings", ".") },
   { name: "lint fixture", run: lintFixture },
   { name: "types", run: types },
-  { name: "imports between rooms", run: () => findImportProblems(home, trackedFiles()) },
+  { name: "imports between modules", run: () => findImportProblems(home, trackedFiles()) },
   { name: "folders of tests", run: () => findMisplacedTests(home) },
   { name: "manual", run: () => findManualProblems(trackedFiles()) },
   { name: "comments", run: comments },

@@ -6,7 +6,7 @@ import type { EdgeApi } from "../edge/mod.ts";
 import type { Builds, ConfiguredRuntime, ContainerDefaults, Containers, Images, Volumes } from "../engine/mod.ts";
 import type { Networks, Plugins } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
-import type { BuildClients } from "./buildkit/mod.ts";
+import type { BuildClients } from "./buildkit/clients.ts";
 import type { EventLog } from "./event-log.ts";
 
 /** The rooms that the routes use. `daemon/` provides them. */

@@ -1,10 +1,7 @@
 import { join } from "node:path";
 import { type Api, BuildClients, dockerVersion, EventLog, type HostFacts, openApi } from "../api/mod.ts";
 import { installRestored } from "../backup/mod.ts";
-import type { Clock } from "../base/clock.ts";
-import type { Log, RecentLines } from "../base/log.ts";
 import { noMeter } from "../base/meter.ts";
-import type { Random } from "../base/random.ts";
 import { Plugins, pluginDirectories } from "../network/mod.ts";
 import { engineId, sealKey } from "../store/mod.ts";
 import { apiSettings } from "./api-settings.ts";
@@ -13,23 +10,11 @@ import { refuseOthersData } from "./data-root.ts";
 import { closeToOthers, ensureWritable } from "./directories.ts";
 import { publishEvents } from "./events.ts";
 import { gatherHostFacts } from "./host-facts.ts";
+import type { DaemonOptions } from "./modules/context.ts";
 import { type OpenedModules, openModules } from "./modules.ts";
 import { claimPidFile } from "./pid-file.ts";
 import { reloadAttributes } from "./reload-event.ts";
 import { stopContainers } from "./stop-containers.ts";
-
-export interface DaemonOptions {
-  /** This is read at every use, because SIGHUP can change the configuration. */
-  readonly config: () => DaemonConfig;
-  readonly log: Log;
-  readonly recentLines: Pick<RecentLines, "list">;
-  readonly clock: Clock;
-  readonly random: Random;
-  /** Ends this daemon and starts another one in its place. */
-  readonly restart: () => void;
-  /** Whether no weftd will follow this one, because the host shuts down or Weft is removed. */
-  readonly isLastStop: () => Promise<boolean>;
-}
 
 /**
  * The running daemon. Closing it stops the API, then the containers unless live restore is on, and then the rooms in

@@ -1,6 +1,6 @@
 import type { Listener, TlsFiles } from "../api/mod.ts";
 import { formatHostPort } from "../base/ip.ts";
-import type { Reader } from "./config.ts";
+import type { Reader } from "./option-reader.ts";
 
 const ownFlag = "insecure-tcp-without-tls";
 

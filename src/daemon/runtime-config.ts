@@ -11,7 +11,7 @@ import {
   isStockRuntime,
   type Ulimit,
 } from "../engine/mod.ts";
-import type { Reader } from "./config.ts";
+import type { Reader } from "./option-reader.ts";
 
 /** The settings for running containers. */
 export interface RuntimeConfig {

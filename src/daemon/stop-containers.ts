@@ -1,6 +1,6 @@
 import type { ContainerRecord, HostContainers } from "../engine/mod.ts";
 import type { OpenSwarm } from "../node/mod.ts";
-import type { DaemonOptions } from "./daemon.ts";
+import type { DaemonOptions } from "./modules/context.ts";
 import { sendServiceStatus } from "./service-manager.ts";
 
 /** The value of TimeoutStopSec in tools/package/systemd/weftd.service. */

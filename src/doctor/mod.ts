@@ -4,6 +4,6 @@
  */
 export { type CauseCode, causes } from "./causes.ts";
 export { type Doctor, type DoctorOptions, type HostSummary, openDoctor } from "./doctor.ts";
-export type { Runtime } from "./host/vulnerabilities.ts";
+export type { Runtime } from "./host/readings.ts";
 export type * from "./model.ts";
 export type { PathRequest } from "./path/examine.ts";

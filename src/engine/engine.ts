@@ -1,6 +1,5 @@
 import type { Readable } from "node:stream";
 import type { BuiltImage, LayerArchive, OpenLayers } from "./images/built-layers.ts";
-import type { FetchedContent } from "./images/registry/address.ts";
 import type { ContainerRecord, ImageDetail, ImageSummary, ImageToRun, Volume } from "./model.ts";
 
 /** Progress of a pull, load or import, as `docker` prints it. */
@@ -237,4 +236,10 @@ export interface EngineEvent {
 export interface IndexMember {
   readonly id: string;
   readonly platform: { readonly os: string; readonly architecture: string; readonly variant: string };
+}
+
+export interface FetchedContent {
+  readonly body: Readable;
+  /** When the content was last changed, if the server says it. */
+  readonly modifiedAt: Date | undefined;
 }

@@ -1,26 +1,8 @@
 import { closeSync } from "node:fs";
-import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
-import type { Log } from "../base/log.ts";
-import {
-  type ContainerList,
-  type ContainerNetworking,
-  InsideDirectory,
-  openOfProcess,
-  type RunningContainer,
-} from "../engine/mod.ts";
-import type { NodeNetworks } from "../network/mod.ts";
+import { InsideDirectory, openOfProcess, type RunningContainer } from "../engine/mod.ts";
 import { directory } from "./proxy-service.ts";
-import type { ReceivedRoutes } from "./received-routes.ts";
-import { RunningProxy } from "./running-proxy.ts";
-
-export interface HttpProxyOptions {
-  readonly containers: ContainerList & ContainerNetworking;
-  readonly networks: Pick<NodeNetworks, "follow">;
-  readonly routes: ReceivedRoutes;
-  readonly clock: Clock;
-  readonly log: Log;
-}
+import { type HttpProxyOptions, RunningProxy } from "./running-proxy.ts";
 
 /**
  * Events of containers that may start or end a proxy. `update`: the swarm has found out that a container is its task.

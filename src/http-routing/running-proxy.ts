@@ -1,15 +1,24 @@
 import { existsSync } from "node:fs";
 import { anySignal, withSignal } from "../base/async.ts";
+import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
 import { KeyedLoop } from "../base/reconcile.ts";
-import type { ContainerRecord, InsideDirectory, RunningContainer } from "../engine/mod.ts";
+import type {
+  ContainerList,
+  ContainerNetworking,
+  ContainerRecord,
+  InsideDirectory,
+  RunningContainer,
+} from "../engine/mod.ts";
+import type { NodeNetworks } from "../network/mod.ts";
 import { type FollowedServices, plainEndpoint, type ServiceState } from "../network/mod.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
 import { Refusal } from "./haproxy/refusal.ts";
 import type { ProxyServer } from "./haproxy/server.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
-import type { HttpProxyOptions } from "./proxy.ts";
 import { directory, innerSocket, settingsOfContainer } from "./proxy-service.ts";
+import type { ReceivedRoutes } from "./received-routes.ts";
 import { type Backend, type RouteTable, routeTable, type Target } from "./table.ts";
 
 /** The container of a running proxy. */
@@ -230,4 +239,12 @@ function tasksOf({ targets, options }: Backend, joined: ReadonlyMap<string, Join
 
 function isOn({ spec }: ContainerRecord, networkId: string): boolean {
   return spec.endpoints.some(({ network }) => network === networkId);
+}
+
+export interface HttpProxyOptions {
+  readonly containers: ContainerList & ContainerNetworking;
+  readonly networks: Pick<NodeNetworks, "follow">;
+  readonly routes: ReceivedRoutes;
+  readonly clock: Clock;
+  readonly log: Log;
 }

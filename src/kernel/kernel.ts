@@ -1,6 +1,5 @@
 import type { Cidr, IpAddress, IpFamily, MacAddress } from "../base/ip.ts";
-import type { KernelObject, Netns, NftTable } from "./model.ts";
-import type { DnsChains } from "./nftables/dns-chains.ts";
+import type { DnsChains, KernelObject, Netns, NftTable } from "./model.ts";
 
 /** The only way to the kernel. The real one is in open.ts, one in memory in fake.ts; both pass the same tests. */
 export interface Kernel {

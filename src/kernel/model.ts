@@ -317,3 +317,10 @@ export function describeRule({
 export function nsKey(ns: Netns): string {
   return ns === "host" ? "host" : ns.path;
 }
+
+/** The address of a namespace's name server, and its real ports. */
+export interface DnsChains {
+  readonly address: IpAddress;
+  readonly udpPort: number;
+  readonly tcpPort: number;
+}

@@ -20,14 +20,14 @@ import {
   type UnboundSocket,
 } from "./kernel.ts";
 import { findLink } from "./links.ts";
-import type { KernelObject, Netns, NftTable } from "./model.ts";
+import type { DnsChains, KernelObject, Netns, NftTable } from "./model.ts";
 import { openNetlink } from "./netlink/socket.ts";
 import { decodeTcp, dumpTcp } from "./netlink/tcp.ts";
 import { watchAddressChanges, watchLinkChanges } from "./netlink/watcher.ts";
 import { Namespaces } from "./netns/namespaces.ts";
 import { lowDescriptorsNeeded, NftContexts } from "./nftables/contexts.ts";
 import { type CounterValue, countersOf } from "./nftables/counters.ts";
-import { type DnsChains, ensureDnsChains } from "./nftables/dns-chains.ts";
+import { ensureDnsChains } from "./nftables/dns-chains.ts";
 import { type ForeignChains, openForeignChains } from "./nftables/foreign.ts";
 import { observeLinks, observePeers, observeRoutes } from "./observe.ts";
 import { Reconciler } from "./reconciler.ts";

@@ -4,6 +4,7 @@
  */
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
 export { type HostProbe, probeHost } from "./host-probe.ts";
+export { enableProxies, findService, isProxyService, proxySettingsOf } from "./http-proxies/enable.ts";
 export { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "./resources/derived.ts";
 export { type FloatingAddress, floatingAddressKind } from "./resources/floating-address.ts";
 export {

@@ -1,5 +1,5 @@
-// Checks the order of the rooms (ARCHITECTURE.md): imports point down, and enter another room through its mod.ts.
-import { globSync, readFileSync } from "node:fs";
+// Checks the order of the modules (ARCHITECTURE.md): imports point down, and enter another module through its mod.ts.
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 
 const modules = [
@@ -29,13 +29,13 @@ const modules = [
   "base",
 ];
 /**
- * Rooms whose files may all be imported, because they are libraries: base, and the codecs and generated modules of
+ * Modules whose files may all be imported, because they are libraries: base, and the codecs and generated modules of
  * wire.
  */
 const open = new Set(["base", "wire"]);
-/** Rooms whose files may all be imported, but only by these other rooms. */
+/** Modules whose files may all be imported, but only by these other modules. */
 const openTo: Readonly<Record<string, readonly string[]>> = { swarm: ["node", "manager", "take-over"] };
-/** Rooms that may only import these others. */
+/** Modules that may only import these others. */
 const narrow: Readonly<Record<string, readonly string[]>> = {
   lab: ["host", "kernel", "base"],
   host: ["network", "kernel", "base"],
@@ -45,8 +45,8 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * The folders of each room. Imports point down these lists too. A file that is beside the folders may be imported by
- * all of them.
+ * The folders of each module. Imports point down these lists too, and a file at the top of the module is
+ * no way round them: it may only pass on types from above.
  */
 const folders: Readonly<Record<string, readonly string[]>> = {
   api: ["routes", "buildkit", "parse", "shapes"],
@@ -57,7 +57,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ...["cgroups", "containerd", "streams", "logs", "seccomp"],
   ],
   gossip: ["networkdb", "serf", "swim"],
-  "http-routing": ["labels", "orders", "haproxy"],
+  "http-routing": ["orders", "labels", "haproxy"],
   kernel: [
     ...[
       "wireguard",
@@ -94,14 +94,14 @@ const folders: Readonly<Record<string, readonly string[]>> = {
   node: ["underlay", "agent", "queries", "tasks", "peers"],
   edge: ["forward", "peers", "floating"],
   "take-over": ["swarm", "formats"],
-  swarm: ["resources", "templates", "state", "ca", "tokens"],
+  swarm: ["http-proxies", "resources", "templates", "state", "ca", "tokens"],
 };
 function moduleOf(path: string): string | undefined {
   const [top, module] = path.split("/");
   return top === "src" ? module : undefined;
 }
 
-/** Says what is wrong with an import between two folders of a room; undefined if nothing is. */
+/** Says what is wrong with an import between two folders of a module; undefined if nothing is. */
 function upwards(file: string, target: string): string | undefined {
   const [, module = "", from = "", ...inside] = file.split("/");
   const [, , to = "", ...behind] = target.split("/");
@@ -112,44 +112,66 @@ function upwards(file: string, target: string): string | undefined {
   return order.indexOf(to) < order.indexOf(from) ? `${module}/${from} imports ${module}/${to}` : undefined;
 }
 
-/** Returns a line for each import that breaks the order. */
+/** Returns a line for each import that breaks the order, and for each cycle of imports. Imports of types count too. */
 export function findImportProblems(home: string, files: readonly string[]): readonly string[] {
-  const problems: string[] = [];
-  for (const file of files.filter(
-    (path) => path.startsWith("src/") && /\.tsx?$/.test(path) && !path.startsWith("src/wire/gen/"),
-  )) {
-    const from = moduleOf(file) as string;
-    if (!modules.includes(from))
-      problems.push(`${file}: room "${from}" is not in the order of tools/checks/imports.ts`);
-    let text: string;
-    try {
-      text = readFileSync(join(home, file), "utf8");
-    } catch {
-      continue;
-    }
-    for (const match of text.matchAll(/(?:from|import)\s*\(?"(\.[^"]+)"/g)) {
-      const target = normalize(join(dirname(file), match[1] as string));
-      const to = moduleOf(target);
-      if (to === from && !/\.test\.ts$|testing/.test(file)) {
-        const problem = upwards(file, target);
-        if (problem !== undefined) problems.push(`${file}: ${problem}, which stands above it`);
-      }
-      if (to === undefined || to === from) continue;
-      const down = narrow[from]?.includes(to) ?? modules.indexOf(to) > modules.indexOf(from);
-      if (!down) problems.push(`${file}: ${from} must not import ${to}`);
-      // A folder inside a room may have a mod.ts of its own, such as network/ipam/mod.ts. Tests may import other files
-      // of the folder.
-      else if (
-        !open.has(to) &&
-        openTo[to]?.includes(from) !== true &&
-        !target.endsWith("/mod.ts") &&
-        !file.endsWith(".test.ts")
-      ) {
-        problems.push(`${file}: import ${target} through its mod.ts`);
-      }
-    }
+  const sources = files.filter((path) => /^src\/(?!wire\/gen\/).*\.tsx?$/.test(path) && existsSync(join(home, path)));
+  const importsBy = (pattern: RegExp): Imports =>
+    new Map(
+      sources.map((file) => {
+        const specifiers = readFileSync(join(home, file), "utf8").matchAll(pattern);
+        return [file, Array.from(specifiers, ([, specifier = ""]) => normalize(join(dirname(file), specifier)))];
+      }),
+    );
+  const imports = importsBy(/(?:from|import)\s*\(?"(\.[^"]+)"/g);
+  const codeImports = importsBy(/^(?:import|export) \{[^}]*\} from "(\.[^"]+)"/gm);
+  const product = new Map([...imports].filter(([file]) => !/\.test\.ts$|testing/.test(file)));
+  return [
+    ...[...imports].flatMap(([file, targets]) => problemsBetweenModules(file, targets)),
+    ...[...product].flatMap(([file, targets]) => problemsBetweenFolders(file, targets, codeImports)),
+    ...findCycles(product),
+  ];
+}
+
+function problemsBetweenModules(file: string, targets: readonly string[]): readonly string[] {
+  const from = moduleOf(file) ?? "";
+  if (!modules.includes(from)) return [`${file}: module "${from}" is not in the order of tools/checks/imports.ts`];
+  return targets.flatMap((target) => {
+    const to = moduleOf(target);
+    if (to === undefined || to === from) return [];
+    const isDown = narrow[from]?.includes(to) ?? modules.indexOf(to) > modules.indexOf(from);
+    if (!isDown) return [`${file}: ${from} must not import ${to}`];
+    // A folder inside a module may have a mod.ts of its own, such as network/ipam/mod.ts. Tests may import any file.
+    const isOpen = open.has(to) || openTo[to]?.includes(from) === true || file.endsWith(".test.ts");
+    return isOpen || target.endsWith("/mod.ts") ? [] : [`${file}: import ${target} through its mod.ts`];
+  });
+}
+
+function problemsBetweenFolders(file: string, targets: readonly string[], codeImports: Imports): readonly string[] {
+  const reached = new Set(codeImports.get(file));
+  const inModule = (target: string) => moduleOf(target) === moduleOf(file);
+  // A set's iterator also visits what is added meanwhile.
+  for (const target of reached) {
+    const isAtTop = inModule(target) && target.split("/").length === 3;
+    if (isAtTop) for (const next of codeImports.get(target) ?? []) reached.add(next);
   }
-  return problems;
+  return [...new Set([...targets, ...reached])].filter(inModule).flatMap((target) => {
+    const problem = upwards(file, target);
+    return problem === undefined ? [] : [`${file}: ${problem}, which stands above it (${target})`];
+  });
+}
+
+function findCycles(imports: Imports): readonly string[] {
+  const done = new Set<string>();
+  const cycles: string[] = [];
+  const visit = (file: string, path: readonly string[]) => {
+    if (path.includes(file)) cycles.push(`import cycle: ${[...path.slice(path.indexOf(file)), file].join(" -> ")}`);
+    else if (!done.has(file)) {
+      for (const target of imports.get(file) ?? []) visit(target, [...path, file]);
+      done.add(file);
+    }
+  };
+  for (const file of imports.keys()) visit(file, []);
+  return cycles;
 }
 
 /** For each file, the files of the project that it imports or starts. */

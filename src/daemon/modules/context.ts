@@ -1,9 +1,9 @@
 import type { Clock } from "../../base/clock.ts";
-import type { Log } from "../../base/log.ts";
+import type { Log, RecentLines } from "../../base/log.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
 import type { Seal, Store } from "../../store/mod.ts";
-import type { DaemonOptions } from "../daemon.ts";
+import type { DaemonConfig } from "../config.ts";
 
 export interface ModulesOptions extends DaemonOptions {
   /** The directory `<data root>/weft`. */
@@ -21,4 +21,17 @@ export interface ModuleContext {
   /** Nearly every room takes these parts. */
   readonly base: { readonly store: Store; readonly seal: Seal; readonly clock: Clock; readonly random: Random };
   readonly log: (room: string) => Log;
+}
+
+export interface DaemonOptions {
+  /** This is read at every use, because SIGHUP can change the configuration. */
+  readonly config: () => DaemonConfig;
+  readonly log: Log;
+  readonly recentLines: Pick<RecentLines, "list">;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Ends this daemon and starts another one in its place. */
+  readonly restart: () => void;
+  /** Whether no weftd will follow this one, because the host shuts down or Weft is removed. */
+  readonly isLastStop: () => Promise<boolean>;
 }

@@ -10,8 +10,7 @@ import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { LoadReader } from "./load.ts";
 import { findPortHolder } from "./port-holder.ts";
-import type { Counters, Fill, HostReadings, ReadNetwork, SwarmReadings, TakenPort } from "./readings.ts";
-import type { Runtime } from "./vulnerabilities.ts";
+import type { Counters, Fill, HostReadings, ReadNetwork, Runtime, SwarmReadings, TakenPort } from "./readings.ts";
 
 export interface ReadOptions {
   readonly node: string;

@@ -5,7 +5,6 @@ import type { GossipProblems } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport } from "../../network/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
 import type { HostLoad } from "./load.ts";
-import type { Runtime } from "./vulnerabilities.ts";
 
 /** The facts from which the checks of a host decide. */
 export interface HostReadings {
@@ -141,3 +140,17 @@ export interface SwarmReadings {
 
 /** Two looks at the host. Counters that have grown in between show what happens now. */
 export type Samples = readonly [before: HostReadings, now: HostReadings];
+
+/** The version of a program that runs containers, as the program itself reports it. */
+export interface Runtime {
+  readonly name: "runc" | "containerd";
+  /** The version, such as `1.1.5` or Debian's `1.1.5+ds1`. */
+  readonly version: string;
+  /**
+   * The source from which the program was built: a commit, or the version of Debian's package such as
+   * `1.1.5+ds1-1+deb12u1`.
+   */
+  readonly source: string;
+  /** The process id of a containerd that weftd has started. */
+  readonly pid?: number | undefined;
+}

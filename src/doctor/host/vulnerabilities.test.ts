@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { findVulnerabilities, type Runtime } from "./vulnerabilities.ts";
+import type { Runtime } from "./readings.ts";
+import { findVulnerabilities } from "./vulnerabilities.ts";
 
 const found = (name: Runtime["name"], version: string, source = "") => {
   const causes = findVulnerabilities({ name, version, source, ...(name === "containerd" && { pid: 7 }) });

@@ -1,19 +1,6 @@
 import { type Cause, cause, type HostCheck } from "./check.ts";
+import type { Runtime } from "./readings.ts";
 import { isBefore } from "./releases.ts";
-
-/** The version of a program that runs containers, as the program itself reports it. */
-export interface Runtime {
-  readonly name: "runc" | "containerd";
-  /** The version, such as `1.1.5` or Debian's `1.1.5+ds1`. */
-  readonly version: string;
-  /**
-   * The source from which the program was built: a commit, or the version of Debian's package such as
-   * `1.1.5+ds1-1+deb12u1`.
-   */
-  readonly source: string;
-  /** The process id of a containerd that weftd has started. */
-  readonly pid?: number | undefined;
-}
 
 interface Hole {
   readonly of: Runtime["name"];

@@ -15,8 +15,8 @@ import { NothingSelected, type Selection, select } from "./files/select.ts";
 import type { FilesThreads } from "./files/threads.ts";
 import { follow, type Tree } from "./files/tree.ts";
 import { commitIn, fetchRepository, parseGitAddress } from "./git.ts";
-import { shortNames } from "./outputs.ts";
 import type { CopyAction } from "./plan/plan.ts";
+import { shortNames } from "./short-names.ts";
 import type { SourceFiles } from "./sources.ts";
 
 export interface CopyDeps extends ContextDeps {

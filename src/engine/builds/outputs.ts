@@ -1,10 +1,10 @@
 import { createWriteStream } from "node:fs";
-import { mkdir, symlink } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import * as z from "zod";
 import { hasCode } from "../../base/errors.ts";
-import type { Progress } from "../engine.ts";
+import type { Images, IndexMember, Progress } from "../engine.ts";
 import {
   type BuiltImage,
   type BuiltLayer,
@@ -15,7 +15,6 @@ import {
   readOnlyMounts,
   withDefaultTag,
 } from "../images/mod.ts";
-import type { Images, IndexMember } from "../mod.ts";
 import { cacheField } from "./cache-images.ts";
 import { type BuildListener, during, internalTask, transfersOf } from "./events.ts";
 import type { FilesThreads } from "./files/threads.ts";
@@ -23,6 +22,7 @@ import type { Tree } from "./files/tree.ts";
 import { type ImageContents, imageDocument, sourceDateEpoch } from "./image.ts";
 import type { Plan } from "./plan/plan.ts";
 import type { BuildRequest, CacheExport, FilesOutput } from "./request.ts";
+import { shortNames } from "./short-names.ts";
 import type { BuiltStage, HistoryLine, StageFiles } from "./stages.ts";
 import type { DoneStep, StepStore } from "./step-store.ts";
 import { TemporaryImages } from "./temporary-images.ts";
@@ -262,13 +262,6 @@ interface StageLayer {
 function layersOf({ layers, tree }: StageFiles): readonly StageLayer[] {
   const below = async (at: number) => (await tree()).slice(layers.length - at);
   return layers.map((step, at) => ({ step, layer: step.layer ?? "", lower: () => below(at) }));
-}
-
-/** Gives directories short names in one place, because the options of mount(2) must fit into a page. */
-export async function shortNames(tree: Tree, place: string): Promise<Tree> {
-  await mkdir(place);
-  await Promise.all(tree.map((path, at) => symlink(path, join(place, String(at)))));
-  return tree.map((_, at) => join(place, String(at)));
 }
 
 function diffIdsOf(document: Readonly<Record<string, unknown>> | undefined): readonly string[] {

@@ -1,5 +1,5 @@
+import type { Images, IndexMember } from "../engine.ts";
 import { hostPlatform, parsePlatform, parseReference } from "../images/mod.ts";
-import type { Images, IndexMember } from "../mod.ts";
 import type { Outputs } from "./outputs.ts";
 import type { BuildRequest, PlatformBuild } from "./request.ts";
 import { TemporaryImages } from "./temporary-images.ts";

@@ -1,8 +1,9 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError, hasCode } from "../../base/errors.ts";
+import type { Images } from "../engine.ts";
 import { parseReference } from "../images/mod.ts";
-import type { Images, ImageToRun } from "../mod.ts";
+import type { ImageToRun } from "../model.ts";
 import { type BuildContext, type ContextDeps, type OpenContext, openContext, pathInside } from "./context.ts";
 import { type BuildListener, during, internalTask, transfersOf } from "./events.ts";
 import type { Tree } from "./files/tree.ts";

@@ -1,5 +1,5 @@
 import { hasCode } from "../../base/errors.ts";
-import type { Images } from "../mod.ts";
+import type { Images } from "../engine.ts";
 
 /** Images that a build only adds in order to push or write them. Those that were there before, or have got a name, stay. */
 export class TemporaryImages implements AsyncDisposable {

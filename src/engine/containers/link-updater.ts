@@ -5,7 +5,8 @@ import type { Scope } from "../../base/scope.ts";
 import type { ContainerNetworks } from "../../network/mod.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import type { ContainerDirectory } from "../lifecycle/directory.ts";
-import { changedLinks, isLinkedTo, linkedHosts, linksOf } from "../lifecycle/links.ts";
+import { linksOf } from "../lifecycle/directory.ts";
+import { changedLinks, isLinkedTo, linkedHosts } from "../lifecycle/links.ts";
 import type { ContainerRecord } from "../model.ts";
 
 interface LinkUpdaterOptions {

@@ -5,21 +5,18 @@ import { EngineError } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { Containerd } from "../containerd/mod.ts";
-import { checkFreeSpace, reserveFreeSpace } from "../free-space.ts";
 import type {
-  ContainerRecord,
   DistributionInfo,
   EngineEvent,
   FoundRepository,
   HistoryEntry,
-  ImageDetail,
-  ImageSummary,
   Images,
-  ImageToRun,
   IndexMember,
   Progress,
   RegistryAuth,
-} from "../mod.ts";
+} from "../engine.ts";
+import { checkFreeSpace, reserveFreeSpace } from "../free-space.ts";
+import type { ContainerRecord, ImageDetail, ImageSummary, ImageToRun } from "../model.ts";
 import { newestFirst } from "./age.ts";
 import { addBuiltLayers, openLayers } from "./built-layers.ts";
 import { Catalog, findEntry } from "./catalog.ts";

@@ -1,4 +1,4 @@
-import type { Images } from "../mod.ts";
+import type { Images } from "../engine.ts";
 import type { Catalog } from "./catalog.ts";
 import type { CatalogEntry } from "./record-index.ts";
 import { familiarOf } from "./reference.ts";

@@ -1,5 +1,5 @@
 import type { Containerd } from "../containerd/mod.ts";
-import type { Images } from "../mod.ts";
+import type { Images } from "../engine.ts";
 import { chainIds } from "./codec.ts";
 import type { StoredImage } from "./record-index.ts";
 import { chainBytes, snapshotChain } from "./unpack.ts";

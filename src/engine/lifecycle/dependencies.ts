@@ -1,7 +1,7 @@
 import type { ContainerRecord } from "../model.ts";
 import type { LiveContainer } from "./container.ts";
 import type { ContainerDirectory } from "./directory.ts";
-import { linksOf } from "./links.ts";
+import { linksOf } from "./directory.ts";
 
 const prefix = "container:";
 

@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
+import type { ContainerSpec } from "../model.ts";
 import type { LiveContainer } from "./container.ts";
-import { linksOf } from "./links.ts";
 
 /** The containers of this host by id and name. Names have no leading slash. */
 export class ContainerDirectory {
@@ -92,4 +92,13 @@ export class ContainerDirectory {
     this.#linking.delete(container);
     this.release(container.record.name, container.id);
   }
+}
+
+export function linksOf(spec: ContainerSpec): readonly { readonly term: string; readonly alias: string }[] {
+  // On a user-defined network the CLI also sends the links with the endpoint, where they are aliases.
+  if (spec.networkMode !== "bridge") return [];
+  return spec.host.links.map((link) => {
+    const [term = "", alias = term] = link.split(":");
+    return { term, alias: alias.slice(alias.lastIndexOf("/") + 1) };
+  });
 }

@@ -1,9 +1,11 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { EngineError } from "../../base/errors.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import type { ContainerNetworks, PortBinding, SandboxRequest } from "../../network/mod.ts";
 import type { ContainerRecord, ContainerSpec } from "../model.ts";
 import type { ContainerDirectory } from "./directory.ts";
+import { linksOf } from "./directory.ts";
 import { linkEnvironment } from "./link-environment.ts";
 
 /** The container that `--link other:alias` leads to on the default bridge, if it runs. */
@@ -109,15 +111,6 @@ export function changedLinks(
 /** Whether a container links to another by this name. */
 export function isLinkedTo(spec: ContainerSpec, name: string): boolean {
   return linksOf(spec).some(({ term }) => term === name);
-}
-
-export function linksOf(spec: ContainerSpec): readonly { readonly term: string; readonly alias: string }[] {
-  // On a user-defined network the CLI also sends the links with the endpoint, where they are aliases.
-  if (spec.networkMode !== "bridge") return [];
-  return spec.host.links.map((link) => {
-    const [term = "", alias = term] = link.split(":");
-    return { term, alias: alias.slice(alias.lastIndexOf("/") + 1) };
-  });
 }
 
 /** compat: links on other networks are stored and do nothing. */

@@ -1,7 +1,7 @@
-import { EngineError, messageOf } from "../../base/errors.ts";
 import { expandTemplate, type TemplateFunction } from "../../base/go-template.ts";
 import type { SenderName } from "./drivers/options.ts";
 import type { Destination } from "./drivers/sink.ts";
+import { regularExpression } from "./regular-expression.ts";
 
 /** The facts about a container that a log's attributes can contain. */
 export interface LogSubject {
@@ -62,16 +62,6 @@ function chosen(
   const wanted = new Set(names?.split(",") ?? []);
   const matching = pattern === undefined || pattern === "" ? undefined : regularExpression(pattern);
   return Object.fromEntries(Object.entries(from).filter(([name]) => wanted.has(name) || matching?.test(name) === true));
-}
-
-/** Reads a pattern that was written for Go, where flags such as `(?i)` stand at its beginning. */
-export function regularExpression(text: string): RegExp {
-  const [start = "", flags] = /^\(\?([ims]+)\)/.exec(text) ?? [];
-  try {
-    return new RegExp(text.slice(start.length), flags);
-  } catch (error) {
-    throw new EngineError("invalid", `error parsing regexp: ${messageOf(error)}`, { cause: error });
-  }
 }
 
 function expandTag(template: string, subject: LogSubject): string {

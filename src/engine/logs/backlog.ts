@@ -3,8 +3,8 @@ import { closeSync, constants, existsSync, fstatSync, openSync, readFileSync, re
 import * as z from "zod";
 import { parseStored, schemaOf } from "../../base/stored-json.ts";
 import type { Message } from "./drivers/sink.ts";
+import type { LogStream } from "./entry.ts";
 import { parseEntry } from "./entry.ts";
-import type { LogStream } from "./json-file.ts";
 import { rotatedPath } from "./limits.ts";
 import type { NumberedFiles } from "./numbered.ts";
 

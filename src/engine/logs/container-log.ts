@@ -10,12 +10,13 @@ import { destinationOf, type LogSubject, logAttributes } from "./attributes.ts";
 import { sentPath } from "./backlog.ts";
 import { LogCompressor } from "./compress.ts";
 import { isSender, type SenderName } from "./drivers/options.ts";
+import type { LogStream } from "./entry.ts";
 import type { ForwardedLog, Forwarder } from "./forwarder.ts";
 import type { Forwarders } from "./forwarders.ts";
-import { JsonFileLog, type LogStream } from "./json-file.ts";
+import { JsonFileLog } from "./json-file.ts";
 import { isReadable, type LogLimits, parseLogLimits, rotatedPath } from "./limits.ts";
+import type { LogSource } from "./numbered.ts";
 import { LogPosition, type Offsets } from "./position.ts";
-import type { LogSource } from "./reader.ts";
 
 /** The container that a log belongs to. */
 interface LogOwner {

@@ -1,5 +1,4 @@
 import { parseJsonObject } from "../../base/json.ts";
-import type { LogStream } from "./json-file.ts";
 
 /** An entry in Docker's json-file format: a line of output, or a part of one. */
 export interface Entry {
@@ -32,3 +31,5 @@ function isTextMap(value: unknown): value is NonNullable<Entry["attrs"]> {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
   return Object.values(value).every((item) => typeof item === "string");
 }
+
+export type LogStream = "stdout" | "stderr";

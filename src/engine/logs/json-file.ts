@@ -4,11 +4,9 @@ import { dirname } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { messageOf } from "../../base/errors.ts";
-import { entryFormatter } from "./entry.ts";
+import { entryFormatter, type LogStream } from "./entry.ts";
 import { type LogLimits, rotate } from "./limits.ts";
 import type { LogPosition, Offsets } from "./position.ts";
-
-export type LogStream = "stdout" | "stderr";
 
 const newline = 10;
 /** compat: Docker splits lines that are longer than this, and only those. */

@@ -12,7 +12,8 @@ import { detailsText, logAttributes } from "./attributes.ts";
 import { LogCompressor } from "./compress.ts";
 import { JsonFileLog } from "./json-file.ts";
 import { type LogLimits, parseLogLimits } from "./limits.ts";
-import { type LogSource, readLog } from "./reader.ts";
+import type { LogSource } from "./numbered.ts";
+import { readLog } from "./reader.ts";
 import { UnreadFiles } from "./unread-files.ts";
 
 let directory = "";

@@ -37,3 +37,18 @@ async function openIfThere(path: string): Promise<FileHandle | undefined> {
     return undefined;
   }
 }
+
+/** The location of a log, and a way to wait for more output. */
+export interface LogSource extends NumberedFiles {
+  readonly maximumFiles: number;
+  /** Called when the file has been rotated. */
+  onRotate(listener: () => void): Disposable;
+  /** Increases with every write and when the writer ends. */
+  version(): number;
+  /** Resolves once the version is past `seen`; rejects on abort. */
+  changed(seen: number, signal: AbortSignal): Promise<void>;
+  /** Whether this run of the container writes no more. */
+  readonly isFinished: () => boolean;
+  /** The position at which reading ends; undefined: everything is read. */
+  readonly end?: { readonly rotations: number; readonly offset: number };
+}

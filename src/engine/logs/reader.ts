@@ -1,29 +1,14 @@
 import type { FileHandle } from "node:fs/promises";
 import type { LogLine, LogOptions } from "../container-api.ts";
 import { decompressed } from "./compress.ts";
+import type { LogStream } from "./entry.ts";
 import { type Entry, parseEntry } from "./entry.ts";
-import type { LogStream } from "./json-file.ts";
-import { type NumberedFiles, openNumbered } from "./numbered.ts";
+import { type LogSource, openNumbered } from "./numbered.ts";
 import { TailCounter } from "./tail.ts";
 import { UnreadFiles } from "./unread-files.ts";
 
 const blockBytes = 64 << 10;
 const newline = 10;
-
-/** The location of a log, and a way to wait for more output. */
-export interface LogSource extends NumberedFiles {
-  readonly maximumFiles: number;
-  /** Called when the file has been rotated. */
-  onRotate(listener: () => void): Disposable;
-  /** Increases with every write and when the writer ends. */
-  version(): number;
-  /** Resolves once the version is past `seen`; rejects on abort. */
-  changed(seen: number, signal: AbortSignal): Promise<void>;
-  /** Whether this run of the container writes no more. */
-  readonly isFinished: () => boolean;
-  /** The position at which reading ends; undefined: everything is read. */
-  readonly end?: { readonly rotations: number; readonly offset: number };
-}
 
 interface LogFile extends AsyncDisposable {
   readonly number: number;

@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import type { LogSource } from "./reader.ts";
+import type { LogSource } from "./numbered.ts";
 
 const maximumFiles = 64;
 const maximumBytes = 64 << 20;

@@ -1,11 +1,11 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError } from "../../base/errors.ts";
 import type { DeviceMapping, Ulimit } from "../model.ts";
 import { deviceNumbers } from "./device-numbers.ts";
-import type { OciDeviceRule } from "./oci.ts";
-import type { MappedDevice } from "./spec.ts";
+import type { OciDevice, OciDeviceRule } from "./oci.ts";
 
 const knownUlimits = new Set(
   "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack".split(" "),
@@ -99,3 +99,5 @@ export function rlimitsOf(ulimits: readonly Ulimit[]) {
     return { type: `RLIMIT_${name.toUpperCase()}`, soft, hard };
   });
 }
+
+export type MappedDevice = OciDevice & { readonly access: string };

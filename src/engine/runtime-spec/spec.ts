@@ -18,7 +18,7 @@ import {
   privateNetworkSysctls,
   readonlyPaths,
 } from "./defaults.ts";
-import { deviceRuleOf, rlimitsOf } from "./devices.ts";
+import { deviceRuleOf, type MappedDevice, rlimitsOf } from "./devices.ts";
 import type { OciDevice, OciMount, OciProcess, OciResources, OciSpec } from "./oci.ts";
 import { isRuncShim } from "./runtimes.ts";
 import { parseSecurityOptions, type SecurityOptions } from "./security.ts";
@@ -66,8 +66,6 @@ export interface SpecInput {
   readonly apparmorProfile?: string | undefined;
   readonly consoleSize?: { readonly height: number; readonly width: number } | undefined;
 }
-
-export type MappedDevice = OciDevice & { readonly access: string };
 
 const initDestination = "/sbin/docker-init";
 

@@ -1,5 +1,3 @@
-import type { ProfileRule } from "./profile.ts";
-
 /**
  * This file has the differences between the default profile of Docker 29 (moby/profiles) and that of 20.10 in
  * profile.json, for amd64 and arm64. profile.json itself is unchanged.
@@ -67,3 +65,26 @@ export const addedRules: readonly ProfileRule[] = [
   { names: ["bpf"], action: "SCMP_ACT_ALLOW", includes: { caps: ["CAP_BPF"] } },
   { names: ["perf_event_open"], action: "SCMP_ACT_ALLOW", includes: { caps: ["CAP_PERFMON"] } },
 ];
+
+/** A rule of a Docker seccomp profile. Its conditions decide whether it is part of a container's filter. */
+export interface ProfileRule {
+  readonly names: readonly string[];
+  readonly action: string;
+  readonly errnoRet?: number;
+  readonly args?: readonly SeccompArgument[] | null;
+  readonly includes?: RuleCondition;
+  readonly excludes?: RuleCondition;
+}
+
+export interface RuleCondition {
+  readonly arches?: readonly string[];
+  readonly caps?: readonly string[];
+  readonly minKernel?: string;
+}
+
+export interface SeccompArgument {
+  readonly index: number;
+  readonly value: number;
+  readonly valueTwo?: number;
+  readonly op: string;
+}

@@ -1,28 +1,11 @@
-import { addedRules, withdrawnNames } from "./amendments.ts";
+import {
+  addedRules,
+  type ProfileRule,
+  type RuleCondition,
+  type SeccompArgument,
+  withdrawnNames,
+} from "./amendments.ts";
 import profile from "./profile.json" with { type: "json" };
-
-/** A rule of a Docker seccomp profile. Its conditions decide whether it is part of a container's filter. */
-export interface ProfileRule {
-  readonly names: readonly string[];
-  readonly action: string;
-  readonly errnoRet?: number;
-  readonly args?: readonly SeccompArgument[] | null;
-  readonly includes?: RuleCondition;
-  readonly excludes?: RuleCondition;
-}
-
-interface RuleCondition {
-  readonly arches?: readonly string[];
-  readonly caps?: readonly string[];
-  readonly minKernel?: string;
-}
-
-interface SeccompArgument {
-  readonly index: number;
-  readonly value: number;
-  readonly valueTwo?: number;
-  readonly op: string;
-}
 
 /** A profile in Docker's format, as `--security-opt seccomp=FILE` takes it. */
 export interface SeccompProfile {

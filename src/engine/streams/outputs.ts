@@ -1,6 +1,6 @@
 import { closeSync, openSync, rmSync } from "node:fs";
 import type { FileWatch } from "../../kernel/spool/mod.ts";
-import type { LogStream } from "../logs/json-file.ts";
+import type { LogStream } from "../logs/entry.ts";
 import type { Offsets } from "../logs/position.ts";
 import { type FifoPool, openReader } from "./fifos.ts";
 import type { OutputSource } from "./output-hub.ts";

@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
 import type { Readable, Writable } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
-import type { LogStream } from "../logs/json-file.ts";
+import type { LogStream } from "../logs/entry.ts";
 import { type FifoPool, openWriter } from "./fifos.ts";
 import { InputPort } from "./input-port.ts";
 import { OutputHub } from "./output-hub.ts";

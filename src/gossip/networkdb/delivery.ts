@@ -1,7 +1,16 @@
 import type { Instant } from "../../base/clock.ts";
 import { backoffMs } from "../../base/retry.ts";
 import { type Delivery, type DeliveryAck, encodeDbMessage } from "./codec.ts";
-import { isActive, type NetworkDb, type RemoteNode, type Source, type Turn } from "./model.ts";
+import {
+  type Deliveries,
+  isActive,
+  type NetworkDb,
+  type Outbox,
+  type Queued,
+  type RemoteNode,
+  type Source,
+  type Turn,
+} from "./model.ts";
 
 // Gossip gives each event to each node dozens of times. If all nodes know deliveries, an event's owner sends it to each
 // node concerned instead, and repeats it until that node acknowledges it. Nobody relays it.
@@ -23,30 +32,6 @@ const messageOverheadBytes = 3;
 /** A backlog of more packets than this is sent over TCP. */
 const maxBacklogPackets = 4;
 const maxStreamBytes = 1 << 20;
-
-interface Queued {
-  readonly sequence: bigint;
-  readonly bytes: Uint8Array;
-}
-
-interface Outbox {
-  /** The events that are not acknowledged, oldest first, by what they are about. */
-  readonly queued: Map<string, Queued>;
-  /** The sequence number of the last delivery, and how many were sent since an acknowledgement. */
-  sentSequence: bigint;
-  attempts: number;
-  sendAt: Instant;
-}
-
-export interface Deliveries {
-  /** The outboxes that have events, by the receiver's name. */
-  readonly outboxes: Map<string, Outbox>;
-  sequence: bigint;
-  /** Nothing is due before this time. */
-  sendAt: Instant;
-  /** The end of the pause after a full round. */
-  pausedUntil: Instant;
-}
 
 /** Whether events are delivered. While any node needs gossip, all nodes gossip, since that relies on everybody. */
 export function usesDeliveries(db: NetworkDb): boolean {

@@ -16,7 +16,6 @@ import {
 } from "./codec.ts";
 import { isRelayed, nextDelivery, receiveDelivery, sendDeliveries, usesDeliveries } from "./delivery.ts";
 import { dropState, endLingering, lingerEntriesOf, reportGone, visibleEntriesOf } from "./entry-removal.ts";
-import { witness } from "./lamport.ts";
 import {
   commonNetworks,
   type DbInput,
@@ -40,6 +39,7 @@ import { reannounce, refuteLeave } from "./refute.ts";
 import { peerSynced, periodicSync, requestSync, respondToSync, synced, syncSoon, syncWithNewNode } from "./sync.ts";
 import { tableEvent } from "./table-event.ts";
 import { entryId } from "./tables.ts";
+import { witness } from "./witness.ts";
 
 // NetworkDB (reference: network-data-plane 4). A node as seen from here:
 //

@@ -5,9 +5,7 @@ import { BroadcastQueue } from "../broadcast-queue.ts";
 import type { TableEvent } from "../gossip.ts";
 import type { Endpoint } from "../swim/model.ts";
 import type { TableMessage } from "./codec.ts";
-import type { Deliveries } from "./delivery.ts";
 import { LamportClock } from "./lamport.ts";
-import type { OwnershipConflict } from "./ownership-conflicts.ts";
 import { type Entry, Tables } from "./tables.ts";
 
 export const dbTiming = {
@@ -313,4 +311,38 @@ export function messageOfEntry(entry: Entry, now: Instant, change: "create" | "u
 
 export function eventOf({ table, networkId, key, value, owner }: Entry, kind: TableEvent["kind"]): TableEvent {
   return { kind, table, networkId, key, value, owner };
+}
+
+export interface Queued {
+  readonly sequence: bigint;
+  readonly bytes: Uint8Array;
+}
+
+export interface Outbox {
+  /** The events that are not acknowledged, oldest first, by what they are about. */
+  readonly queued: Map<string, Queued>;
+  /** The sequence number of the last delivery, and how many were sent since an acknowledgement. */
+  sentSequence: bigint;
+  attempts: number;
+  sendAt: Instant;
+}
+
+export interface Deliveries {
+  /** The outboxes that have events, by the receiver's name. */
+  readonly outboxes: Map<string, Outbox>;
+  sequence: bigint;
+  /** Nothing is due before this time. */
+  sendAt: Instant;
+  /** The end of the pause after a full round. */
+  pausedUntil: Instant;
+}
+
+/** A claim of other nodes to entries of an owner, which has been asked whether it is still there. */
+export interface OwnershipConflict {
+  readonly claimants: Set<string>;
+  /** Whether the owner has answered. */
+  isDefended: boolean;
+  /** When the owner's time to answer ends. */
+  readonly decideAt: Instant;
+  isDecided: boolean;
 }

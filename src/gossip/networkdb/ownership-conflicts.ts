@@ -1,15 +1,5 @@
 import type { Instant } from "../../base/clock.ts";
-import { dbTiming, type RemoteNode, type Turn } from "./model.ts";
-
-/** A claim of other nodes to entries of an owner, which has been asked whether it is still there. */
-export interface OwnershipConflict {
-  readonly claimants: Set<string>;
-  /** Whether the owner has answered. */
-  isDefended: boolean;
-  /** When the owner's time to answer ends. */
-  readonly decideAt: Instant;
-  isDecided: boolean;
-}
+import { dbTiming, type OwnershipConflict, type RemoteNode, type Turn } from "./model.ts";
 
 /**
  * Whether a claim to an entry of another active node is refused. Keys are ids of endpoints, so two nodes never have the

@@ -1,7 +1,6 @@
 import { compound } from "./announce.ts";
 import type { TableMessage } from "./codec.ts";
 import { isRelayed } from "./delivery.ts";
-import { witness } from "./lamport.ts";
 import {
   type DbOutput,
   dbTiming,
@@ -16,6 +15,7 @@ import { isRefused } from "./ownership-conflicts.ts";
 import { refuteEntry } from "./refute.ts";
 import { requestSync } from "./sync.ts";
 import { type Entry, entryId } from "./tables.ts";
+import { witness } from "./witness.ts";
 
 /** With this many waiting messages, entries from bulk syncs are not relayed. */
 const relayQueueLimit = 500;

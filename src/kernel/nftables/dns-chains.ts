@@ -1,15 +1,9 @@
 import { type IpAddress, ipToBytes } from "../../base/ip.ts";
 import { errno } from "../ffi/errno.ts";
 import { KernelError } from "../kernel.ts";
+import type { DnsChains } from "../model.ts";
 import { MessageBuilder } from "../netlink/codec.ts";
 import { flags, type NetlinkSocket } from "../netlink/socket.ts";
-
-/** The address of a namespace's name server, and its real ports. */
-export interface DnsChains {
-  readonly address: IpAddress;
-  readonly udpPort: number;
-  readonly tcpPort: number;
-}
 
 /**
  * Creates Docker's chains DOCKER_OUTPUT and DOCKER_POSTROUTING, rule by rule, in a form that every version of

@@ -11,7 +11,8 @@ import {
 } from "../../base/ip.ts";
 import { ipam } from "../../network/ipam/mod.ts";
 import { addressClaim, type Claim, claimsOf, reservedClaim } from "../../swarm/state/claims.ts";
-import type { ClaimsView, Holder } from "../../swarm/state/objects.ts";
+import type { Holder } from "../../swarm/state/object-records.ts";
+import type { ClaimsView } from "../../swarm/state/objects.ts";
 import { isGivenUp, taskName } from "../../swarm/state/tasks.ts";
 import type { Network } from "../../wire/gen/swarm_objects_pb.ts";
 import type { IPAMConfig } from "../../wire/gen/swarm_types_pb.ts";

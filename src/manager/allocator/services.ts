@@ -5,7 +5,8 @@ import { formatCidr, tryParseCidr } from "../../base/ip.ts";
 import { networksOfService } from "../../swarm/state/claims.ts";
 import { fixedVirtualIp } from "../../swarm/state/fixed-addresses.ts";
 import { isOverlay } from "../../swarm/state/network-facts.ts";
-import type { ClaimsView, Holder } from "../../swarm/state/objects.ts";
+import type { Holder } from "../../swarm/state/object-records.ts";
+import type { ClaimsView } from "../../swarm/state/objects.ts";
 import { needsIngress } from "../../swarm/state/ports.ts";
 import {
   type Endpoint_VirtualIP,

@@ -10,7 +10,8 @@ import {
   parseAddressList,
 } from "../../swarm/state/fixed-addresses.ts";
 import { isOverlay } from "../../swarm/state/network-facts.ts";
-import type { ClaimsView, Holder } from "../../swarm/state/objects.ts";
+import type { Holder } from "../../swarm/state/object-records.ts";
+import type { ClaimsView } from "../../swarm/state/objects.ts";
 import { taskName } from "../../swarm/state/tasks.ts";
 import type { Network } from "../../wire/gen/swarm_objects_pb.ts";
 import { EndpointSpec_ResolutionMode, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";

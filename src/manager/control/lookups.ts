@@ -1,6 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
-import type { Kind, Objects, View } from "../../swarm/state/objects.ts";
+import type { Kind, Objects } from "../../swarm/state/object-records.ts";
+import type { View } from "../../swarm/state/objects.ts";
 import { taskName } from "../../swarm/state/tasks.ts";
 
 /** Finds objects by id, name or the beginning of an id. */

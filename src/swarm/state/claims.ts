@@ -7,7 +7,7 @@ import {
   PortConfig_PublishMode,
 } from "../../wire/gen/swarm_types_pb.ts";
 import { fixedAddressesOf } from "./fixed-addresses.ts";
-import type { Kind, Objects } from "./objects.ts";
+import type { Kind, Objects } from "./object-records.ts";
 import { registryOf } from "./registries.ts";
 import { isIngress, isLive } from "./tasks.ts";
 

@@ -1,6 +1,6 @@
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { type Claim, claimsOf } from "./claims.ts";
-import type { Holder, Kind, Objects, TaskOwner } from "./objects.ts";
+import type { Holder, Kind, Objects, TaskOwner } from "./object-records.ts";
 
 /** Tasks by their owner. */
 export class TaskIndex {

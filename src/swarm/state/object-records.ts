@@ -101,3 +101,11 @@ export function decodeRecord(kind: Kind, key: string, value: Uint8Array, seal: S
     throw new DecodeError(key, 0, `record version ${plain[0]}, expected ${recordVersion}`);
   return fromBinary(schemas[kind], plain.subarray(1)) as unknown as Objects[Kind];
 }
+
+/** The kinds of objects by which tasks can be found: their service, node and networks. */
+export type TaskOwner = "service" | "node" | "network";
+
+export interface Holder {
+  readonly kind: Kind;
+  readonly id: string;
+}

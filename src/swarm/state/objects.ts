@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create, toBinary } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -11,6 +12,7 @@ import { VersionSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { AddressQuarantine } from "./address-quarantine.ts";
 import { type Claim, claimsOf, releasedBy } from "./claims.ts";
 import { ClaimIndex, ownersOf, TaskIndex } from "./indexes.ts";
+import type { Holder, TaskOwner } from "./object-records.ts";
 import {
   decodeIndex,
   decodeRecord,
@@ -29,9 +31,6 @@ import type { Sealing } from "./swarm-keys.ts";
 
 export type { Kind, Objects, SwarmObject } from "./object-records.ts";
 
-/** The kinds of objects by which tasks can be found: their service, node and networks. */
-export type TaskOwner = "service" | "node" | "network";
-
 /** The last committed state, for readers. */
 export interface View {
   get<K extends Kind>(kind: K, id: string): Objects[K] | undefined;
@@ -48,11 +47,6 @@ export interface ClaimsView extends View {
   isHeld(claim: Claim): boolean;
   /** Whether a free address was in use so recently that hosts may still send to its last holder. */
   isQuarantined(address: Claim): boolean;
-}
-
-export interface Holder {
-  readonly kind: Kind;
-  readonly id: string;
 }
 
 /** The state during a write. Others see its changes when they are on disk. */

@@ -3,7 +3,7 @@ import { messageOf } from "../../base/errors.ts";
 import { shell, visible } from "../../base/foreign-text.ts";
 import { parseLogLimits } from "../../engine/mod.ts";
 import { checkServiceSpec } from "../../manager/mod.ts";
-import type { Kind, Objects } from "../../swarm/state/objects.ts";
+import type { Kind, Objects } from "../../swarm/state/object-records.ts";
 import type { Cluster, Node } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeRole, TaskState } from "../../wire/gen/swarm_types_pb.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { serviceSpecJson } from "../../api/mod.ts";
-import type { Kind } from "../../swarm/state/objects.ts";
+import type { Kind } from "../../swarm/state/object-records.ts";
 import { text } from "../../wire/json/go-fields.ts";
 import type { ManagerRecords } from "./manager-records.ts";
 

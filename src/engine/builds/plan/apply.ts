@@ -6,9 +6,8 @@ import { hasPortNumber } from "../../dockerfile/exposed-ports.ts";
 import type { ArgInstruction, Command, CopyInstruction, Instruction, RunInstruction } from "../../dockerfile/model.ts";
 import { documentOf } from "../../dockerfile/statements.ts";
 import { type Expansion, expand } from "../../dockerfile/variables.ts";
-import type { Parameter } from "./global-arguments.ts";
 import { planMount } from "./mounts.ts";
-import type { Action, CopyAction, ImageSettings, RunAction, Source } from "./plan.ts";
+import type { Action, CopyAction, ImageSettings, Parameter, RunAction, Source } from "./plan.ts";
 
 /** The settings that a stage has after the instructions so far. */
 export interface StageState {

@@ -4,8 +4,8 @@ import type { Dockerfile, Instruction, Stage } from "../../dockerfile/model.ts";
 import { expandIfPossible } from "../../dockerfile/variables.ts";
 import { parsePlatform, parseReference } from "../../images/mod.ts";
 import type { StageState } from "./apply.ts";
-import type { Parameter } from "./global-arguments.ts";
 import type { Warn } from "./lint.ts";
+import type { Parameter } from "./plan.ts";
 
 const secret = /(?:_|^)(?:apikey|auth|credentials?|key|password|pword|passwd|secret|token)(?:_|$)/i;
 const noSecret = /(?:_|^)public(?:_|$)/i;

@@ -1,14 +1,8 @@
 import { atLines } from "../../dockerfile/error.ts";
-import type { Argument, Dockerfile, Lines } from "../../dockerfile/model.ts";
+import type { Dockerfile } from "../../dockerfile/model.ts";
 import { expand } from "../../dockerfile/variables.ts";
 import { type Platform, parsePlatform, platformString } from "../../images/mod.ts";
-import type { PlanRequest } from "./plan.ts";
-
-/** A build argument with the value that it has in a build. */
-export interface Parameter extends Argument {
-  /** Undefined if it is not from the Dockerfile. */
-  readonly lines: Lines | undefined;
-}
+import type { Parameter, PlanRequest } from "./plan.ts";
 
 /**
  * The arguments that hold for each `FROM`: those of the platform, and those that stand before the first stage. In a stage

@@ -1,8 +1,7 @@
 import type { ConfigJson } from "../../dockerfile/config.ts";
-import type { HereDocument, Lines, RunNetwork } from "../../dockerfile/model.ts";
+import type { Argument, HereDocument, Lines, RunNetwork } from "../../dockerfile/model.ts";
 import type { Platform } from "../../images/mod.ts";
 import type { BuildTask } from "../events.ts";
-import type { Parameter } from "./global-arguments.ts";
 import type { Linter } from "./lint.ts";
 
 /**
@@ -188,4 +187,10 @@ export interface CopyAction {
   readonly isStrict?: boolean;
   /** Whether fetched archives are unpacked. */
   readonly isRemoteUnpacked: boolean;
+}
+
+/** A build argument with the value that it has in a build. */
+export interface Parameter extends Argument {
+  /** Undefined if it is not from the Dockerfile. */
+  readonly lines: Lines | undefined;
 }

@@ -19,11 +19,12 @@ import {
 import type { BuildTask } from "../events.ts";
 import { type Applied, applyInstruction, isProxy, type StageContext, type StageState } from "./apply.ts";
 import { checkBase, checkInstruction, checkWriting } from "./checks.ts";
-import { globalArguments, type Parameter } from "./global-arguments.ts";
+import { globalArguments } from "./global-arguments.ts";
 import type {
   Action,
   ImageSettings,
   MissingImage,
+  Parameter,
   Planned,
   PlannedStage,
   PlannedStep,

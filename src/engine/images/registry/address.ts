@@ -1,14 +1,8 @@
-import type { Readable } from "node:stream";
 import { EngineError } from "../../../base/errors.ts";
+import type { FetchedContent } from "../../engine.ts";
 import type { RegistryOptions } from "./client.ts";
 import { statusLine, TransportError } from "./errors.ts";
 import { HttpTransport } from "./transport.ts";
-
-export interface FetchedContent {
-  readonly body: Readable;
-  /** When the content was last changed, if the server says it. */
-  readonly modifiedAt: Date | undefined;
-}
 
 /**
  * Fetches the content of a web address that a user named, with the daemon's proxies.

@@ -1,4 +1,4 @@
-import { regularExpression } from "../attributes.ts";
+import { regularExpression } from "../regular-expression.ts";
 import { type AwsCredentials, findCredentials, queryInstanceMetadata, signed } from "./aws-account.ts";
 import { describe, fieldsOf, HttpClient, type HttpRequest } from "./http.ts";
 import { flagOf, type Options, refuse } from "./options.ts";

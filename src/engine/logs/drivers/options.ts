@@ -2,7 +2,7 @@
 // compat: every message in this file is Docker's.
 import { EngineError } from "../../../base/errors.ts";
 import { notGoBool, parseGoBool, parseGoDuration, parseGoSize } from "../../../base/go-values.ts";
-import { regularExpression } from "../attributes.ts";
+import { regularExpression } from "../regular-expression.ts";
 
 export type Options = Readonly<Record<string, string>>;
 

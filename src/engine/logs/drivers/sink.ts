@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import type { Random } from "../../../base/random.ts";
-import type { LogStream } from "../json-file.ts";
+import type { LogStream } from "../entry.ts";
 import type { Options, SenderName } from "./options.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { deferred, withSignal } from "../../../../base/async.ts";
 import type { Clock } from "../../../../base/clock.ts";
 import { crashPoint } from "../../../../base/crash-point.ts";
@@ -13,22 +14,13 @@ import { HostPairs } from "./host-pairs.ts";
 import { contradicts, isLingering, type KeyRing, keyBytes, ringOf, rotateRing, settled } from "./key-ring.ts";
 import type { EncryptionKey, EncryptionReport } from "./model.ts";
 import { NetworkSecurity } from "./network-security.ts";
-import { encryptionReport } from "./report.ts";
+import { encryptionReport, type SecuredNetwork } from "./report.ts";
 
 interface EncryptionDeps {
   readonly kernel: Kernel;
   readonly clock: Clock;
   readonly log: Log;
   readonly dataPath: () => OverlayHost["dataPath"] | undefined;
-}
-
-/** An installed encrypted network. */
-export interface SecuredNetwork {
-  readonly network: Network;
-  readonly security: NetworkSecurity;
-  readonly isUp: boolean;
-  /** Whether gossip has told everything about the network and old entries are gone. */
-  readonly isSynced: boolean;
 }
 
 /**

@@ -3,5 +3,6 @@
  * policies and rules this host needs, from the manager's keys and the hosts that share its encrypted networks.
  * `kernel/` applies them.
  */
-export { cannotEncrypt, Encryption, type SecuredNetwork } from "./encryption.ts";
+export { cannotEncrypt, Encryption } from "./encryption.ts";
 export type { NetworkSecurity } from "./network-security.ts";
+export type { SecuredNetwork } from "./report.ts";

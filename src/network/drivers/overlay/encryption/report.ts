@@ -1,12 +1,13 @@
 import { messageOf } from "../../../../base/errors.ts";
 import { familyOf, type IpAddress } from "../../../../base/ip.ts";
 import type { Kernel, SecurityAssociation } from "../../../../kernel/mod.ts";
+import type { Network } from "../../../model.ts";
 import type { OverlayHost } from "../desired.ts";
 import { receiveSpis, securityMark, sendSpi } from "./desired.ts";
-import type { SecuredNetwork } from "./encryption.ts";
 import { guardFamily, guardTable, stoppedSets, vniSet } from "./guards.ts";
 import type { KeyRing } from "./key-ring.ts";
 import type { EncryptedNetwork, EncryptedPeer, EncryptionReport } from "./model.ts";
+import type { NetworkSecurity } from "./network-security.ts";
 
 interface ReportInput {
   readonly kernel: Pick<Kernel, "securityProblem" | "securityAssociations" | "nftCounters">;
@@ -127,4 +128,13 @@ function reasonNotEncrypted(found: {
     return `${sent.packets} packets sent, and none received that this host can decrypt: the other host has other keys, or does not answer`;
   }
   return undefined;
+}
+
+/** An installed encrypted network. */
+export interface SecuredNetwork {
+  readonly network: Network;
+  readonly security: NetworkSecurity;
+  readonly isUp: boolean;
+  /** Whether gossip has told everything about the network and old entries are gone. */
+  readonly isSynced: boolean;
 }

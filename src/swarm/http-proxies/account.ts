@@ -1,5 +1,4 @@
 import { create } from "@bufbuild/protobuf";
-import * as z from "zod";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import {
@@ -13,21 +12,18 @@ import {
   thumbprintOf,
   withBinding,
 } from "../../http-routing/mod.ts";
-import type { ServiceChanges, ServiceRecords } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { SecretSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
+import type { ServiceChanges, ServiceRecords } from "../swarm.ts";
 
-export const authorityBody = z.object({
-  directoryUrl: z
-    .union([z.enum(["production", "staging"]).transform((name) => authorities[name]), z.url({ protocol: /^https$/ })])
-    .optional(),
-  email: z.union([z.literal(""), z.email()]).optional(),
-  rootPem: z.string().optional(),
-  dnsProgram: z.union([z.literal(""), z.string().regex(/^\/[^\0]{1,1000}$/)]).optional(),
-  binding: z
-    .object({ keyId: z.string().regex(/^\S{1,500}$/), macKey: z.string().regex(/^[\w-]{1,1000}={0,2}$/) })
-    .optional(),
-});
+/** What the user says about the certificate authority. A missing field keeps its value. */
+export interface AuthorityRequest {
+  readonly directoryUrl?: string | undefined;
+  readonly email?: string | undefined;
+  readonly rootPem?: string | undefined;
+  readonly dnsProgram?: string | undefined;
+  readonly binding?: { readonly keyId: string; readonly macKey: string } | undefined;
+}
 
 interface ChosenAccount {
   /** Undefined without an authority, and for other sets of proxies than the first. */
@@ -37,7 +33,8 @@ interface ChosenAccount {
   readonly store: () => Promise<unknown>;
 }
 
-type GivenAuthority = z.infer<typeof authorityBody> | null | undefined;
+/** Null turns certificates off, and undefined changes nothing. */
+type GivenAuthority = AuthorityRequest | null | undefined;
 
 /**
  * Decides about the account at the authority. Its key stays as long as the authority does. Only the first set of
@@ -93,7 +90,8 @@ function changedChoice(before: AuthorityChoice | undefined, given: GivenAuthorit
   const rootPem = given.rootPem ?? (directoryUrl === before?.directoryUrl ? before.rootPem : undefined);
   const { dnsProgram = before?.dnsProgram ?? "" } = given;
   return {
-    ...{ directoryUrl, email: email ?? "" },
+    directoryUrl,
+    email: email ?? "",
     ...(rootPem !== undefined && { rootPem }),
     ...(dnsProgram !== "" && { dnsProgram }),
   };
