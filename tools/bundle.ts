@@ -8,7 +8,7 @@ import { mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type BuildOptions, build, type Plugin } from "esbuild";
-import { programs } from "../src/base/installation.ts";
+import { programs, sourceCommit } from "../src/base/installation.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 
@@ -84,6 +84,7 @@ async function bundlePrograms(directory: string): Promise<void> {
   // This is imported only here, so that the start of a checkout does not have to wait for it.
   const { buildPage } = await import("../src/ui/mod.ts");
   for (const [name, content] of await buildPage()) await writeFile(`${directory}/page/${name}`, content);
+  await writeFile(`${directory}/commit`, sourceCommit());
 }
 
 const [first = "", second = ""] = process.argv.slice(2);

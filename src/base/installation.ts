@@ -1,4 +1,5 @@
-import { readFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseJsonObject } from "./json.ts";
 
@@ -33,4 +34,15 @@ export function programPath(name: keyof typeof programs): string {
 
 export function packageVersion(): string {
   return String(parseJsonObject(readFileSync(`${home}/package.json`, "utf8"))["version"]);
+}
+
+/** The commit that this installation was built from. Empty for sources without their git history. */
+export function sourceCommit(): string {
+  const recorded = `${home}/lib/commit`;
+  if (!isCheckout) return existsSync(recorded) ? readFileSync(recorded, "utf8") : "";
+  if (!existsSync(`${home}/.git`)) return "";
+  // Root runs checkouts that belong to a user, which git refuses unless they are declared safe.
+  const args = ["-c", `safe.directory=${home}`, "-C", home, "rev-parse", "--short=8", "HEAD"];
+  const { status, stdout } = spawnSync("git", args, { encoding: "utf8" });
+  return status === 0 ? stdout.trim() : "";
 }

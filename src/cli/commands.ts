@@ -97,7 +97,7 @@ export function overview(some: readonly Command[] = commands): string {
   const rows = some.map(({ name, summary }) => [name, summary] as const);
   const own = [
     ["help", "Show this list, or the help of a command"],
-    ["version", "Show Weft's version"],
+    ["version", "Show Weft's version and commit"],
   ] as const;
   const all = some === commands ? [...rows, ...own] : rows;
   const about = "Weft: one network for containers on many Linux hosts, driven by the docker command.\n\n";

@@ -1,6 +1,6 @@
 import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { messageOf } from "../base/errors.ts";
-import { packageVersion } from "../base/installation.ts";
+import { packageVersion, sourceCommit } from "../base/installation.ts";
 import { helpOf, parseArguments, UsageError, usageOf } from "./command.ts";
 import { findCommand, groupOf, isCommand, overview } from "./commands.ts";
 import { printLine } from "./output.ts";
@@ -9,7 +9,8 @@ async function main(args: readonly string[], signal: AbortSignal): Promise<numbe
   const [first = "help", second] = args;
   if (["help", "-h", "--help"].includes(first)) return printHelp(args.slice(1));
   if (["version", "--version"].includes(first)) {
-    printLine(`weft ${packageVersion()}`);
+    const commit = sourceCommit();
+    printLine(`weft ${packageVersion()}${commit === "" ? "" : ` (commit ${commit})`}`);
     return 0;
   }
   const isGroup = !isCommand(first) && groupOf(first).length > 0;

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { arch, cpus, hostname, machine, release, totalmem } from "node:os";
 import type { HostFacts } from "../api/mod.ts";
-import { packageVersion } from "../base/installation.ts";
+import { packageVersion, sourceCommit } from "../base/installation.ts";
 import type { Runtime } from "../doctor/mod.ts";
 import { hasAppArmor } from "../engine/mod.ts";
 
@@ -20,7 +20,7 @@ export async function gatherHostFacts(options: {
     id: options.id,
     hostname: hostname(),
     weftVersion,
-    gitCommit: "",
+    gitCommit: sourceCommit(),
     buildTime: "",
     kernelVersion: release(),
     operatingSystem: system.name,

@@ -85,7 +85,7 @@ export function proxyService(settings: ProxySettings, constraints: readonly stri
 }
 
 /**
- * Whether the service only runs on trusted nodes. Services that earlier versions of Weft created have no such
+ * Whether the service only runs on trusted nodes. Services that release 0.1.0 created have no such
  * constraint.
  */
 export function needsTrust({ task }: Pick<ServiceSpec, "task">): boolean {

@@ -13,7 +13,7 @@ type Item = Assignment["item"];
 // Earlier releases send, take and store each `WeftRoute` as a config or secret that no list shows. Its id begins so.
 const prefix = "http.";
 
-/** A manager's message for an agent of an earlier release. */
+/** A manager's message for an agent of release 0.1.0. */
 export function withFormerRoutes(message: AssignmentsMessage): AssignmentsMessage {
   return mapped(message, (item) => {
     if (item.case !== "weftRoute") return item;
@@ -23,7 +23,7 @@ export function withFormerRoutes(message: AssignmentsMessage): AssignmentsMessag
   });
 }
 
-/** The message of a manager that may run an earlier release. */
+/** The message of a manager that may run release 0.1.0. */
 export function withoutFormerRoutes(message: AssignmentsMessage): AssignmentsMessage {
   return mapped(message, (item) => {
     if (item.case !== "config" && item.case !== "secret") return item;

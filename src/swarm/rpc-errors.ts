@@ -46,7 +46,7 @@ export function isNotProcessed(error: unknown): boolean {
   return cause instanceof ConnectError && (cause.findDetails(UnheardSchema).length > 0 || isUnheardByText(cause));
 }
 
-/** Managers of earlier releases say it by their text only. No other place reads the text of a manager's error. */
+/** Managers of release 0.1.0 say it by their text only. No other place reads the text of a manager's error. */
 function isUnheardByText({ code, rawMessage }: ConnectError): boolean {
   return code === Code.Unavailable && /ECONNREFUSED \S+:\d+$|does not lead the swarm/.test(rawMessage);
 }

@@ -78,7 +78,7 @@ export function shownHostConfig(sent: Json): Json {
 /** The settings of a container, completed with Docker's defaults. */
 export function completeHostConfig(record: ContainerRecord, facts: { readonly cgroupVersion: "1" | "2" }): Json {
   const { host, networkMode } = record.spec;
-  // Records of earlier versions have all that the client sent.
+  // Records of release 0.1.0 have all that the client sent.
   const sent = shownHostConfig(record.spec.rawHostConfig);
   const out: Record<string, unknown> = { ...defaults };
   for (const [field, value] of Object.entries(sent)) {

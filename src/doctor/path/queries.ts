@@ -95,9 +95,9 @@ export const descriptionSchema = z.object({
     .nullable(),
   /** The address at which this host's tunnels end. */
   dataPath: ip.nullable(),
-  /** The UDP port of tunnels; 0 if there is none, or if an older release does not send it. */
+  /** The UDP port of tunnels; 0 if there is none, or if release 0.1.0 does not send it. */
   dataPort: port.default(0),
-  /** The host's clock, in milliseconds since 1970; 0 if an older release does not send it. */
+  /** The host's clock, in milliseconds since 1970; 0 if release 0.1.0 does not send it. */
   clockMs: z.number().default(0),
   /** The host's own addresses. */
   addresses: z.array(ip).default([]),

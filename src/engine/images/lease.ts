@@ -42,7 +42,7 @@ export class WorkLease {
 
   /**
    * Deletes the leases of a killed weftd, but not those of another data root. The unfinished work under them is deleted
-   * at once. Leases of earlier releases do not name their data root and are deleted too.
+   * at once. Leases of release 0.1.0 do not name their data root and are deleted too.
    */
   async removeStale(signal: AbortSignal): Promise<void> {
     const { leases } = await this.#containerd.leases.list(

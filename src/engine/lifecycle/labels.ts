@@ -12,7 +12,7 @@ export function labelsOf(engineId: string, containerId: string): Record<string, 
 
 /**
  * The container that an object belongs to, if it is one of this data root. Only such objects are ever removed as
- * leftovers. Objects of earlier releases do not name their data root, and stay.
+ * leftovers. Objects of release 0.1.0 do not name their data root, and stay.
  */
 export function ownerOf(labels: Readonly<Record<string, string>>, engineId: string): string | undefined {
   return labels[engineLabel] === engineId ? labels[containerLabel] : undefined;

@@ -70,7 +70,7 @@ export async function openVolumes(options: VolumesOptions, signal: AbortSignal):
 
 /**
  * Makes the directories that were never made: after an interrupted creation, after the restore of a backup without the
- * volumes' files, and for records of earlier releases. Returns the changed records.
+ * volumes' files, and for records of release 0.1.0. Returns the changed records.
  */
 async function completeCreations(
   volumes: readonly Volume[],

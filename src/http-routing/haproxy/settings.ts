@@ -65,7 +65,7 @@ const settingsMessage = messageOf<ProxySettings>({
 });
 
 /**
- * Reads the settings from a label. Settings that an earlier version did not write get their defaults. Undefined if the
+ * Reads the settings from a label. Settings that release 0.1.0 did not write get their defaults. Undefined if the
  * text has no settings.
  */
 export function parseSettings(text: string): ProxySettings | undefined {

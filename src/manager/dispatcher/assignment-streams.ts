@@ -25,7 +25,7 @@ export interface StreamReceiver {
   readonly nodeId: string;
   /** Weft's agent orders node addresses before tasks, so nothing is held back. */
   readonly isOurs: boolean;
-  /** Whether the agent takes the assignments for every node. dockerd and earlier releases do not. */
+  /** Whether the agent takes the assignments for every node. dockerd and release 0.1.0 do not. */
   readonly takesShared?: boolean;
 }
 

@@ -10,7 +10,7 @@ import { Managers } from "../../wire/gen/managers_pb.ts";
  */
 export interface Epoch {
   readonly epoch: bigint;
-  /** The node that was made to go on alone last. Empty if there was none, or if the manager runs an older Weft. */
+  /** The node that was made to go on alone last. Empty if there was none, or if the manager runs release 0.1.0. */
   readonly by: string;
 }
 

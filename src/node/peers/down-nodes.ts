@@ -4,7 +4,7 @@ import { hostOf } from "../../swarm/host-of.ts";
 import type { SessionMessage } from "../../wire/gen/swarm_dispatcher_pb.ts";
 
 /**
- * A leader has given up an absent worker after this time at the latest. It may not say so: dockerd and earlier releases
+ * A leader has given up an absent worker after this time at the latest. It may not say so: dockerd and release 0.1.0
  * never do, and a leader knows nothing of nodes that were removed before its election.
  */
 const workerGraceMs = { weft: 90_000, dockerd: 15_000 } as const;

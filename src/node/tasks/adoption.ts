@@ -4,7 +4,7 @@ import { taskIdentity, taskLabel } from "./task-container.ts";
 import type { StoredTask } from "./task-records.ts";
 
 /**
- * Notes which containers belong to tasks, after an update from an earlier version. Those versions recognised them by
+ * Notes which containers belong to tasks, after an update from release 0.1.0. That release recognised them by
  * labels, which every image can have. Here this node's records of its tasks decide. Any other container stays a plain
  * one, whatever its labels say.
  */

@@ -84,7 +84,7 @@ function taskEndpoint(task: Task, attachment: NetworkAttachment): TaskEndpoint {
     aliases: attachment.aliases,
     ingressPorts: onIngress ? published.filter((port) => !isHostPort(port)).map(servicePort) : [],
     ...(ports.length > 0 && { ports }),
-    // The task's copy counts only while the manager sends no settings: it is dockerd, or of an earlier release.
+    // The task's copy counts only while the manager sends no settings: it is dockerd, or of release 0.1.0.
     ...readTaskSettings(labels),
   };
 }

@@ -121,7 +121,7 @@ export type Enlisted = Message<"weft.Enlisted"> & {
   token: string;
 
   /**
-   * host:port of the leader, whose member of etcd serves the records; empty from earlier releases.
+   * host:port of the leader, whose member of etcd serves the records; empty from release 0.1.0.
    *
    * @generated from field: string leader = 3;
    */

@@ -558,7 +558,7 @@ export type AssignmentsMessage = Message<"docker.swarmkit.v1.AssignmentsMessage"
   changes: AssignmentChange[];
 
   /**
-   * Ours: this complete message has all resources. Managers of earlier releases keep them, but send none.
+   * Ours: this complete message has all resources. Managers of release 0.1.0 keep them, but send none.
    *
    * @generated from field: bool weft_has_resources = 1001;
    */
