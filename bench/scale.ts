@@ -42,6 +42,7 @@ const report = (engine: Engine, text: string) => process.stderr.write(`${engine.
 
 export async function measureScale(engine: Engine, workload: Workload, signal: AbortSignal): Promise<ScaleFigures> {
   await joinHosts(engine);
+  if (workload.hasMesh) await widenIngress(engine);
   const services = servicesOf(workload);
   for (const network of new Set(services.map(({ network }) => network))) {
     await docker(engine, 0, "network", "create", "-d", "overlay", network);
@@ -77,6 +78,12 @@ export async function measureScale(engine: Engine, workload: Workload, signal: A
   // A replaced task stays in its slot's history.
   const everMade = z.array(z.unknown()).parse((await callManager(engine, "GET", "/tasks")).body).length;
   return { startMs, nodesDown: downs.count, tasksReplaced: everMade - workload.tasks, hosts };
+}
+
+/** The usual ingress network has 254 addresses, and each node, service and task takes one. */
+async function widenIngress(engine: Engine): Promise<void> {
+  await callManager(engine, "DELETE", "/networks/ingress");
+  await docker(engine, 0, "network", "create", "-d", "overlay", "--ingress", "--subnet", "10.255.0.0/20", "ingress");
 }
 
 function servicesOf({ tasks, hasMesh }: Workload) {
