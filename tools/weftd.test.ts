@@ -28,6 +28,7 @@ before(() => {
     "tools/package/environment.sh",
     "tools/bundle.ts",
     "src/base/installation.ts",
+    "src/base/json.ts",
   ]) {
     cpSync(join(here, name), join(home, name));
   }

@@ -107,7 +107,7 @@ export interface ActiveNodeStart {
 /** A session that has ended may be resumed under its id. */
 type Session = { readonly kind: "open" | "ended"; readonly id: string };
 
-/** What the managers say about this node. It outlives a session. */
+/** The managers' record of this node. It outlives a session. */
 type Registration =
   | { readonly kind: "pending" }
   | { readonly kind: "known"; readonly node: Node }

@@ -9,7 +9,7 @@ import { openKv } from "./open.ts";
 
 const onlyV3 = JSON.stringify({
   header: { revision: "1" },
-  kvs: [{ key: btoa("a/"), value: btoa("v3"), mod_revision: "1" }],
+  kvs: [{ key: btoa("a/"), value: btoa("v3"), create_revision: "1", mod_revision: "1" }],
 });
 
 /**

@@ -117,9 +117,9 @@ test("a process killed while it starts the holder leaves none behind", async () 
     const directory = await mkdtemp(join(tmpdir(), "weft-keeper-"));
     try {
       const script = `
-        const { openSocketKeeper } = await import(${JSON.stringify(new URL("./socket-store.ts", import.meta.url).href)});
+        const { openSocketStore } = await import(${JSON.stringify(new URL("./socket-store.ts", import.meta.url).href)});
         const log = { warn() {}, debug() {} };
-        await openSocketKeeper({ directory: ${JSON.stringify(directory)}, log }, new AbortController().signal);`;
+        await openSocketStore({ directory: ${JSON.stringify(directory)}, log }, new AbortController().signal);`;
       const { signal } = spawnSync(process.execPath, ["--input-type=module", "-e", script], {
         // The holder gets no more of it than PATH, by which it is known here.
         env: { ...process.env, WEFT_CRASH_AFTER: step, PATH: `${process.env["PATH"]}:${directory}` },

@@ -9,7 +9,7 @@ import { type LeaderRouter, notLeading } from "../control/leader-router.ts";
 import { indexHeader } from "./leader-transport.ts";
 import { decodeLegacyRequest, encodeLegacyResponse } from "./legacy-calls.ts";
 
-/** What the leader does for each call. Handlers refuse with `EngineError`. */
+/** The handlers of the leader, one for each call. They refuse with `EngineError`. */
 export type LeaderHandlers = ServiceImpl<typeof Leader>;
 
 export interface LeaderServerOptions {

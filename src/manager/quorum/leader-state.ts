@@ -1,4 +1,4 @@
-// What a manager knows about the leader.
+// A manager's knowledge of the leader.
 //
 //   unknown ──► led ◄──► vacant        Each of these becomes `superseded` when the swarm goes on without this manager.
 import type { Instant } from "../../base/clock.ts";

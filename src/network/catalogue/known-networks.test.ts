@@ -10,14 +10,15 @@ test("findInSwarm() takes the ids of the host's own `host` and `bridge` for what
   const local = [testNetwork("host"), testNetwork("own")];
   const ofSwarm = (id: string, name: string): Network => ({ ...testNetwork(name), id, scope: "swarm" });
   const [host, cloth] = [ofSwarm("zhost", "host"), ofSwarm("zcloth", "cloth")];
-  const catalogue = { networks: () => local, network: () => undefined } as unknown as Catalogue;
+  const named = (name: string) => local.filter(({ spec }) => spec.name === name);
+  const catalogue = { networks: () => local, named, network: () => undefined } as unknown as Catalogue;
   const swarm = { role: "manager", list: () => [cloth], predefined: () => [host] } as unknown as SwarmNetworks;
   const known = new KnownNetworks(catalogue, () => swarm);
   const [ownHost, own] = local as [Network, Network];
   for (const term of ["host", "zhost", ownHost.id, ownHost.id.slice(0, 12)]) {
-    assert.equal(known.findInSwarm(term), host, term);
+    assert.deepEqual(known.findInSwarm(term), { ...host, id: ownHost.id }, term);
   }
-  assert.equal(known.findInSwarm("zcl"), cloth);
+  assert.deepEqual(known.findInSwarm("zcl"), cloth);
   assert.throws(() => known.findInSwarm(own.id), { message: `network ${own.id} not found` });
 });
 

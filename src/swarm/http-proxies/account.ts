@@ -16,7 +16,7 @@ import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { SecretSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import type { ServiceChanges, ServiceRecords } from "../swarm.ts";
 
-/** What the user says about the certificate authority. A missing field keeps its value. */
+/** The user's choice of a certificate authority. A missing field keeps its value. */
 export interface AuthorityRequest {
   readonly directoryUrl?: string | undefined;
   readonly email?: string | undefined;
