@@ -75,6 +75,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/swarm": ["daemon"],
   "installed/take-over": ["take-over"],
   "installed/upgrade-routes": ["http-routing/labels", "cli"],
+  "installed/take-over-containerd-store": ["take-over", "engine/images"],
   "installed/remove-docker": ["take-over"],
   "api/containers-against-dockerd": ["engine"],
   "api/services-against-dockerd": ["node", "manager", "swarm"],

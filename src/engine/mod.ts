@@ -69,13 +69,21 @@ export {
 } from "./health/model.ts";
 export {
   authBody,
+  blobFile,
+  chainIds,
   createdMs,
-  type LinkedImage,
+  decodeConfig as decodeImageConfig,
+  decodeManifest,
+  detachBlobs,
+  hostPlatform,
+  type LinkedContent,
   LinkedImages,
+  type LinkedLayer,
   openImages,
   parseReference as parseImageReference,
   parseRegistryAuth,
   recordMovedLinks,
+  selectPlatform,
 } from "./images/mod.ts";
 export { ensureDataDirectory } from "./lifecycle/data-directory.ts";
 export { lostExit } from "./lifecycle/exit.ts";

@@ -18,10 +18,12 @@ import { integer, text, textMap, texts } from "../wire/json/go-fields.ts";
 import { parts } from "./all-parts.ts";
 import { movedRoot, returnRoot } from "./docker-root.ts";
 import { callDockerd, findDockerd } from "./dockerd.ts";
-import { readContainers, readImages, readNetworks, readVolumes } from "./formats/docker-files.ts";
+import { readContainers, readNetworks, readVolumes } from "./formats/docker-files.ts";
 import { fetchUnlockKey } from "./host.ts";
+import { readImageStore } from "./image-store.ts";
 import { type Journal, readJournal, writeJournal } from "./journal.ts";
 import { dockerService, stopWeftd } from "./service.ts";
+import { canReturnSnapshots, returnSnapshots } from "./snapshots.ts";
 
 const { dataRoot, socket } = hostPaths;
 const dockerTimeoutMs = 120_000;
@@ -43,6 +45,10 @@ export async function goBack({ leave }: { readonly leave: boolean }, print: Prin
   if (!isDockerInstalled()) {
     throw new EngineError("conflict", "cannot go back to Docker: dockerd is not installed; install its package first");
   }
+  if (!canReturnSnapshots(journal)) {
+    const found = `its images and containers were removed from ${journal.containerd?.root}`;
+    throw new EngineError("conflict", `cannot go back to Docker: ${found}; stay with Weft: 'weft take-over --finish'`);
+  }
   // Without a running weftd the socket is not tried: it may be systemd's, and a connection would start weftd.
   const isUp = weftdIn(hostPaths.pidFile) !== undefined && (await isAnswering(socket));
   const made = isUp && !leave ? await madeSince(journal, signal) : [];
@@ -61,6 +67,7 @@ export async function goBack({ leave }: { readonly leave: boolean }, print: Prin
   signal.throwIfAborted();
   print("Stopping Weft and its containers");
   await stopWeftd(async () => {
+    await returnSnapshots(journal);
     if (journal.dockerRoot === movedRoot) await returnRoot();
   });
   await restorePurgeScript();
@@ -75,7 +82,8 @@ export async function goBack({ leave }: { readonly leave: boolean }, print: Prin
 /** Whether this host runs on Docker's files, and Docker is still there to use them again. */
 export function canGoBack(): boolean {
   const journal = readJournal(dataRoot);
-  return journal !== undefined && !["back", "finishing", "finished"].includes(journal.phase) && isDockerInstalled();
+  if (journal === undefined || ["back", "finishing", "finished"].includes(journal.phase)) return false;
+  return isDockerInstalled() && canReturnSnapshots(journal);
 }
 
 /** Starts dockerd, and those containers that ran but have no restart policy. */
@@ -122,7 +130,7 @@ async function listContainers(signal: AbortSignal): Promise<z.output<typeof cont
 }
 
 /** The things that Weft has and Docker does not, in words. */
-async function madeSince({ dockerRoot: root }: Journal, signal: AbortSignal): Promise<readonly string[]> {
+async function madeSince({ dockerRoot: root, containerd }: Journal, signal: AbortSignal): Promise<readonly string[]> {
   const request = (path: string) => callDockerd(socket, "GET", path, signal);
   const [{ containers }, volumes, networks] = await Promise.all([
     readContainers(root),
@@ -131,7 +139,7 @@ async function madeSince({ dockerRoot: root }: Journal, signal: AbortSignal): Pr
   ]);
   const known = new Set([
     ...containers.map(({ file }) => file.ID),
-    ...readImages(root, new Set()).map(({ id }) => id),
+    ...(await readImageStore(root, containerd)).images.map(({ id }) => id),
     ...volumes.map(({ name }) => name),
     ...networks.map(({ id }) => id),
   ]);

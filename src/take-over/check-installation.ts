@@ -1,6 +1,9 @@
+import { existsSync, statSync } from "node:fs";
+import { dirname } from "node:path";
 import { hostPaths, isService } from "../host/mod.ts";
 import { isMovable, movedRoot } from "./docker-root.ts";
 import { inheritedEnvironment, readDropIns } from "./environment.ts";
+import type { ContainerdLocation } from "./formats/containerd-store.ts";
 import type { Facts } from "./host.ts";
 import type { Finding } from "./parts.ts";
 import { dockerService } from "./service.ts";
@@ -48,9 +51,21 @@ async function serviceSettings({ dockerd }: Facts): Promise<readonly Finding[]> 
   return found;
 }
 
-function dataRootFindings({ docker }: Facts): readonly Finding[] {
+function dataRootFindings({ docker, containerd }: Facts): readonly Finding[] {
   const text = isMovable(docker.root)
     ? `${docker.root} is renamed to ${movedRoot}, where removing Docker cannot delete it, and becomes a link to ${hostPaths.dataRoot}`
     : `Weft will use the files in ${docker.root}: you can remove Docker's packages, but do not delete that directory`;
-  return [{ kind: "differs", about: "data", text }];
+  const texts =
+    containerd === undefined || containerd.root.startsWith(`${docker.root}/`)
+      ? [text]
+      : [text, layersText(docker.root, containerd)];
+  return texts.map((one) => ({ kind: "differs", about: "data", text: one }));
+}
+
+function layersText(dockerRoot: string, { root, snapshotterRoot }: ContainerdLocation): string {
+  const own = existsSync(hostPaths.dataRoot) ? hostPaths.dataRoot : dirname(hostPaths.dataRoot);
+  const disks = new Set([dockerRoot, root, snapshotterRoot, own].map((path) => statSync(path).dev));
+  return disks.size === 1
+    ? `Docker's layers move out of ${root} into its data root, and links take their place`
+    : `Weft will use the layers in ${root}: do not delete that directory`;
 }

@@ -31,10 +31,11 @@ export async function checkHost(facts: Facts, signal: AbortSignal): Promise<read
   const reported = docker.get === undefined ? undefined : info.parse(await docker.get("/info"));
   const own = [
     ...(await programs(facts)),
-    ...(facts.note === undefined && (await hasOwnState(signal)) ? [occupied] : []),
-    ...(facts.note?.phase === "back" ? volumesOfWeft() : []),
+    ...(facts.journal === undefined && (await hasOwnState(signal)) ? [occupied] : []),
+    ...(facts.journal?.phase === "back" ? volumesOfWeft() : []),
     ...(reported === undefined ? [] : settings(reported)),
     ...readManagedPlugins(docker.root).map(managedPlugin),
+    ...imageFindings(facts),
     ...things(facts),
     ...(await checkInstallation(facts)),
     ...(await userRules()),
@@ -97,8 +98,9 @@ function temporaryDirectory(): Disposable & { readonly path: string } {
 function settings(reported: z.output<typeof info>): readonly Finding[] {
   const option = (name: string) => reported.SecurityOptions.some((one) => one.startsWith(`name=${name}`));
   const found: Finding[] = [];
-  if (reported.Driver !== "overlay2") {
-    const help = "only overlay2 can be taken over; bring images with 'docker save' and volumes with a copy";
+  if (!["overlay2", "overlayfs"].includes(reported.Driver)) {
+    const help =
+      "only overlay2 and containerd's overlayfs can be taken over; bring images with 'docker save' and volumes with a copy";
     found.push(stops("storage", `Docker keeps images with the driver ${reported.Driver}: ${help}`));
   }
   if (option("userns")) found.push(stops("security", remappedUsers));
@@ -130,8 +132,26 @@ function downtime(running: readonly ContainerRecord[]): Finding {
   return { kind: "differs", about: "downtime", text };
 }
 
+function imageFindings({ converted: { images, store }, containerd }: Facts): readonly Finding[] {
+  if (containerd === undefined)
+    return [{ kind: "comes", about: "images", text: `${images.length}, with their names and ids` }];
+  const others = store.images.filter(
+    ({ id, isOtherPlatform }) => isOtherPlatform && !images.some((one) => one.id === id),
+  );
+  const differences = [
+    "they get new ids, and can still be found by their old ones",
+    ...(others.length === 0
+      ? []
+      : [`Weft keeps one platform of each image, so ${others.length} further ones do not come`]),
+  ];
+  return [
+    { kind: "comes", about: "images", text: `${images.length}, with their names` },
+    ...differences.map((text): Finding => ({ kind: "differs", about: "images", text })),
+  ];
+}
+
 function things({ converted, ran }: Facts): readonly Finding[] {
-  const { images, containers, volumes, networks, left } = converted;
+  const { containers, volumes, networks, left } = converted;
   const comes = (about: string, textOf: string): Finding => ({ kind: "comes", about, text: textOf });
   const differs = (about: string, textOf: string): Finding => ({ kind: "differs", about, text: textOf });
   const named = (some: typeof containers) => some.map(({ record }) => record.name).join(", ");
@@ -140,7 +160,6 @@ function things({ converted, ran }: Facts): readonly Finding[] {
   const paused = running.filter(({ from }) => from.file.State.Paused);
   const local = containers.filter(({ record }) => !["json-file", "none"].includes(record.spec.host.logDriver));
   return [
-    comes("images", `${images.length}, with their names and ids`),
     comes(
       "containers",
       `${containers.length}, with their files and logs; ${running.length} run now and will run again`,

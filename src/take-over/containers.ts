@@ -16,7 +16,7 @@ import {
   type Volume,
   withLinkNames,
 } from "../engine/mod.ts";
-import { textSet } from "../wire/json/go-fields.ts";
+import { textMap, textSet } from "../wire/json/go-fields.ts";
 import type { DockerContainer } from "./formats/docker-files.ts";
 
 export interface ContainerContext {
@@ -65,6 +65,20 @@ export function convertContainer(
   };
   // A record that weftd could not read would keep it from starting.
   return containerCodec.upgrade(record, containerCodec.version);
+}
+
+/** Compose makes a container anew if this label is not the id of its service's image. */
+const composeImageLabel = "com.docker.compose.image";
+
+/** Replaces the image ids of Docker's containerd image store by Weft's. Pure. */
+export function withImageIds(container: DockerContainer, ids: ReadonlyMap<string, string>): DockerContainer {
+  const { file } = container;
+  const labels = textMap.parse(file.Config["Labels"]);
+  const ofCompose = ids.get(labels[composeImageLabel] ?? "");
+  const Config =
+    ofCompose === undefined ? file.Config : { ...file.Config, Labels: { ...labels, [composeImageLabel]: ofCompose } };
+  const Image = ids.get(file.ImageManifest?.digest ?? file.Image) ?? file.Image;
+  return { ...container, file: { ...file, Config, Image } };
 }
 
 /** Docker keeps a link as the user wrote it: with a name, an id or its beginning. An ambiguous one leads nowhere. */

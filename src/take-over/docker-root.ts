@@ -96,8 +96,8 @@ function returnVolume({ from, to }: Move): void {
   ensureLink(to, from);
 }
 
-/** Makes an existing link lead to `target`, in one step. */
-function ensureLink(path: string, target: string): void {
+/** Makes a link, or changes where an existing one leads, in one step. */
+export function ensureLink(path: string, target: string): void {
   if (linkTarget(path) === target) return;
   const fresh = join(dirname(path), ".weft-link");
   rmSync(fresh, { force: true });

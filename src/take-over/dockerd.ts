@@ -13,6 +13,9 @@ const settings = z.object({
   graph: text,
   "exec-root": text,
   hosts: texts,
+  containerd: text,
+  "containerd-namespace": text,
+  features: z.record(z.string(), z.boolean()).nullish(),
   init: flag,
   "default-ulimits": z
     .record(z.string(), z.object({ Soft: z.int(), Hard: z.int() }))
@@ -36,6 +39,8 @@ export interface Dockerd {
   readonly dataRoot: string;
   readonly execRoot: string;
   readonly socket: string;
+  /** The socket of the containerd that it uses, unless it starts one of its own. */
+  readonly containerdSocket: string;
   readonly configPath: string;
   readonly config: ConfigFile;
   readonly settings: z.output<typeof settings>;
@@ -60,6 +65,7 @@ export function findDockerd(command: readonly string[] = []): Dockerd {
     dataRoot: flags.get("data-root")?.[0] ?? (read["data-root"] || read.graph || "/var/lib/docker"),
     execRoot: flags.get("exec-root")?.[0] ?? (read["exec-root"] || "/var/run/docker"),
     socket: unix.find((path) => path !== undefined) ?? defaultSocket,
+    containerdSocket: flags.get("containerd")?.[0] ?? (read.containerd || "/run/containerd/containerd.sock"),
     configPath,
     config,
     settings: read,

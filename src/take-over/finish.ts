@@ -1,11 +1,13 @@
 import { join } from "node:path";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError } from "../base/errors.ts";
-import { openContainerd, recordMovedLinks } from "../engine/mod.ts";
+import { detachBlobs, openContainerd, recordMovedLinks } from "../engine/mod.ts";
 import { hostPaths, isAnswering, type Print } from "../host/mod.ts";
 import { syncFileSystem } from "../kernel/files/mod.ts";
 import { canMove, findLinks, moveIntoDataRoot } from "./docker-root.ts";
 import { readJournal, writeJournal } from "./journal.ts";
+import { containerdRoot } from "./links.ts";
+import { hasUnmovedSnapshots } from "./snapshots.ts";
 
 const { dataRoot, execRoot, socket } = hostPaths;
 
@@ -19,8 +21,9 @@ export async function finish(print: Print, signal: AbortSignal): Promise<void> {
     throw new EngineError("conflict", "there is nothing to finish: this host runs on no take-over");
   }
   const { dockerRoot: root } = journal;
-  if (!canMove(root, dataRoot)) {
-    const text = `${root} is on another disk than ${dataRoot}, so its files would have to be copied: keep it where it is`;
+  const isRootNear = canMove(root, dataRoot);
+  if (!isRootNear || hasUnmovedSnapshots(journal)) {
+    const text = `${isRootNear ? journal.containerd?.root : root} is on another disk than ${dataRoot}, so its files would have to be copied: keep it where it is`;
     throw new EngineError("unsupported", `cannot make Weft independent of Docker's directories: ${text}`);
   }
   if (!(await isAnswering(socket)))
@@ -39,7 +42,11 @@ export async function finish(print: Print, signal: AbortSignal): Promise<void> {
     namespace: "moby",
   });
   const places = new Map(moves.map(({ from, to }) => [from, to]));
+  await detachBlobs(containerdRoot, "copy");
   await recordMovedLinks(containerd, (directory) => places.get(directory), signal);
   await writeJournal(dataRoot, { ...journal, phase: "finished", moves: [] });
   print(`Weft has all files in ${dataRoot}. Docker cannot start with ${root} any more: delete it when you like.`);
+  if (journal.containerd !== undefined && !journal.containerd.root.startsWith(`${root}/`)) {
+    print(`If only Docker used the host's containerd, stop that and delete ${journal.containerd.root} too.`);
+  }
 }

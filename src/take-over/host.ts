@@ -12,7 +12,9 @@ import { text } from "../wire/json/go-fields.ts";
 import type { ContainerContext } from "./containers.ts";
 import { isRootMoved, movedRoot } from "./docker-root.ts";
 import { callDockerd, type Dockerd, findDockerd } from "./dockerd.ts";
+import type { ContainerdLocation } from "./formats/containerd-store.ts";
 import { readContainers } from "./formats/docker-files.ts";
+import { locateContainerd } from "./image-store.ts";
 import { isInterrupted, type Journal, readJournal } from "./journal.ts";
 import type { DockerHost } from "./parts.ts";
 import { type Converted, convertAll } from "./state.ts";
@@ -21,7 +23,9 @@ import { type Converted, convertAll } from "./state.ts";
 export interface Facts {
   readonly dockerd: Dockerd;
   readonly docker: DockerHost;
-  readonly note: Journal | undefined;
+  /** Undefined if dockerd keeps its images itself. */
+  readonly containerd: ContainerdLocation | undefined;
+  readonly journal: Journal | undefined;
   /** See `listRunning`. */
   readonly ran: readonly string[];
   readonly converted: Converted;
@@ -54,8 +58,9 @@ export async function gatherFacts(unlockKey: Secret<string> | undefined, signal:
     get: dockerd.pid === undefined ? undefined : get,
     unlockKey: unlockKey ?? (dockerd.pid === undefined ? undefined : await fetchUnlockKey(get)),
   };
-  const converted = await convertAll(docker.root, contextOf(dockerd, new Set()));
-  return { dockerd, docker, note: journal, ran: await listRunning(docker.root, journal), converted };
+  const containerd = await locateContainerd({ dockerd, docker, journal }, signal);
+  const converted = await convertAll({ root: docker.root, containerd }, contextOf(dockerd, new Set()));
+  return { dockerd, docker, containerd, journal, ran: await listRunning(docker.root, journal), converted };
 }
 
 /** Refuses to read Docker's files while Weft has them. */

@@ -3,6 +3,8 @@ import { dirname, join } from "node:path";
 import * as z from "zod";
 import { syncFileSystem } from "../kernel/files/mod.ts";
 
+const moves = z.array(z.object({ from: z.string(), to: z.string() })).default([]);
+
 /**
  * - `begun`: dockerd was asked to stop, or will be
  * - `switched`: dockerd is disabled and Weft's state is complete, but weftd may not have started
@@ -21,7 +23,11 @@ const journal = z.object({
   /** The systemd services that need the engine, and were active before it was stopped. */
   units: z.array(z.string()).default([]),
   /** While `finishing`: links in Weft's data root, and what they led to. */
-  moves: z.array(z.object({ from: z.string(), to: z.string() })).default([]),
+  moves,
+  /** The containerd that has Docker's images, if dockerd does not keep them itself. */
+  containerd: z.object({ root: z.string(), snapshotterRoot: z.string(), namespace: z.string() }).optional(),
+  /** The directories of that containerd's snapshots, and the paths by which Weft reaches them. */
+  snapshots: moves,
 });
 
 /** The note that a take-over leaves in Weft's data root, so that it can go on or back after an interruption. */

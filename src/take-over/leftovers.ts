@@ -74,7 +74,7 @@ export async function endLeftovers(root: string): Promise<void> {
     const groups = readOrUndefined(`/proc/${pid}/cgroup`) ?? "";
     if (groups.includes(file.ID)) await stopProcess(pid, 0);
   }
-  for (const name of ["overlay2", "containers"]) await unmountBelow(join(root, name));
+  for (const name of ["overlay2", "rootfs", "containers"]) await unmountBelow(join(root, name));
 }
 
 /** The name of the bridge that dockerd has made for a network. */

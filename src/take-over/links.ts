@@ -3,10 +3,22 @@ import { systemClock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { systemRandom } from "../base/random.ts";
-import { type Containerd, LinkedImages, openContainerd, startContainerd, WrittenLayers } from "../engine/mod.ts";
+import {
+  type Containerd,
+  chainIds,
+  decodeImageConfig,
+  LinkedImages,
+  openContainerd,
+  startContainerd,
+  WrittenLayers,
+} from "../engine/mod.ts";
 import { hostPaths, isService } from "../host/mod.ts";
-import { layerOf, writtenLayerOf } from "./formats/docker-files.ts";
+import { layersUpTo } from "./formats/image-store.ts";
+import type { Move } from "./journal.ts";
+import { linkSnapshots } from "./snapshots.ts";
 import type { Converted } from "./state.ts";
+
+export const containerdRoot = join(hostPaths.dataRoot, "containerd");
 
 /**
  * Brings images and the files of containers into weftd's containerd, by links to Docker's directories. Nothing of
@@ -21,7 +33,7 @@ export class Links implements AsyncDisposable {
   #close: (() => Promise<void>) | undefined;
 
   private constructor(options: LinksOptions, containerd: Containerd, close: () => Promise<void>) {
-    const deps = { ...options, containerd, clock: systemClock, random: systemRandom };
+    const deps = { ...options, containerd, containerdRoot, clock: systemClock, random: systemRandom };
     this.#root = options.root;
     this.#log = options.log;
     this.#images = new LinkedImages(deps);
@@ -31,8 +43,7 @@ export class Links implements AsyncDisposable {
 
   /** Starts weftd's containerd alone, because weftd would be in dockerd's way. */
   static async open(options: LinksOptions, signal: AbortSignal): Promise<Links> {
-    const { dataRoot, execRoot } = hostPaths;
-    const places = { root: join(dataRoot, "containerd"), state: join(execRoot, "containerd") };
+    const places = { root: containerdRoot, state: join(hostPaths.execRoot, "containerd") };
     const started = await startContainerd({ ...places, log: options.log, clock: systemClock }, signal);
     const client = openContainerd({ socketPath: started.socketPath, namespace: "moby" });
     return new Links(options, client, async () => {
@@ -43,27 +54,39 @@ export class Links implements AsyncDisposable {
     });
   }
 
-  /** Brings what was not brought before. An image that cannot come is only missed by containers that need it. */
-  async bring({ images, containers }: Pick<Converted, "images" | "containers">, signal: AbortSignal): Promise<void> {
-    const find = (chainId: string) => layerOf(this.#root, chainId);
-    for (const { id, ...image } of images) {
-      // The names may have changed since.
-      const key = JSON.stringify([id, image.names]);
-      if (this.#done.has(key)) continue;
+  /**
+   * Brings what was not brought before. An image that cannot come is left out with a warning.
+   * @returns the snapshots of Docker's containerd that these images and containers use.
+   */
+  async bring({ store, images, containers }: Converted, signal: AbortSignal): Promise<readonly Move[]> {
+    const root = this.#root;
+    const snapshots: Move[] = [];
+    for (const image of images) {
       try {
-        await this.#images.add({ ...image, layerOf: find }, signal);
+        const chain = chainIds(decodeImageConfig(image.configBytes).diffIds);
+        const unpacked = chain.flatMap((chainId) => store.layerOf(root, chainId) ?? []);
+        const layers = unpacked.filter(({ chainId }, at) => chainId === chain[at]);
+        snapshots.push(...linkSnapshots(store, root, chain.slice(0, layers.length)));
+        // The names may have changed since.
+        const key = JSON.stringify([image.id, image.names, image.formerIds]);
+        if (!this.#done.has(key)) await this.#images.add({ ...image, layers }, signal);
+        this.#done.add(key);
       } catch (error) {
         signal.throwIfAborted();
-        this.#log.warn("an image does not come", { image: image.names[0] ?? id, why: messageOf(error) });
+        this.#log.warn("an image does not come", { image: image.names[0] ?? image.id, why: messageOf(error) });
       }
-      this.#done.add(key);
     }
     for (const { record } of containers) {
-      if (this.#done.has(record.id)) continue;
-      const { parent, ...files } = writtenLayerOf(this.#root, record.id);
-      await this.#layers.link({ id: record.id, createdAt: record.createdAt, parent }, files, signal);
-      this.#done.add(record.id);
+      const { id, createdAt } = record;
+      const { parent, ...files } = store.writableLayerOf(root, id);
+      // The layers are linked here too, because a container outlives its image.
+      const layers = layersUpTo(store, root, parent);
+      snapshots.push(...linkSnapshots(store, root, [id, ...layers.map(({ chainId }) => chainId)]));
+      if (this.#done.has(id)) continue;
+      await this.#images.withLayers(layers, () => this.#layers.link({ id, createdAt, parent }, files, signal), signal);
+      this.#done.add(id);
     }
+    return [...new Map(snapshots.map((move) => [move.to, move])).values()];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

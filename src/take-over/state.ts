@@ -12,24 +12,26 @@ import { syncFileSystem } from "../kernel/files/mod.ts";
 import { networkCodec } from "../network/mod.ts";
 import { aesSeal, type Change, Collection, openSqliteStore } from "../store/mod.ts";
 import { parts } from "./all-parts.ts";
-import { type ContainerContext, convertContainer } from "./containers.ts";
+import { type ContainerContext, convertContainer, withImageIds } from "./containers.ts";
+import type { ContainerdLocation } from "./formats/containerd-store.ts";
 import {
   type DockerContainer,
-  type DockerImage,
   type DockerNetwork,
   type DockerVolume,
   readContainers,
-  readImages,
   readNetworks,
   readVolumes,
 } from "./formats/docker-files.ts";
+import { type ImageStore, layersUpTo, type SelectedImage, selectImages } from "./formats/image-store.ts";
+import { readImageStore } from "./image-store.ts";
 import { convertNetwork, isOwnNetwork } from "./networks.ts";
 import type { DockerHost } from "./parts.ts";
 import { convertVolume, linkVolume } from "./volumes.ts";
 
 /** Docker's records, and Weft's that follow from them. */
 export interface Converted {
-  readonly images: readonly DockerImage[];
+  readonly store: ImageStore;
+  readonly images: readonly SelectedImage[];
   readonly containers: readonly { readonly from: DockerContainer; readonly record: ContainerRecord }[];
   readonly volumes: readonly { readonly from: DockerVolume; readonly record: Volume }[];
   readonly networks: readonly DockerNetwork[];
@@ -38,8 +40,14 @@ export interface Converted {
 }
 
 /** Reads all of Docker's records and converts them. Changes nothing; dockerd may run. */
-export async function convertAll(root: string, context: Omit<ContainerContext, "volumes">): Promise<Converted> {
+export async function convertAll(
+  { root, containerd }: { readonly root: string; readonly containerd: ContainerdLocation | undefined },
+  context: Omit<ContainerContext, "volumes">,
+): Promise<Converted> {
   const [read, found, networks] = await Promise.all([readContainers(root), readVolumes(root), readNetworks(root)]);
+  // The store is read after the containers, so that it has the layers of all of them.
+  const store = await readImageStore(root, containerd);
+  const imageIds = new Map(store.images.flatMap(({ id, formerIds }) => formerIds.map((former) => [former, id])));
   const left = read.unreadable.map(({ id, reason }) => ({ what: `container ${id.slice(0, 12)}`, why: reason }));
   const volumes = found.filter(({ driver }) => driver === "local");
   for (const { name, driver } of found) {
@@ -53,18 +61,21 @@ export async function convertAll(root: string, context: Omit<ContainerContext, "
     if (from.file.Managed) continue;
     try {
       const { Driver } = from.file;
-      if (Driver !== "overlay2") throw new Error(`the storage driver ${Driver} has its files`);
+      if (Driver !== store.driver) throw new Error(`the storage driver ${Driver} has its files`);
+      // This throws if one of its layers is missing.
+      layersUpTo(store, root, store.writableLayerOf(root, from.file.ID).parent);
       const plugin = Object.values(from.file.MountPoints ?? {}).find(
         ({ Type, Driver }) => Type === "volume" && !["", "local"].includes(Driver),
       );
       if (plugin !== undefined) throw new Error(`its volume ${plugin.Name} needs the plugin ${plugin.Driver}`);
-      containers.push({ from, record: convertContainer(from, read.containers, { ...context, volumes: byName }) });
+      const record = convertContainer(withImageIds(from, imageIds), read.containers, { ...context, volumes: byName });
+      containers.push({ from, record });
     } catch (error) {
       left.push({ what: `container ${from.file.Name.replace(/^\//, "")}`, why: messageOf(error) });
     }
   }
-  const images = readImages(root, new Set(containers.map(({ record }) => record.imageId)));
-  return { images, containers, volumes: records, networks: networks.filter(isOwnNetwork), left };
+  const images = selectImages(store.images, new Set(containers.map(({ record }) => record.imageId)));
+  return { store, images, containers, volumes: records, networks: networks.filter(isOwnNetwork), left };
 }
 
 /**

@@ -6,6 +6,7 @@ import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { type Log, openLog } from "../base/log.ts";
 import type { Secret } from "../base/secret.ts";
+import { detachBlobs } from "../engine/mod.ts";
 import { disablePurgeScript, hostPaths, type Print, purgeScript, startUnits, writeEnvironment } from "../host/mod.ts";
 import { engineId, sealKey } from "../store/mod.ts";
 import { flag } from "../wire/json/go-fields.ts";
@@ -13,13 +14,15 @@ import { checkHost } from "./check.ts";
 import { movedRoot, moveRoot, moveVolumes, stablePathOf } from "./docker-root.ts";
 import { callDockerd, findDockerd } from "./dockerd.ts";
 import { inheritedEnvironment } from "./environment.ts";
-import { readNetworks, writtenLayerOf } from "./formats/docker-files.ts";
+import { readNetworks } from "./formats/docker-files.ts";
 import { contextOf, type Facts, gatherFacts, listRunning } from "./host.ts";
-import { isInterrupted, type Journal, readJournal, writeJournal } from "./journal.ts";
+import { relocate } from "./image-store.ts";
+import { isInterrupted, type Journal, type Move, readJournal, writeJournal } from "./journal.ts";
 import { endLeftovers, removeLeftovers, removeNamespaces } from "./leftovers.ts";
-import { Links } from "./links.ts";
+import { containerdRoot, Links } from "./links.ts";
 import { dockerService, startWeftd } from "./service.ts";
-import { type Converted, convertAll, markContainer, writeState } from "./state.ts";
+import { moveSnapshots } from "./snapshots.ts";
+import { convertAll, markContainer, writeState } from "./state.ts";
 
 const { dataRoot } = hostPaths;
 
@@ -66,14 +69,18 @@ export async function takeOver(
   print(`Prepared in ${since(began)}, while Docker runs (${brought})`);
 
   // Preparing may have taken a while.
-  const ran = await listRunning(root, facts.note);
+  const ran = await listRunning(root, facts.journal);
   const journal: Journal = {
     phase: "begun",
     ran: [...ran],
     dockerd: [...dockerd.command],
     dockerRoot: root,
-    units: [...new Set([...(await service.dependents()), ...(isInterrupted(facts.note) ? facts.note.units : [])])],
+    units: [
+      ...new Set([...(await service.dependents()), ...(isInterrupted(facts.journal) ? facts.journal.units : [])]),
+    ],
     moves: [],
+    containerd: facts.containerd && relocate(facts.containerd, { from: facts.docker.root, to: root }),
+    snapshots: [],
   };
   if (dockerd.pid !== undefined) writeEnvironment(await inheritedEnvironment(dockerd.pid));
   await writeJournal(dataRoot, journal);
@@ -86,12 +93,16 @@ export async function takeOver(
     await service.stop();
     print(`Docker has stopped after ${since(stopping)}; starting Weft`);
     crashPoint("take-over.stopped");
-    await bringRest({ ...facts, ran }, { root, sealKey: identity.sealKey, links, log });
+    const snapshots = await bringRest(
+      { ...facts, containerd: journal.containerd, ran },
+      { root, sealKey: identity.sealKey, links, log },
+    );
     await links[Symbol.asyncDispose]();
     await service.atBoot(false);
-    await writeJournal(dataRoot, { ...journal, phase: "switched" });
+    const switched: Journal = { ...journal, phase: "switched", snapshots: [...snapshots] };
+    await writeJournal(dataRoot, switched);
     crashPoint("take-over.switched");
-    await startWeft(journal, print);
+    await startWeft(switched, print);
   });
   print(
     `Weft answers ${since(stopping)} after Docker was asked to stop, and starts what ran (containers: ${ran.length})`,
@@ -117,6 +128,7 @@ async function startWeft(journal: Journal, print: Print): Promise<void> {
   await startWeftd(findDockerd(journal.dockerd), print);
   crashPoint("take-over.started");
   if (isMoving) await moveVolumes();
+  await moveSnapshots(journal);
   await startUnits(journal.units);
   await writeJournal(dataRoot, { ...journal, phase: "done" });
 }
@@ -135,7 +147,7 @@ function since(start: number): string {
 }
 
 /** Makes Weft's data root with Docker's id, and removes what an earlier attempt has put in place. */
-async function prepareDataRoot({ dockerd, note: journal }: Facts): Promise<{
+async function prepareDataRoot({ dockerd, journal }: Facts): Promise<{
   readonly sealKey: Uint8Array;
   readonly engineId: string;
 }> {
@@ -156,18 +168,21 @@ async function prepareDataRoot({ dockerd, note: journal }: Facts): Promise<{
 /**
  * Brings what has changed since dockerd was asked to stop, and writes Weft's state, whose links lead to `root`. An
  * interruption is ignored, because clients wait and going on is faster than going back.
+ * @returns the snapshots of Docker's containerd that Weft uses.
  */
 async function bringRest(
-  { dockerd, docker, ran }: Facts,
+  { dockerd, docker, containerd, ran }: Facts,
   { root, ...own }: { readonly root: string; readonly sealKey: Uint8Array; readonly links: Links; readonly log: Log },
-): Promise<Converted> {
+): Promise<readonly Move[]> {
   const signal = new AbortController().signal;
   await endLeftovers(docker.root);
-  const converted = await convertAll(docker.root, contextOf(dockerd, new Set(ran)));
-  await own.links.bring(converted, signal);
-  for (const { record } of converted.containers) markContainer(writtenLayerOf(docker.root, record.id).upper);
+  const converted = await convertAll({ root, containerd }, contextOf(dockerd, new Set(ran)));
+  const snapshots = await own.links.bring(converted, signal);
+  // While dockerd ran, its data root may have been a mount of its own, which allows no hard links.
+  await detachBlobs(containerdRoot, "keep");
+  for (const { record } of converted.containers) markContainer(converted.store.writableLayerOf(root, record.id).upper);
   await writeState(converted, { dataRoot, docker: { ...docker, root, get: undefined }, ...own }, signal);
   await removeNamespaces(dockerd.execRoot);
   await removeLeftovers(docker.root, await readNetworks(docker.root), own.log);
-  return converted;
+  return snapshots;
 }

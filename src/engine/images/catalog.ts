@@ -4,7 +4,7 @@ import { EngineError } from "../../base/errors.ts";
 import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
 import type { ImageDetail, ImageToRun } from "../model.ts";
 import { chainIds } from "./codec.ts";
-import type { CatalogEntry, RecordIndex, StoredImage } from "./record-index.ts";
+import { type CatalogEntry, formerIdLabel, labelSuffixes, type RecordIndex, type StoredImage } from "./record-index.ts";
 import { Records, type RecordsDeps } from "./records.ts";
 import {
   canonicalString,
@@ -65,12 +65,11 @@ export class Catalog implements Disposable {
     return entry && { ...entry, ...image };
   }
 
-  /** Finds an image as `findEntry` does. Only the beginning of an id, or an id behind a name, is looked for among all. */
+  /** Finds an image as `findEntry` does. Only a former id, a prefix or `name@id` needs a search of all images. */
   async find(term: string): Promise<CatalogEntry> {
     const name = recordName(term);
     const entry = await this.named(name);
     if (entry !== undefined) return entry;
-    if (isDigest(name)) return notFound(name);
     return findEntry(/^(?:sha256:)?[a-f0-9]+$|@/.test(term) ? await this.entries() : [], term);
   }
 
@@ -110,10 +109,22 @@ export class Catalog implements Disposable {
    * @param parents the ids of the images that it was made from.
    */
   async publish(image: StoredImage, names: readonly string[], parents: readonly string[] = []): Promise<void> {
+    const index = await this.#records.current();
+    // The parents' ancestors are recorded too, because an image between two others may be removed.
+    const ancestors = parents.flatMap((one) => [one, ...ancestorsIn(index, one)]).filter((one) => one !== image.id);
     for (const name of [...names, image.id]) {
-      await this.#ensureRecord(name, image, name === image.id ? parents : []);
+      await this.#ensureRecord(name, image, name === image.id ? ancestors.map((one) => ancestorLabel + one) : []);
       crashPoint("image.ensure");
     }
+  }
+
+  /** Lets a published image be found by the ids that it had in another engine. Idempotent. */
+  async addFormerIds(image: StoredImage, ids: readonly string[]): Promise<void> {
+    await this.#ensureRecord(
+      image.id,
+      image,
+      ids.map((id) => formerIdLabel + id),
+    );
   }
 
   /** Removes a name. If it is an anchor, containerd has deleted the unused content before this returns. Idempotent. */
@@ -138,15 +149,13 @@ export class Catalog implements Disposable {
     }
   }
 
-  /** The parents' ancestors are noted too, because an image between two others may be removed. */
-  async #ensureRecord(name: string, stored: StoredImage, parents: readonly string[]): Promise<void> {
+  /** Points a record at an image, and adds the labels of these names. */
+  async #ensureRecord(name: string, stored: StoredImage, labelNames: readonly string[]): Promise<void> {
     const { id, target, layers, contentBytes, document } = stored;
-    const index = await this.#records.current();
-    const found = index.get(name);
-    const known = [id, ...ancestorsIn(index, name)];
-    const missing = parents.flatMap((one) => [one, ...ancestorsIn(index, one)]).filter((one) => !known.includes(one));
+    const found = (await this.#records.current()).get(name);
+    const missing = labelNames.filter((label) => found?.labels[label] === undefined);
     if (found?.digest === target.digest && found.image !== undefined && missing.length === 0) return;
-    const labels = Object.fromEntries(missing.map((one) => [`${ancestorLabel}${one}`, "true"]));
+    const labels = Object.fromEntries(missing.map((label) => [label, "true"]));
     const { mediaType, digest, sizeBytes } = target;
     const image = { name, labels, target: { mediaType, digest, size: BigInt(sizeBytes) } };
     // The other labels stay.
@@ -176,8 +185,7 @@ export class Catalog implements Disposable {
 }
 
 function ancestorsIn(index: RecordIndex, id: string): readonly string[] {
-  const labels = Object.keys(index.get(id)?.labels ?? {});
-  return labels.filter((label) => label.startsWith(ancestorLabel)).map((label) => label.slice(ancestorLabel.length));
+  return labelSuffixes(index.get(id), ancestorLabel);
 }
 
 function toRun({ id, document }: StoredImage): ImageToRun {
@@ -198,7 +206,7 @@ function toRun({ id, document }: StoredImage): ImageToRun {
 }
 
 /**
- * Finds an image by id, then by name, then by a unique prefix of its id. Pure.
+ * Finds an image by id, then by name, then by a unique prefix of its id. Former ids count as ids. Pure.
  *
  * compat: dockerd's order and texts.
  *
@@ -206,14 +214,19 @@ function toRun({ id, document }: StoredImage): ImageToRun {
  */
 export function findEntry(entries: readonly CatalogEntry[], term: string): CatalogEntry {
   const idTerm = idOf(term);
-  if (isDigest(idTerm)) return entries.find(({ id }) => id === idTerm) ?? notFound(idTerm);
+  if (isDigest(idTerm)) return entries.find((entry) => idsOf(entry).includes(idTerm)) ?? notFound(idTerm);
 
   const reference = withDefaultTag(parseReference(term));
   const named = entries.find((entry) => hasName(entry, reference));
   if (named !== undefined) return named;
   const prefix = /^(?:sha256:)?([a-f0-9]+)$/.exec(term)?.[1];
-  const matches = prefix === undefined ? [] : entries.filter(({ id }) => id.startsWith(`sha256:${prefix}`));
+  const hasPrefix = (entry: CatalogEntry) => idsOf(entry).some((id) => id.startsWith(`sha256:${prefix}`));
+  const matches = prefix === undefined ? [] : entries.filter(hasPrefix);
   return matches.length === 1 ? (matches[0] as CatalogEntry) : notFound(familiarString(reference));
+}
+
+function idsOf({ id, formerIds }: CatalogEntry): readonly string[] {
+  return [id, ...formerIds];
 }
 
 function idOf(term: string): string {

@@ -5,12 +5,15 @@
 export { createdMs } from "./age.ts";
 export { decompress, detectCompression, drained } from "./archive.ts";
 export type { BuiltImage, BuiltLayer, LayerArchive, OpenLayers } from "./built-layers.ts";
-export { digestOf, mediaTypes } from "./codec.ts";
+export { chainIds, decodeConfig, decodeManifest, digestOf, mediaTypes } from "./codec.ts";
 export { diffContainer, readOnlyMounts } from "./container-layer.ts";
 export { openBlob, streamBlob } from "./content.ts";
 export { type ImagesDeps, openImages } from "./images.ts";
 export { type Leased, WorkLease } from "./lease.ts";
 export {
+  blobFile,
+  detachBlobs,
+  type LinkedContent,
   type LinkedImage,
   LinkedImages,
   type LinkedImagesDeps,
@@ -18,7 +21,7 @@ export {
   recordMovedLinks,
 } from "./linked-layers.ts";
 export { linkLabels, linkTo } from "./links.ts";
-export { hostPlatform, type Platform, parsePlatform, platformString } from "./platform.ts";
+export { hostPlatform, type Platform, parsePlatform, platformString, selectPlatform } from "./platform.ts";
 export {
   canonicalString,
   familiarName,

@@ -21,6 +21,17 @@ export interface CatalogEntry extends StoredImage {
   readonly anchored: boolean;
   /** The time when a record of one of its names was last written; undefined without a name. */
   readonly lastTaggedAt: string | undefined;
+  /** The ids that it had in Docker's containerd image store, where they are digests of manifests and indexes. */
+  readonly formerIds: readonly string[];
+}
+
+/** The prefix of an anchor's labels that end with one of its former ids. */
+export const formerIdLabel = "weft/former-id/";
+
+/** Lists the rest of each label's name that begins with the prefix. */
+export function labelSuffixes(record: ImageRecord | undefined, prefix: string): readonly string[] {
+  const labels = Object.keys(record?.labels ?? {});
+  return labels.filter((label) => label.startsWith(prefix)).map((label) => label.slice(prefix.length));
 }
 
 /** One of containerd's image records. */
@@ -88,7 +99,8 @@ export class RecordIndex {
     const tags = names.filter((name) => !isDigest(name) && !name.includes("@"));
     const taggedMs = tags.reduce((last, tag) => Math.max(last, this.#records.get(tag)?.updatedMs ?? 0), 0);
     const lastTaggedAt = taggedMs === 0 ? undefined : new Date(taggedMs).toISOString();
-    return { ...image, tags, digests, anchored: names.includes(id), lastTaggedAt };
+    const formerIds = labelSuffixes(this.#records.get(id), formerIdLabel);
+    return { ...image, tags, digests, anchored: names.includes(id), lastTaggedAt, formerIds };
   }
 
   /** All images, in the order of their first names. */

@@ -2,7 +2,7 @@ import type { Images } from "../engine.ts";
 import type { Catalog } from "./catalog.ts";
 import type { CatalogEntry } from "./record-index.ts";
 import { familiarOf } from "./reference.ts";
-import { planRemoval } from "./removal.ts";
+import { isIdPrefix, planRemoval } from "./removal.ts";
 import { type SizesDeps, snapshotBytes } from "./sizes.ts";
 
 export interface RemoveDeps extends SizesDeps {
@@ -20,7 +20,8 @@ export function removeImage(deps: RemoveDeps, ...[term, options]: Parameters<Ima
     const entry = await catalog.find(term);
     const references = [...entry.tags, ...entry.digests];
     const containers = options.usedBy(entry.id);
-    const plan = planRemoval({ imageId: entry.id, references, term, force: options.force, containers });
+    const named = entry.formerIds.some((id) => isIdPrefix(id, term)) ? entry.id : term;
+    const plan = planRemoval({ imageId: entry.id, references, term: named, force: options.force, containers });
     if (!plan.deleteImage) return await untag(deps, entry, plan.untag);
     // Layers that containers use are not released.
     const released = containers.length > 0 ? [] : await catalog.ownSnapshots(entry);

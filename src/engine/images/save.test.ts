@@ -19,6 +19,7 @@ function entry(digit: string, tags: readonly string[], digests: readonly string[
     layers: [],
     tags,
     digests,
+    formerIds: [],
     anchored: true,
     contentBytes: 0,
     lastTaggedAt: undefined,

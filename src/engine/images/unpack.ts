@@ -8,7 +8,15 @@ import { type Containerd, isAlreadyExists, isNotFound, rawMessage } from "../con
 import { layersOf, type SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { chainIds, type Descriptor, unpackableType } from "./codec.ts";
 import type { Leased } from "./lease.ts";
-import { linkBlockBytes, linkedBytes } from "./links.ts";
+import { linkBlockBytes, linkedBytes, linkTo } from "./links.ts";
+
+/** How to make a snapshot. Its name may be known only after its files are written. */
+interface SnapshotStep {
+  readonly name: () => Promise<string>;
+  readonly parent: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly write: (mounts: readonly SnapshotMount[]) => Promise<void>;
+}
 
 /** Unpacks layers into snapshots named by chain id. Concurrent requests for one snapshot share the work. */
 export class Unpacker {
@@ -39,12 +47,10 @@ export class Unpacker {
    * @throws {EngineError} `invalid` if the layer cannot be unpacked or has another diff id.
    */
   async unpack(leased: Leased, layer: Descriptor, diffIds: readonly string[], signal: AbortSignal): Promise<void> {
-    await this.#ensure(
-      leased,
-      diffIds,
-      (mounts) => apply(leased, { layer, diffId: diffIds.at(-1), mounts }, signal),
-      signal,
-    );
+    const [chainId = "", parent = ""] = chainIds(diffIds).toReversed();
+    const write = (mounts: readonly SnapshotMount[]) =>
+      apply(leased, { layer, diffId: diffIds.at(-1), mounts }, signal);
+    await this.#ensure(leased, { chainId, parent, labels: {}, write }, signal);
   }
 
   /** The same for a layer whose files are on this host already. */
@@ -55,16 +61,31 @@ export class Unpacker {
       readonly fill: (directory: string) => Promise<void>;
       /** It may still be computed meanwhile. */
       readonly diffId: Promise<string>;
-      readonly labels?: Readonly<Record<string, string>>;
     },
     below: readonly string[],
     signal: AbortSignal,
   ): Promise<void> {
     const name = async () => chainIds([...below, await layer.diffId]).at(-1) as string;
     const write = (mounts: readonly SnapshotMount[]) => layer.fill(layersOf(mounts)[0] ?? "");
-    const step = { name, parent: chainIds(below).at(-1) ?? "", labels: layer.labels ?? {}, write };
+    const step = { name, parent: chainIds(below).at(-1) ?? "", labels: {}, write };
     // Another image may have the same layer, and may be removed before the lease keeps it.
     while (!(await this.#make(leased.containerd, step, signal)) && !(await this.#exists(leased, await name(), signal)));
+  }
+
+  /** Makes sure that a snapshot exists whose directory is a link. Its parent must exist. */
+  async link(
+    leased: Leased,
+    layer: {
+      readonly chainId: string;
+      readonly parent: string;
+      readonly directory: string;
+      readonly labels: Readonly<Record<string, string>>;
+    },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { chainId, parent, directory, labels } = layer;
+    const write = (mounts: readonly SnapshotMount[]) => linkTo(directory, layersOf(mounts)[0] ?? "");
+    await this.#ensure(leased, { chainId, parent, labels, write }, signal);
   }
 
   /**
@@ -82,31 +103,18 @@ export class Unpacker {
 
   async #ensure(
     leased: Leased,
-    diffIds: readonly string[],
-    write: (mounts: readonly SnapshotMount[]) => Promise<void>,
+    { chainId, ...step }: Omit<SnapshotStep, "name"> & { readonly chainId: string },
     signal: AbortSignal,
   ): Promise<void> {
-    const chain = chainIds(diffIds);
-    const name = chain.at(-1) as string;
-    await this.#mutex.run(name, async () => {
+    await this.#mutex.run(chainId, async () => {
       signal.throwIfAborted();
-      if (await this.#exists(leased, name, signal)) return;
-      const step = { name: async () => name, parent: chain.at(-2) ?? "", labels: {}, write };
-      await this.#make(leased.containerd, step, signal);
+      if (await this.#exists(leased, chainId, signal)) return;
+      await this.#make(leased.containerd, { ...step, name: async () => chainId }, signal);
     });
   }
 
   /** @returns false if there is such a snapshot already. */
-  async #make(
-    containerd: Containerd,
-    step: {
-      readonly name: () => Promise<string>;
-      readonly parent: string;
-      readonly labels: Readonly<Record<string, string>>;
-      readonly write: (mounts: readonly SnapshotMount[]) => Promise<void>;
-    },
-    signal: AbortSignal,
-  ): Promise<boolean> {
+  async #make(containerd: Containerd, step: SnapshotStep, signal: AbortSignal): Promise<boolean> {
     const { snapshotter } = this;
     const key = `extract-${newHexId(this.#random).slice(0, 12)}`;
     const { mounts } = await containerd.snapshots.prepare({ snapshotter, key, parent: step.parent }, { signal });

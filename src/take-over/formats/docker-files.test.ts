@@ -3,7 +3,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { layerOf, readContainers, readImages, writtenLayerOf } from "./docker-files.ts";
+import { readContainers } from "./docker-files.ts";
+import { selectImages } from "./image-store.ts";
+import { readOverlay2Store } from "./overlay2-store.ts";
 
 const hex = (digit: string) => digit.repeat(64);
 
@@ -24,10 +26,11 @@ test("names in Docker's files lead to no other directory", (t) => {
     [`containers/${hex("c")}/config.v2.json`]: JSON.stringify({ ID: "../c", Name: "/x" }),
     [`containers/${hex("c")}/hostconfig.json`]: "{}",
   });
+  const { layerOf, writableLayerOf } = readOverlay2Store(root);
   assert.throws(() => layerOf(root, `sha256:${hex("a")}`), /regex|pattern/);
   assert.throws(() => layerOf(root, "sha256:../../x"), /regex|pattern/);
-  assert.throws(() => writtenLayerOf(root, hex("b")), /regex|pattern/);
-  assert.throws(() => writtenLayerOf(root, "../x"), /regex|pattern/);
+  assert.throws(() => writableLayerOf(root, hex("b")), /regex|pattern/);
+  assert.throws(() => writableLayerOf(root, "../x"), /regex|pattern/);
 });
 
 test("readContainers() tells which containers it cannot read, and reads the others", async (t) => {
@@ -50,7 +53,7 @@ test("readContainers() tells which containers it cannot read, and reads the othe
   assert.deepEqual(unreadable.map(({ id }) => id).sort(), [hex("2"), hex("4")]);
 });
 
-test("readImages() leaves out the steps of the classic builder, unless somebody uses them", (t) => {
+test("selectImages() leaves out the steps of the classic builder, unless somebody uses them", (t) => {
   const path = "image/overlay2/imagedb";
   const root = rootWith(t, {
     [`${path}/content/sha256/${hex("1")}`]: "step",
@@ -59,7 +62,7 @@ test("readImages() leaves out the steps of the classic builder, unless somebody 
     "image/overlay2/repositories.json": JSON.stringify({ Repositories: { a: { "a:1": `sha256:${hex("2")}` } } }),
   });
   const ids = (used: readonly string[]) =>
-    readImages(root, new Set(used)).map(({ id, names }) => [id.slice(7, 8), names]);
+    selectImages(readOverlay2Store(root).images, new Set(used)).map(({ id, names }) => [id.slice(7, 8), names]);
   assert.deepEqual(ids([]), [["2", ["a:1"]]]);
   assert.deepEqual(ids([`sha256:${hex("1")}`]), [
     ["1", []],

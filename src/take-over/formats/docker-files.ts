@@ -9,11 +9,9 @@ import { bucketAt, readBbolt } from "./bbolt.ts";
 
 // The files below dockerd's data root, as dockerd 20.10 to 29 writes them. What stands in them came from users and
 // images, so every part of a path is checked before it is used.
-const hex = /^[0-9a-f]{64}$/;
-const id = z.string().regex(hex);
-const digest = z.string().regex(/^sha256:[0-9a-f]{64}$/);
-/** The name of a layer's directory below `overlay2/`. */
-const layerName = z.string().regex(/^[0-9a-z]{16,64}(-init)?$/);
+export const hex = /^[0-9a-f]{64}$/;
+export const id = z.string().regex(hex);
+export const digest = z.string().regex(/^sha256:[0-9a-f]{64}$/);
 const volumePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 const volumeName = z.string().regex(volumePattern);
 
@@ -48,6 +46,8 @@ const container = z.object({
   Args: texts,
   Config: z.looseObject({ Hostname: text }),
   Image: digest,
+  /** Only with the containerd image store, where `Image` may be an index of several platforms. */
+  ImageManifest: z.object({ digest }).nullish(),
   Driver: text,
   RestartCount: integer,
   HasBeenManuallyStopped: flag,
@@ -73,15 +73,6 @@ const container = z.object({
 export interface DockerContainer {
   readonly file: z.output<typeof container>;
   readonly hostConfig: Readonly<Record<string, unknown>>;
-}
-
-export interface DockerImage {
-  /** `sha256:` and the digest of its configuration. */
-  readonly id: string;
-  readonly configBytes: Uint8Array;
-  readonly names: readonly string[];
-  /** The ids of its parent, of that one's parent, and so on. */
-  readonly ancestors: readonly string[];
 }
 
 export interface DockerVolume {
@@ -160,57 +151,6 @@ export async function readContainers(
   };
 }
 
-const repositories = z.object({ Repositories: z.record(z.string(), z.record(z.string(), digest)) });
-
-/**
- * Reads all images but those that only the classic builder's cache needs: without a name, below another one, and not in
- * `used`.
- */
-export function readImages(root: string, used: ReadonlySet<string>): readonly DockerImage[] {
-  const directory = join(root, "image/overlay2");
-  const names = new Map<string, string[]>();
-  const file = readJson(join(directory, "repositories.json"), repositories) ?? { Repositories: {} };
-  for (const of of Object.values(file.Repositories)) {
-    for (const [name, image] of Object.entries(of)) names.set(image, [...(names.get(image) ?? []), name]);
-  }
-  const configurations = join(directory, "imagedb/content/sha256");
-  const ids = namesIn(configurations, hex);
-  const parentOf = new Map(
-    ids.map((name) => [`sha256:${name}`, readText(join(directory, "imagedb/metadata/sha256", name, "parent"))]),
-  );
-  const parents = new Set(parentOf.values());
-  const ancestorsOf = (id: string) => {
-    const found = new Set<string>();
-    for (let one = parentOf.get(id) ?? ""; parentOf.has(one) && !found.has(one); one = parentOf.get(one) ?? "")
-      found.add(one);
-    return [...found];
-  };
-  return ids
-    .map((name) => ({ id: `sha256:${name}`, names: names.get(`sha256:${name}`) ?? [] }))
-    .filter((image) => image.names.length > 0 || used.has(image.id) || !parents.has(image.id))
-    .map((image) => ({ ...image, ancestors: ancestorsOf(image.id) }))
-    .map((image) => ({ ...image, configBytes: new Uint8Array(readFileSync(join(configurations, image.id.slice(7)))) }));
-}
-
-/** Where the files of an image's layer are. `chainId` names the layer together with those below it. */
-export function layerOf(root: string, chainId: string) {
-  const record = join(root, "image/overlay2/layerdb/sha256", digest.parse(chainId).slice(7));
-  const cache = layerName.parse(readFileSync(join(record, "cache-id"), "utf8").trim());
-  return {
-    directory: join(root, "overlay2", cache, "diff"),
-    sizeBytes: Number(readFileSync(join(record, "size"), "utf8")),
-    record: join(record, "tar-split.json.gz"),
-  };
-}
-
-/** Where the files are that a container has changed, in overlay's two directories, and the layer below them. */
-export function writtenLayerOf(root: string, containerId: string) {
-  const record = join(root, "image/overlay2/layerdb/mounts", id.parse(containerId));
-  const mount = join(root, "overlay2", layerName.parse(readFileSync(join(record, "mount-id"), "utf8").trim()));
-  const parent = readText(join(record, "parent")) ?? "";
-  return { upper: join(mount, "diff"), work: join(mount, "work"), parent: parent === "" ? "" : digest.parse(parent) };
-}
-
 const pluginFile = z.object({ plugin: z.object({ Name: text, Enabled: flag }) });
 
 /** Reads the plugins of `docker plugin install`. */
@@ -273,7 +213,7 @@ export function poolsOf({ ipamV4Config, ipamV4Info, ipamV6Config, ipamV6Info }: 
   });
 }
 
-function namesIn(directory: string, pattern: RegExp): readonly string[] {
+export function namesIn(directory: string, pattern: RegExp): readonly string[] {
   try {
     return readdirSync(directory).filter((name) => pattern.test(name));
   } catch (error) {
@@ -282,7 +222,7 @@ function namesIn(directory: string, pattern: RegExp): readonly string[] {
   }
 }
 
-function readText(path: string): string | undefined {
+export function readText(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8").trim();
   } catch (error) {
@@ -291,7 +231,7 @@ function readText(path: string): string | undefined {
   }
 }
 
-function readJson<T>(path: string, schema: z.ZodType<T>): T | undefined {
+export function readJson<T>(path: string, schema: z.ZodType<T>): T | undefined {
   const read = readText(path);
   if (read === undefined) return undefined;
   const result = schema.safeParse(parseForeignJson(read));
