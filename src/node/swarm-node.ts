@@ -35,6 +35,7 @@ import { type JoinAttempts, Joining, runJoin } from "./join.ts";
 import { erase, eraseManager, refusalToLeave, stepDown } from "./leave.ts";
 import { joinTimeoutMs, LocalMembership, type MembershipListener } from "./local-membership.ts";
 import { ManagerPortSockets } from "./node-sockets.ts";
+import { withoutFloatingAddresses } from "./own-links.ts";
 import { type NodePeerTable, openPeerTable } from "./peers/peer-table.ts";
 import { recordsFile } from "./peers/restart-files.ts";
 import { parseInit, parseJoin } from "./requests.ts";
@@ -64,10 +65,10 @@ export class SwarmNode implements Swarm {
   private constructor(
     options: SwarmOptions,
     membership: Membership | undefined,
-    own: ManagerStore | "locked" | undefined,
+    { own, resources }: { readonly own: ManagerStore | "locked" | undefined; readonly resources: ResourceTable },
   ) {
     this.#options = options;
-    this.resources = new ResourceTable(options);
+    this.resources = resources;
     this.#own = new LocalManager(options, own, () => leaderHandlers(this.#managing(), this.#administration));
     this.#joining = new Joining(options.log, this.#closed.signal);
     this.nodeSockets = new ManagerPortSockets({ ...options, routeTo: (id) => this.#member.runtime.node?.routeTo(id) });
@@ -121,10 +122,18 @@ export class SwarmNode implements Swarm {
     if (membership === undefined || membership.kind === "leaving") await erase(options);
     // A kill on the way from or to a manager leaves the swarm's secrets here.
     else if (!isManager) await eraseManager(options);
-    const node = new SwarmNode(options, membership, isManager ? await openManagerStore(options) : undefined);
-    await node.resources.load();
-    if (membership?.kind !== "member") await node.resources.clear();
-    return node;
+    const resources = new ResourceTable(options);
+    await resources.load();
+    if (membership?.kind !== "member") await resources.clear();
+    const own = isManager ? await openManagerStore(options) : undefined;
+    const withKernel: SwarmOptions = {
+      ...options,
+      kernel: withoutFloatingAddresses(options.kernel, resources),
+      get labels() {
+        return options.labels;
+      },
+    };
+    return new SwarmNode(withKernel, membership, { own, resources });
   }
 
   /** Continues the stored membership. Returns soon; sessions open in the background. */

@@ -3,7 +3,7 @@ import { EngineError } from "../../base/errors.ts";
 import { type IpAddress, tryParseIp } from "../../base/ip.ts";
 import { type FloatingAddress, floatingAddressKind, type Swarm, unsupportedNodesWarning } from "../../swarm/mod.ts";
 import { programTimeoutMs } from "./binding.ts";
-import { hasAddress, holderOf } from "./election.ts";
+import { hasAddress, holderOf, ownAddressProblem } from "./election.ts";
 import type { FloatingAddresses } from "./floating-addresses.ts";
 
 /** A floating address as this node sees it. Nodes are given by their host names. */
@@ -48,18 +48,20 @@ export class AddressControl {
     const { address } = spec;
     await swarm.control().putResource(floatingAddressKind.name, address, JSON.stringify(spec));
     const isSettled = () => {
-      const { holder, standby } = this.#statusOf(spec);
+      const status = this.#statusOf(spec);
+      const { holder, standby } = status;
       const claims = floating.claimsOn(address);
       const expected = [...floating.nodes].filter(([, node]) => node.supportsEdge && !node.isDown);
       const haveAllAnswered =
         expected.length > 0 && expected.every(([id]) => claims.some(({ nodeId }) => nodeId === id));
-      return holder !== null || (haveAllAnswered && standby.length === 0 && !claims.some(hasAddress));
+      const isHopeless = standby.length === 0 && !claims.some(hasAddress);
+      return hasOwner(status) || (haveAllAnswered && (holder !== null || isHopeless));
     };
     const timeout = clock.timeout(electionTimeoutMs + (spec.program === undefined ? 0 : programTimeoutMs));
     // After the time-out the status says what is missing.
     await floating.until(isSettled, AbortSignal.any([signal, timeout])).catch(() => signal.throwIfAborted());
     const status = this.#statusOf(spec);
-    if (status.holder === null) {
+    if (status.holder === null || hasOwner(status)) {
       await this.remove(address);
       const reasons = status.unable.slice(0, 10).map(({ node, reason }) => `\n  ${node}: ${reason}`);
       throw new EngineError("conflict", `no node can hold ${address}, so it was not added${reasons.join("")}`);
@@ -100,6 +102,10 @@ export class AddressControl {
         .map(({ nodeId, problem }) => ({ node: nameOf(nodeId), reason: problem })),
     };
   }
+}
+
+function hasOwner({ unable }: AddressStatus): boolean {
+  return unable.some(({ reason }) => reason === ownAddressProblem);
 }
 
 function parseAddress(text: string): IpAddress {

@@ -8,7 +8,7 @@ import type { FloatingAddress, HostProbe, NodeEntry } from "../../swarm/mod.ts";
 import { Binding, type BindingDeps, type BindingRecord } from "./binding.ts";
 import type { Claims } from "./claims.ts";
 import { type Placement, placementOf } from "./desired.ts";
-import { type Claim, type Decision, decide, hasAddress, type KnownClaim } from "./election.ts";
+import { type Claim, type Decision, decide, hasAddress, type KnownClaim, ownAddressProblem } from "./election.ts";
 import { anyAnswers, isHolderAlive } from "./liveness.ts";
 
 export interface CandidateDeps extends BindingDeps {
@@ -163,7 +163,7 @@ export class Candidate {
     const { address, program } = this.spec;
     const host = this.#deps.host();
     if (this.#failure !== undefined && this.#deps.clock.now() < this.#failure.until) return this.#failure.problem;
-    if (this.#held === undefined && host.links.some((link) => this.#isOn(link))) return "it has this address already";
+    if (this.#held === undefined && host.links.some((link) => this.#isOn(link))) return ownAddressProblem;
     if (program !== undefined && this.#held === undefined && !mayExecute(program))
       return `it has no program ${program}`;
     const placement = placementOf(this.spec, host);

@@ -11,8 +11,13 @@ import { type Claim, claimSchema, hasAddress, type KnownClaim } from "./election
 const networkId = "weft-floating-addresses";
 const table = "weft_address_table";
 
+export type ClaimsGossip = Pick<Gossip, "nodeName" | "joinNetwork" | "leaveNetwork" | "amend" | "remove" | "watch">;
+
 interface ClaimsDeps {
-  readonly swarm: Pick<OpenSwarm, "gossip" | "gossipChanges" | "info">;
+  readonly swarm: Pick<OpenSwarm, "gossipChanges"> & {
+    gossip(): ClaimsGossip | undefined;
+    info(): { readonly nodeId: string };
+  };
   readonly log: Log;
 }
 
@@ -24,7 +29,7 @@ export class Claims implements Disposable {
   /** By gossip key, which contains the name that a node has until its weftd ends. */
   readonly #others = new Map<string, KnownClaim>();
   readonly #listening: Disposable;
-  #joined: { readonly gossip: Gossip; readonly watch: Disposable; isSynced: boolean } | undefined;
+  #joined: { readonly gossip: ClaimsGossip; readonly watch: Disposable; isSynced: boolean } | undefined;
 
   constructor(deps: ClaimsDeps) {
     this.#deps = deps;
@@ -83,7 +88,7 @@ export class Claims implements Disposable {
     this.#joined?.watch[Symbol.dispose]();
     if (this.#joined?.gossip === current) current?.leaveNetwork(networkId);
     this.#joined = undefined;
-    for (const key of this.#others.keys()) this.#lose(key);
+    for (const key of [...this.#others.keys()]) this.#lose(key);
     if (gossip === undefined) return;
     const syncing = gossip.joinNetwork(networkId);
     const joined = { gossip, watch: gossip.watch(table, networkId, (event) => this.#receive(event)), isSynced: false };

@@ -25,6 +25,9 @@ export const claimSchema = z.object({
 });
 export type Claim = z.infer<typeof claimSchema>;
 
+/** The problem of a node whose interface had the address before it became a floating one. */
+export const ownAddressProblem = "it has this address already";
+
 export interface KnownClaim extends Claim {
   /** False if gossip has lost the node. Its kernel may still hold the address, as while its weftd restarts. */
   readonly isPresent: boolean;

@@ -10,7 +10,7 @@ import { type FloatingAddress, floatingAddressKind, type NodeEntry, nodeEntryKin
 import { type BindingRecord, bindingRecords } from "./binding.ts";
 import { Candidate, type CandidateDeps } from "./candidate.ts";
 import { Claims } from "./claims.ts";
-import { type Claim, hasAddress } from "./election.ts";
+import { type Claim, hasAddress, ownAddressProblem } from "./election.ts";
 
 export interface FloatingAddressesDeps extends Pick<CandidateDeps, "clock" | "log" | "hostname" | "probe"> {
   readonly kernel: CandidateDeps["kernel"] & Pick<Kernel, "links" | "routes" | "watchAddresses" | "watchLinks">;
@@ -120,17 +120,18 @@ export class FloatingAddresses implements AsyncDisposable {
     const { swarm } = this.#deps;
     this.#wanted = new Map(swarm.resources.list(floatingAddressKind).map(({ value }) => [value.address, value]));
     this.#nodes = new Map(swarm.resources.list(nodeEntryKind).map(({ name, value }) => [name, value]));
-    this.#setFilter();
     this.#loop.mark([...this.#running.keys(), ...this.#wanted.keys()]);
     this.#notify();
   }
 
-  /** An address is filtered for as long as this host may have it. */
+  /** An address is filtered for as long as this host may hold it. One of the host's own is never filtered. */
   #setFilter(): void {
-    this.#deps.ports.setAddresses([...new Set([...this.#wanted.keys(), ...this.#running.keys()])]);
+    const addresses = [...this.#running.keys()];
+    this.#deps.ports.setAddresses(addresses.filter((one) => this.ownClaim(one)?.problem !== ownAddressProblem));
   }
 
   #notify(): void {
+    this.#setFilter();
     for (const { candidate } of this.#running.values()) candidate.wake();
     this.#changed.notify();
     this.changes.emit();
@@ -157,7 +158,6 @@ export class FloatingAddresses implements AsyncDisposable {
       else this.#running.set(address, { candidate, stop, done: candidate.run(stop.signal) });
     }
     if (this.#running.size === 0) this.#stopWatching();
-    this.#setFilter();
     this.#notify();
   }
 

@@ -4,6 +4,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { weftdIn } from "../../../src/base/weftd-process.ts";
 import { startHost } from "../../../src/lab/lab.ts";
+import "../../support/etcd.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { found, must, onTheWire, told } from "../../support/doctor.ts";
 import {
@@ -55,6 +56,9 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
       await assertRefused(add(lab.host(2).address), /belongs to node host2/);
       await assertRefused(add("10.30.10.255"), /last address of the subnet/);
       await assertRefused(add("10.30.10.1"), /host2: another machine answers/);
+      await must(lab.inHost(2, "ip", "address", "add", "10.30.10.70/32", "dev", "eth0"));
+      await assertRefused(add("10.30.10.70"), /host2: it has this address already/);
+      assert.deepEqual(await holdersOf(lab, "10.30.10.70"), [2]);
       await assertRefused(add("10.99.0.5"), /host1: no interface is in its subnet/);
       await assertRefused(add(address, "--interface", 'eth0" drop'), /name of an interface/);
       await assertRefused(add(address, "--on-move", "/no/such/program"), /has no program/);
@@ -199,6 +203,20 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       await lab.ok(1, "node", "update", "--availability", "active", `host${holder}`);
     });
 
+    await t.test("a host that shuts down hands it over first", async () => {
+      const holder = await settled();
+      const { pidFile } = lab.host(holder);
+      const pid = weftdIn(pidFile) ?? assert.fail("weftd does not run");
+      process.kill(pid, "SIGPWR");
+      // weftd has handled the signal when it answers a later request.
+      await lab.ok(holder, "version");
+      process.kill(pid, "SIGTERM");
+      await eventually("weftd has ended", 60_000, () => weftdIn(pidFile) === undefined);
+      const next = await untilHeld(lab, address, holder);
+      await startHost(lab.host(holder), () => {});
+      assert.equal(await settled(), next);
+    });
+
     await t.test("it stays while the weftd of its holder and of the manager are away", async () => {
       const holder = await settled();
       const away = [...new Set([holder, 1])];
@@ -245,6 +263,22 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       await untilPage(lan(lab), url, /^host/);
       await Promise.all([lab.powerOn(holder), holder === 1 ? undefined : startHost(lab.host(1), () => {})]);
       assert.equal(await settled(), next);
+    });
+
+    await t.test("it stays over a change of roles, and moves when its node leaves the swarm", async () => {
+      if ((await settled()) === 1) {
+        await lab.ok(1, "node", "update", "--availability", "drain", "host1");
+        await untilHeld(lab, address, 1);
+        await lab.ok(1, "node", "update", "--availability", "active", "host1");
+      }
+      const holder = await settled();
+      const standby = holder === 2 ? 3 : 2;
+      await lab.ok(1, "node", "promote", `host${standby}`);
+      await eventually("it is a manager", 60_000, async () => (await lab.docker(standby, "node", "ls")).code === 0);
+      assert.equal(await settled(), holder);
+      await lab.ok(holder, "swarm", "leave");
+      await untilHeld(lab, address, holder);
+      await untilPage(lan(lab), url, /^host/);
     });
   });
 });
