@@ -13,7 +13,7 @@ interface Container {
 }
 interface Network {
   readonly Id: string;
-  readonly Containers: Readonly<Record<string, { readonly EndpointID: string }>> | null;
+  readonly Containers: Readonly<Record<string, { readonly EndpointID: string; readonly Name: string }>> | null;
 }
 
 /** The ids of what the host has, and of the part of it that needs something in the kernel. */
@@ -29,8 +29,12 @@ async function ownersOn(
     ...containers.flatMap(({ Id, State, NetworkSettings }) => (State.Running ? [Id, NetworkSettings.SandboxID] : [])),
     ...networks.flatMap(({ Id, Containers }) => {
       const endpoints = Object.values(Containers ?? {}).map(({ EndpointID }) => EndpointID);
+      // The sandboxes of peers and egress gateways have no container.
+      const gateways = Object.entries(Containers ?? {}).flatMap(([id, { Name }]) =>
+        /^(peer\.|egress)/.test(Name) ? id : [],
+      );
       // A manager lists all networks of the swarm, but only has those with endpoints. Their ids are shorter.
-      return endpoints.length > 0 || Id.length === 64 ? [Id, ...endpoints] : [];
+      return endpoints.length > 0 || Id.length === 64 ? [Id, ...endpoints, ...gateways] : [];
     }),
   ];
   // A task that has failed before it got a container has a record too.

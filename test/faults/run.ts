@@ -1,6 +1,7 @@
 // `./weft test faults`: several faults at once, at moments that nobody chose, while clients change things and visitors
 // ask for pages. After each round, everything that clients were told must be true. `./weft test soak` has the same rounds
 // without faults, so that weftd runs for a long time, and there no request may fail.
+
 import { randomInt } from "node:crypto";
 import { cpSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../src/base/random.ts";
 import { callDocker } from "../support/call-docker.ts";
+import { type Edges, openEdges } from "./edges.ts";
 import "../support/etcd.ts";
 import { eventually, type TestLab, withLab } from "../support/lab.ts";
 import { votersOf } from "../support/managers.ts";
@@ -57,14 +59,14 @@ async function makeSwarm(lab: TestLab): Promise<void> {
 }
 
 /** Waits until nothing is wrong. @returns what is still wrong after the last look, and when that look began */
-async function recover(lab: TestLab): Promise<{ broken: readonly string[]; tookMs: number }> {
+async function recover(lab: TestLab, edges: Edges): Promise<{ broken: readonly string[]; tookMs: number }> {
   const start = performance.now();
   // Records that a full disk has kept are deleted with the next change.
   await Promise.all(lab.hosts.map((host) => callDocker(host, "POST", "/networks/create", { Name: "next" })));
   await Promise.all(lab.hosts.map((host) => callDocker(host, "DELETE", "/networks/next")));
   for (let before: readonly string[] = []; ; await sleep(500)) {
     const tookMs = performance.now() - start;
-    const { broken, found } = await findViolations(lab, ledger);
+    const { broken, found } = await findViolations(lab, { ledger, edges });
     if (broken.length > 0 && tookMs < patienceMs) {
       before = broken;
       continue;
@@ -76,7 +78,11 @@ async function recover(lab: TestLab): Promise<{ broken: readonly string[]; tookM
 }
 
 /** One round under load. @returns what clients were told and is not true, or what visitors got wrongly */
-async function round(lab: TestLab, flows: LongFlows, seed: number): Promise<readonly string[]> {
+async function round(
+  lab: TestLab,
+  { flows, edges }: { flows: LongFlows; edges: Edges },
+  seed: number,
+): Promise<readonly string[]> {
   const random = seededRandom(seed);
   const isOverload = !isSoak && seed % overloadEvery === 0;
   const planned = isSoak ? [] : (isOverload ? planOverload : planFaults)(hosts, random);
@@ -92,7 +98,7 @@ async function round(lab: TestLab, flows: LongFlows, seed: number): Promise<read
   const { broken, tookMs } = await (isSoak ? sleep(calmRoundMs) : injectFaults(lab, planned))
     .finally(() => faultsOver.abort())
     .then(() => Promise.all([working, replacing]))
-    .then(() => recover(lab))
+    .then(() => recover(lab, edges))
     .finally(() => roundOver.abort());
   const { answered, failed, wrong } = await visiting;
   print(`      # ${ledger.acknowledged} changes acknowledged, ${ledger.unanswered} without a clear answer so far`);
@@ -120,13 +126,14 @@ function tell(test: string, findings: readonly string[]): boolean {
 async function play(lab: TestLab): Promise<void> {
   await makeSwarm(lab);
   await openSites(lab);
+  await using edges = await openEdges(lab);
   using flows = await LongFlows.open(lab);
-  if (!tell("all is well at the start", (await recover(lab)).broken)) return;
+  if (!tell("all is well at the start", (await recover(lab, edges)).broken)) return;
   if (!tell("UDP senders and TCP connections get answers", await flows.silent(patienceMs))) return;
   const samples = lab.hosts.map((): Usage[] => []);
   const end = performance.now() + minutes * 60_000;
   for (let seed = firstSeed; performance.now() < end; seed++) {
-    if (!tell(`all promises hold after the round with seed ${seed}`, await round(lab, flows, seed))) return;
+    if (!tell(`all promises hold after the round with seed ${seed}`, await round(lab, { flows, edges }, seed))) return;
     for (const host of lab.hosts) samples[host.number - 1]?.push(usageOf(host));
   }
   const growth = samples.flatMap((own, at) =>
@@ -138,7 +145,7 @@ async function play(lab: TestLab): Promise<void> {
     growth.flatMap(({ text, isFlat }) => (isFlat ? [] : text)),
   );
   await removeAll(ledger, lab.hosts, lab.host(1));
-  tell("everything can be removed", (await recover(lab)).broken);
+  tell("everything can be removed", (await recover(lab, edges)).broken);
   if (isSoak) tell("weftd has logged no warning, error or repair", lab.hosts.flatMap(warningsOf));
 }
 

@@ -1,6 +1,8 @@
 // Looks at what the hosts and the swarm have after the faults, and says which promises are not held.
+
 import type { LabHost } from "../../src/lab/mod.ts";
 import type { TestLab } from "../support/lab.ts";
+import type { Edges } from "./edges.ts";
 import { findLeaks } from "./leaks.ts";
 import type { Ledger } from "./ledger.ts";
 import { read } from "./read.ts";
@@ -93,7 +95,7 @@ function heldTwice(containers: readonly Container[], services: readonly Named[])
 /** Services that have more or fewer running tasks than they should. */
 function miscounted(services: readonly Named[], tasks: readonly Task[], nodes: number): readonly string[] {
   return services.flatMap(({ ID, Spec }) => {
-    // The only global service is the proxy, which every node runs.
+    // Every node runs a task of each global service.
     const wanted = Spec.Mode?.Replicated?.Replicas ?? nodes;
     const own = tasks.filter(({ ServiceID, DesiredState }) => ServiceID === ID && DesiredState === "running");
     const running = own.filter(({ Status }) => Status.State === "running").length;
@@ -112,7 +114,7 @@ function miscounted(services: readonly Named[], tasks: readonly Task[], nodes: n
  */
 export async function findViolations(
   lab: TestLab,
-  ledger: Ledger,
+  { ledger, edges }: { readonly ledger: Ledger; readonly edges: Edges },
 ): Promise<{ readonly broken: readonly string[]; readonly found: ReadonlyMap<string, string> | undefined }> {
   try {
     const [manager] = lab.hosts as [LabHost];
@@ -137,8 +139,9 @@ export async function findViolations(
       ...miscounted(services, tasks, nodes.length),
       ...heldTwice(containers, services),
     ];
-    // These two start programs, so they only run when the rest is right.
+    // These start programs, so they only run when the rest is right.
     if (broken.length === 0) broken.push(...(await unanswered(lab)));
+    if (broken.length === 0) broken.push(...(await edges.broken()));
     if (broken.length === 0) broken.push(...(await Promise.all(lab.hosts.map((host) => findLeaks(lab, host)))).flat());
     return { found, broken };
   } catch (error) {
