@@ -1,5 +1,6 @@
 // Weft and Docker 28 side by side in one run: ./weft bench [RUNS [PART]]. Runs are interleaved; medians, least and most are shown.
 // Figures of one machine mean little; the ratios are what counts.
+
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { command } from "../test/support/lab.ts";
@@ -8,6 +9,7 @@ import { docker, type Engine, home, makeSwarm, must, openDocker, openWeft } from
 import { quantile, type Row, table } from "./figures.ts";
 import { localNetworking } from "./local.ts";
 import { inContainer, interleaved, timed, withServer } from "./measure.ts";
+import { benchPolicy } from "./policy.ts";
 import { usageOf } from "./process-usage.ts";
 import { benchServices } from "./services-run.ts";
 import { benchTakeOver } from "./take-over.ts";
@@ -286,4 +288,5 @@ async function main(): Promise<void> {
 
 if (only === "services") await benchServices(runs);
 else if (only === "take-over") await benchTakeOver(runs);
+else if (only === "policy") await benchPolicy(runs);
 else await main();

@@ -16,8 +16,12 @@ export type {
   PeerProfile,
   PeerStatus,
 } from "../edge/mod.ts";
+/** The answer of `GET /weft/flows`. */
+export type { Flow, FlowsReport, Peer } from "../flows/mod.ts";
 /** The answer of `GET /weft/firewall`. */
 export type { FirewallReport, PortReport, Reach } from "../network/mod.ts";
+/** The answers of `/weft/policy/…`. */
+export type { CheckReport, ModeReport, NodeStatus as PolicyNodeStatus, Suggestion } from "../policy/mod.ts";
 /**
  * The answers of Weft's own endpoints about the swarm, such as `POST /weft/rebalance`. `GET /weft/traffic` sends a
  * `NodeTraffic` on each line.

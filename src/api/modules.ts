@@ -4,7 +4,9 @@ import type { Log, RecentLines } from "../base/log.ts";
 import type { Doctor } from "../doctor/mod.ts";
 import type { EdgeApi } from "../edge/mod.ts";
 import type { Builds, ConfiguredRuntime, ContainerDefaults, Containers, Images, Volumes } from "../engine/mod.ts";
+import type { Flows } from "../flows/mod.ts";
 import type { Networks, Plugins } from "../network/mod.ts";
+import type { PolicyControl } from "../policy/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import type { BuildClients } from "./buildkit/clients.ts";
 import type { EventLog } from "./event-log.ts";
@@ -22,6 +24,8 @@ export interface ApiModules {
   readonly backups: Backups;
   readonly doctor: Doctor;
   readonly edge: EdgeApi;
+  readonly flows: Pick<Flows, "query" | "follow">;
+  readonly policy: Pick<PolicyControl, keyof PolicyControl>;
   /** The way to authorization plugins. */
   readonly plugins: Pick<Plugins, "activate" | "call">;
   readonly events: EventLog;

@@ -1,5 +1,9 @@
 /** The value of a key. It is made if there is none. */
-export function valueFor<K, V>(map: Map<K, V>, key: K, make: () => V): V {
+export function valueFor<K, V>(
+  map: { get(key: K): V | undefined; set(key: K, value: V): unknown },
+  key: K,
+  make: () => V,
+): V {
   const known = map.get(key);
   if (known !== undefined) return known;
   const made = make();

@@ -15,7 +15,16 @@ export type Occurrence =
   /** An object was put back that somebody had removed from the kernel. `object` is its kind. */
   | { readonly kind: "repair"; readonly object: string }
   /** A container has asked for a name. `rcode` is the code of the answer (RFC 1035 s4.1.1). */
-  | { readonly kind: "dns"; readonly source: "internal" | "external"; readonly rcode: number };
+  | { readonly kind: "dns"; readonly source: "internal" | "external"; readonly rcode: number }
+  /** The flow log has recorded connections. `service` is the one whose label has judged them. */
+  | {
+      readonly kind: "flow";
+      readonly service: string;
+      readonly side: string;
+      readonly verdict: string;
+      readonly connections: number;
+    }
+  | { readonly kind: "flows-dropped" };
 
 /** The interface by which rooms report events for the metrics. They get it as a parameter, like their log. */
 export interface Meter {

@@ -7,11 +7,13 @@ import { dashboardCommand } from "./dashboard.ts";
 import { dataCommands } from "./data.ts";
 import { doctorCommands } from "./doctor.ts";
 import { firewallCommand } from "./firewall.ts";
+import { flowsCommand } from "./flows.ts";
 import { forwardCommand } from "./forward.ts";
 import { hostCommands } from "./host.ts";
 import { httpCommands } from "./http.ts";
 import { labCommands } from "./lab.ts";
 import { peerCommands } from "./peer.ts";
+import { policyCommands } from "./policy.ts";
 import { rebalanceCommand } from "./rebalance.ts";
 import { registryCommands } from "./registry.ts";
 import { rotateKeysCommand } from "./rotate-keys.ts";
@@ -31,6 +33,8 @@ export const commands: readonly Command[] = [
   forwardCommand,
   ...peerCommands,
   ...addressCommands,
+  ...policyCommands,
+  flowsCommand,
   ...underlayCommands,
   ...httpCommands,
   rebalanceCommand,

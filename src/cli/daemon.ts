@@ -111,6 +111,17 @@ export async function responseOf(reply: IncomingMessage): Promise<unknown> {
   return allVisible<unknown>(JSON.parse(await textOf(reply)));
 }
 
+/** Parses a response that has JSON in each line. */
+export async function* jsonLines(stream: IncomingMessage): AsyncGenerator<unknown> {
+  const decoder = new TextDecoder();
+  let rest = "";
+  for await (const chunk of stream as AsyncIterable<Buffer>) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
+    rest = lines.pop() ?? "";
+    for (const line of lines) if (line !== "") yield JSON.parse(line) as unknown;
+  }
+}
+
 /**
  * Waits for a weftd that restarts after its response. The old one keeps the connection open until it ends.
  * @throws if the new one does not answer in time.

@@ -1,9 +1,8 @@
 import { readFile } from "node:fs/promises";
-import type { Readable } from "node:stream";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { type Daemon, openDashboard, readPage } from "../ui/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon, sendToDaemon } from "./daemon.ts";
+import { callDaemon, jsonLines, sendToDaemon } from "./daemon.ts";
 import { printLine } from "./output.ts";
 
 /** The port for the dashboard: "weft" on a telephone's keys. */
@@ -50,16 +49,6 @@ const daemon: Daemon = {
   get: (path, signal) => callDaemon(path, process.env, signal),
   lines: async (path, signal) => jsonLines(await sendToDaemon({ path }, process.env, signal)),
 };
-
-async function* jsonLines(stream: Readable): AsyncGenerator<unknown> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  for await (const chunk of stream as AsyncIterable<Buffer>) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines) if (line !== "") yield JSON.parse(line);
-  }
-}
 
 /**
  * Parses the address to listen on.

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { EngineError } from "../base/errors.ts";
 import { home, isCheckout } from "../base/installation.ts";
-import { demo, demoClusterStore, demoHttp, openLabPaths } from "../lab/mod.ts";
+import { demo, demoClusterStore, demoHttp, demoPolicy, openLabPaths } from "../lab/mod.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { oneOf, wholeNumber } from "./option-values.ts";
 import { printLine } from "./output.ts";
@@ -41,6 +41,15 @@ export const scriptCommands: readonly Command[] = [
     example: "weft demo http",
     run: async (_given, signal) => {
       await demoHttp(openLabPaths(process.env), printLine, signal);
+      return 0;
+    },
+  },
+  {
+    name: "demo policy",
+    summary: "Show network policy on three hosts: a stack under requests is audited and locked down",
+    example: "weft demo policy",
+    run: async (_given, signal) => {
+      await demoPolicy(openLabPaths(process.env), printLine, signal);
       return 0;
     },
   },

@@ -98,6 +98,8 @@ function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, o
   return {
     ...{ containers, images, builds, volumes, networks, swarm, backups, doctor, events, host, clock, recentLines },
     edge: modules.edge,
+    flows: modules.flows,
+    policy: modules.policy,
     buildClients: new BuildClients(clock),
     plugins: new Plugins({ clock, log: log.child({ room: "api" }), directories: pluginDirectories }),
     log: log.child({ room: "api" }),

@@ -14,6 +14,7 @@ import {
   openVolumes,
   WrittenLayers,
 } from "../engine/mod.ts";
+import { type Flows, HostFlows, SwarmFlows } from "../flows/mod.ts";
 import type { GossipMember } from "../gossip/mod.ts";
 import { ReceivedRoutes, withProxyImage } from "../http-routing/mod.ts";
 import { openKernel, openSocketStore, SocketFiles } from "../kernel/mod.ts";
@@ -25,6 +26,7 @@ import {
   withdrawForwardRule,
 } from "../network/mod.ts";
 import type { OpenSwarm, TaskEngine } from "../node/mod.ts";
+import { PolicyControl } from "../policy/mod.ts";
 import { aesSeal, openSqliteStore } from "../store/mod.ts";
 import { containerDefaults } from "./container-defaults.ts";
 import { openRuntime, type Runtime } from "./modules/containerd.ts";
@@ -48,6 +50,8 @@ export interface OpenedModules extends AsyncDisposable {
   readonly backups: Backups;
   readonly doctor: Doctor;
   readonly edge: Edge;
+  readonly flows: Flows;
+  readonly policy: PolicyControl;
   /** The unix sockets of the API. */
   readonly socketFiles: SocketFiles;
   readonly runtime: Pick<Runtime, "containerdAddress" | "runtimes">;
@@ -80,12 +84,17 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   const volumes = await openVolumes({ ...base, dataRoot, log: log("volumes") }, signal);
   const images = stack.use(await openImageStore(context, containerd.client, signal));
 
+  const flowsDirectory = join(options.weftRoot, "flows");
+  const hostFlows = stack.use(new HostFlows({ directory: flowsDirectory, clock, random, meter, log: log("flows") }));
+
   // The node needs rooms that are opened after it, and gets them by these.
   const engine = Promise.withResolvers<TaskEngine>();
   const opened = Promise.withResolvers<{ readonly doctor: Doctor; readonly edge: Edge }>();
   const routes = new ReceivedRoutes(log("http"));
   const later = { engine: engine.promise, queried: opened.promise, networks: () => network.node };
-  const swarm = stack.use(await openNode(context, { ...later, kernel, routes }, signal));
+  const swarm = stack.use(
+    await openNode(context, { ...later, kernel, routes, hostFlows, policy: () => network.policy }, signal),
+  );
   const clusterStore = stack.use(await openStoreOfCluster(context, { ...later, kernel, swarm }));
   const cluster = clusterStore ?? swarm;
 
@@ -102,6 +111,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
         config: config().networks,
         swarm: () => cluster.networks,
         peerTable: cluster.peerTable,
+        onFlows: (events) => hostFlows.record(events),
       },
       signal,
     ),
@@ -147,6 +157,8 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     ...{ weftVersion: packageVersion(), hostname: hostname() },
     layers: new WrittenLayers({ ...backupDependencies, engineId }),
   });
+  const flows = new SwarmFlows({ host: hostFlows, swarm, clock });
+  const policy = new PolicyControl({ host: network.policy, swarm, networks, flows, clock });
   const doctor = stack.use(
     openDoctor({
       ...{ node: hostname(), dataRoot, kernel, networks, swarm, clock, random, containers, log: log("doctor") },
@@ -155,6 +167,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
       dnsServers: () => config().networks.dns.servers,
       dataPath: () => swarm.networks.dataPath,
       edge,
+      policy,
       slowestWriteMs: () => store.slowestWriteMs(),
     }),
   );
@@ -165,6 +178,8 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     ...{ containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor, runtime: containerd },
     socketFiles,
     edge,
+    flows,
+    policy,
     members: () => swarm.gossip()?.members() ?? [],
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };

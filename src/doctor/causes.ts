@@ -24,6 +24,7 @@ export const causes = {
   WEFT212: "a container's interface is down or has lost its address",
   WEFT213: "something drops connections to a port",
   WEFT215: "containers on one host do not reach each other",
+  WEFT216: "network policy refuses the connection",
   WEFT301: "strict reverse path filter drops packets",
   WEFT302: "IP forwarding is off",
   WEFT303: "the host's firewall drops packets within a bridge",

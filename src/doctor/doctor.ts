@@ -13,7 +13,7 @@ import { type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Samples } from "./host/readings.ts";
 import { isLost } from "./host/underlay.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
-import { examinePath, type PathRequest } from "./path/examine.ts";
+import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
 import { QueryHandler, type QueryHandlerOptions } from "./path/query-handler.ts";
 
 /** The time between two looks. A counter that grows meanwhile shows a current problem. */
@@ -57,6 +57,7 @@ export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<
   readonly containers: QueryHandlerOptions["containers"];
   readonly networks: ReadOptions["networks"] & QueryHandlerOptions["networks"];
   readonly swarm: ReadOptions["swarm"] & Pick<Swarm, "queryNode">;
+  readonly policy: ExamineOptions["policy"];
   /** The longest write of the store in the last minute. */
   readonly slowestWriteMs: () => number;
 }
@@ -70,7 +71,7 @@ export function openDoctor(options: DoctorOptions): Doctor {
   let last: HostReadings | undefined;
   let firewallReadAt: Instant | undefined;
   return {
-    examinePath: (request, signal) => examinePath(request, { handler, swarm, clock }, signal),
+    examinePath: (request, signal) => examinePath(request, { handler, swarm, clock, policy: options.policy }, signal),
     handleQuery: (query, signal) => handler.handle(query, signal),
     [Symbol.asyncDispose]: async () => {
       load[Symbol.dispose]();

@@ -50,6 +50,8 @@ export interface ContainerSpec {
   /** The mode that the API shows while `networkMode` is `none` because the last network was disconnected. */
   readonly disconnectedMode?: string | undefined;
   readonly endpoints: readonly EndpointRequest[];
+  /** The names of the labels that the user has set, and not the image. Absent in records of earlier releases. */
+  readonly userLabels?: readonly string[];
   /** Set only for containers that run a task of a service. */
   readonly task?: TaskIdentity;
   /** Docker's `Config`: what was sent, completed by the image. Inspect and commit show it. */
@@ -65,6 +67,8 @@ export interface TaskIdentity {
   readonly nodeId: string;
   /** Set for one of the swarm's own HTTP proxies. Only these get the keys of certificates. */
   readonly isHttpProxy?: true;
+  /** Whether the service, or one of its networks, had a network policy when the task was created. */
+  readonly hasPolicy?: true;
 }
 
 export interface HostSpec {

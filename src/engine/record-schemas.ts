@@ -157,7 +157,14 @@ const containerSpec = schemaOf<model.ContainerSpec>({
   networkMode: string,
   disconnectedMode: string.optional(),
   endpoints: z.array(endpointRequestSchema),
-  task: schemaOf<model.TaskIdentity>({ id: string, serviceId: string, nodeId: string, isHttpProxy: mark }).optional(),
+  task: schemaOf<model.TaskIdentity>({
+    id: string,
+    serviceId: string,
+    nodeId: string,
+    isHttpProxy: mark,
+    hasPolicy: mark,
+  }).optional(),
+  userLabels: strings.optional(),
   rawConfig: object(),
   rawHostConfig: object(),
 });

@@ -36,6 +36,8 @@ export interface Entry {
   readonly certificate?: string;
   /** The service's tasks get no requests that came without TLS, unless `isPlain` is set. */
   readonly needsTls?: true;
+  /** The peers of `weft.allow.clients` for this port: ranges, `internet`, `private` or `host`. Absent if all may. */
+  readonly clients?: readonly string[];
 }
 
 /** Whether requests without TLS may reach the entry's tasks. */

@@ -38,6 +38,7 @@ const entry = messageOf<Entry>({
   options: entryOptions.default({}),
   certificate: z.string().exactOptional(),
   needsTls: yes,
+  clients: z.array(z.string()).exactOptional(),
 });
 
 const redirect = messageOf<Redirect>({
@@ -49,11 +50,13 @@ const redirect = messageOf<Redirect>({
 });
 
 /** The message by which managers tell the nodes of proxies about a service. Nodes and managers may run different releases. */
-const serviceMessage = messageOf<RoutedService>({
+const serviceMessage = messageOf<RoutedService & { readonly limitedEntries?: readonly Entry[] }>({
   id: z.string(),
   name: z.string(),
   createdMs: z.number().default(0),
   entries: z.array(entry).default([]),
+  // Earlier releases would serve these to all clients, so they are in a field that those do not know.
+  limitedEntries: z.array(entry).exactOptional(),
   redirects: z.array(redirect).exactOptional(),
   cluster: z.string().exactOptional(),
   isTraefik: yes,
@@ -62,7 +65,11 @@ const serviceMessage = messageOf<RoutedService>({
 
 export function encodeService(service: RoutedService): Uint8Array {
   // A node refuses what is out of bounds and logs it. An error here would end its session with the manager.
-  const { data = service } = z.safeEncode(serviceMessage, service);
+  const { open: entries = [], limited } = Object.groupBy(service.entries, ({ clients }) =>
+    clients === undefined ? "open" : "limited",
+  );
+  const message = { ...service, entries, ...(limited !== undefined && { limitedEntries: limited }) };
+  const { data = message } = z.safeEncode(serviceMessage, message);
   return new TextEncoder().encode(JSON.stringify(data));
 }
 
@@ -75,7 +82,8 @@ export function decodeService(data: Uint8Array): RoutedService {
   });
   const service = serviceMessage.safeParse(parsed);
   if (!service.success) throw new Error(`cannot use the manager's data about it: ${z.prettifyError(service.error)}`);
-  if (odd[0] === undefined) return service.data;
+  const { limitedEntries = [], ...rest } = service.data;
+  if (odd[0] === undefined) return { ...rest, entries: [...rest.entries, ...limitedEntries] };
   throw new Error(`HAProxy would misread ${JSON.stringify(odd[0])} of the service ${service.data.name}`);
 }
 

@@ -25,11 +25,11 @@ export class HttpProxy implements AsyncDisposable {
         if (type === "container" && lookedAt.has(action)) this.#reconcile();
       }),
     );
-    this.#stack.use(
-      routes.changes.listen(() => {
-        for (const proxy of this.#running.values()) proxy.routesChanged();
-      }),
-    );
+    const onChange = () => {
+      for (const proxy of this.#running.values()) proxy.routesChanged();
+    };
+    this.#stack.use(routes.changes.listen(onChange));
+    this.#stack.use(options.policy.watchHostAddresses(onChange));
     this.#reconcile();
   }
 

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { anySignal, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
+import { formatCidr } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import { KeyedLoop } from "../base/reconcile.ts";
 import type {
@@ -11,7 +12,7 @@ import type {
   InsideDirectory,
   RunningContainer,
 } from "../engine/mod.ts";
-import type { NodeNetworks } from "../network/mod.ts";
+import type { HostPolicy, NodeNetworks } from "../network/mod.ts";
 import { type FollowedServices, plainEndpoint, type ServiceState } from "../network/mod.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
 import { Refusal } from "./haproxy/refusal.ts";
@@ -139,11 +140,13 @@ export class RunningProxy implements AsyncDisposable {
   }
 
   async #serve(signal: AbortSignal): Promise<void> {
-    const { routes } = this.#options;
+    const { routes, policy } = this.#options;
     const { cluster, readsTraefik } = this.#settings;
-    this.#table ??= routeTable(routes.services(), (service) => {
-      return (service.cluster ?? "") === cluster && (readsTraefik || service.isTraefik !== true);
-    });
+    this.#table ??= routeTable(
+      routes.services(),
+      (service) => (service.cluster ?? "") === cluster && (readsTraefik || service.isTraefik !== true),
+      () => [...policy.hostAddresses(), ...policy.overlaySubnets().map(formatCidr)].sort((a, b) => a.localeCompare(b)),
+    );
     const table = this.#table;
     const wanted = networksOf(table);
     this.#joining.mark([...wanted].filter((id) => !this.#joined.has(id)));
@@ -193,7 +196,8 @@ export class RunningProxy implements AsyncDisposable {
       here.isComplete = true;
       this.#reconcile();
     });
-    this.#reconcile();
+    // The network's containers count as `host` in the rules for clients.
+    this.routesChanged();
   }
 
   /**
@@ -244,6 +248,7 @@ function isOn({ spec }: ContainerRecord, networkId: string): boolean {
 export interface HttpProxyOptions {
   readonly containers: ContainerList & ContainerNetworking;
   readonly networks: Pick<NodeNetworks, "follow">;
+  readonly policy: Pick<HostPolicy, "hostAddresses" | "watchHostAddresses" | "overlaySubnets">;
   readonly routes: ReceivedRoutes;
   readonly clock: Clock;
   readonly log: Log;

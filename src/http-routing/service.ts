@@ -3,6 +3,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { PortConfig_Protocol } from "../wire/gen/swarm_types_pb.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
+import { withClients } from "./labels/clients.ts";
 import { hasDockerLb, namesCertificate, readDockerLb } from "./labels/docker-lb.ts";
 import { hasHrm, readHrm } from "./labels/hrm.ts";
 import type { ServiceFacts } from "./labels/target.ts";
@@ -81,7 +82,8 @@ export function readService(
   const { createdAt } = service.meta ?? {};
   const createdMs = createdAt === undefined ? 0 : timestampMs(createdAt);
   const name = service.spec?.annotations?.name ?? "";
-  return { service: { id: service.id, name, createdMs, ...read }, faults: problems };
+  const entries = read.entries.map((entry) => withClients(entry, service.spec?.annotations?.labels ?? {}));
+  return { service: { id: service.id, name, createdMs, ...read, entries }, faults: problems };
 }
 
 type ReadLabels = Omit<RoutedService, "id" | "name" | "createdMs"> & Pick<Reading, "faults">;

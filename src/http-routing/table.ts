@@ -20,6 +20,8 @@ export interface Backend {
   readonly stripped: string;
   /** The name of the cookie that keeps a client on its task, if there is one. */
   readonly cookie: string;
+  /** Set if services limit their clients. A client must be in each list. `hosts` are the ranges that `host` stands for. */
+  readonly clients?: { readonly lists: readonly (readonly string[])[]; readonly hosts: readonly string[] };
 }
 
 export interface RouteTable {
@@ -42,17 +44,23 @@ export interface RouteTable {
 interface Member {
   readonly service: RoutedService;
   readonly entry: Entry;
+  readonly hosts: () => readonly string[];
 }
 
 /**
  * Decides which services answer which routes. Services with the same host and path share the requests, and the options
  * of the oldest one count. Pure.
  * @param isOurs whether these proxies serve the service.
+ * @param hosts returns the ranges from which nodes and containers call a proxy.
  */
-export function routeTable(all: Iterable<RoutedService>, isOurs = (_: RoutedService) => true): RouteTable {
+export function routeTable(
+  all: Iterable<RoutedService>,
+  isOurs = (_: RoutedService) => true,
+  hosts = (): readonly string[] => [],
+): RouteTable {
   const known = [...all].sort(byAge);
   const services = known.filter(isOurs);
-  const members = services.flatMap((service) => service.entries.map((entry): Member => ({ service, entry })));
+  const members = services.flatMap((service) => service.entries.map((entry): Member => ({ service, entry, hosts })));
   const isPassed = ({ entry }: Member) => entry.options.passesTls === true;
   const backends = new Map<string, Backend>();
   const ended = members.filter((member) => !isPassed(member));
@@ -60,10 +68,10 @@ export function routeTable(all: Iterable<RoutedService>, isOurs = (_: RoutedServ
   const routes = backendsOf(ended, backends);
   const passed = backendsOf(members.filter(isPassed), backends);
   const named = new Map<string, Set<string>>();
-  for (const { hosts, certificate } of members.map(({ entry }) => entry)) {
+  for (const { hosts: served, certificate } of members.map(({ entry }) => entry)) {
     if (certificate === undefined) continue;
     const names = named.get(certificate) ?? new Set();
-    for (const host of hosts) if (host !== anyHost) names.add(host);
+    for (const host of served) if (host !== anyHost) names.add(host);
     named.set(certificate, names);
   }
   return {
@@ -124,11 +132,14 @@ function backendOf(members: readonly Member[]): Backend {
     port: entry.port,
   }));
   const stripped = options.stripsPath === true ? path : "/";
+  const lists = members.flatMap(({ entry }) => (entry.clients === undefined ? [] : [entry.clients]));
+  const hasWords = lists.flat().some((peer) => /^[a-z]+$/.test(peer));
+  const clients = lists.length === 0 ? undefined : { lists, hosts: hasWords ? (members[0]?.hosts() ?? []) : [] };
   const key = createHash("sha256")
-    .update(JSON.stringify([targets, options, stripped]))
+    .update(JSON.stringify([targets, options, stripped, ...(clients === undefined ? [] : [clients])]))
     .digest("hex")
     .slice(0, 16);
-  return { key, targets, options, stripped, cookie: "weft_route" };
+  return { key, targets, options, stripped, cookie: "weft_route", ...(clients !== undefined && { clients }) };
 }
 
 function byAge(a: RoutedService, b: RoutedService): number {

@@ -6,6 +6,7 @@ import { ensureLink, findLink, removeLink } from "./links.ts";
 import type { Netns, Route } from "./model.ts";
 import { deleteAddress, deprecated, newAddress } from "./netlink/address.ts";
 import type { MessageBuilder } from "./netlink/codec.ts";
+import { filterBridge } from "./netlink/link.ts";
 import { deleteNeighbour, type NeighbourEntry, newNeighbour } from "./netlink/neighbour.ts";
 import { decodeRoute, deleteRoute, dumpRoutes, mainTable, newRoute, type RouteRequest } from "./netlink/route.ts";
 import { deleteRule, newRule } from "./netlink/rule.ts";
@@ -77,6 +78,14 @@ export function kernelAppliers(namespaces: Namespaces, contexts: NftContexts): A
     },
     "neighbour.ensure": (step) => ensureEntry(namespaces, step),
     "neighbour.remove": (step) => removeEntry(namespaces, step),
+    "bridge-filter.ensure": (step) => {
+      onLink(namespaces, step, step.object, (index) => filterBridge(index, { isOn: true }));
+      return undefined;
+    },
+    "bridge-filter.remove": (step) => {
+      fromLink(namespaces, step, step.object, (index) => filterBridge(index, { isOn: false }));
+      return undefined;
+    },
     "fdb.ensure": (step) => ensureEntry(namespaces, step),
     "fdb.remove": (step) => {
       removeEntry(namespaces, step);

@@ -178,6 +178,8 @@ export function tagsOf(object: KernelObject): readonly string[] {
       out.push(tags.route(ns, route.table ?? 254, `${destination.address}/${destination.prefix}`));
       return out;
     }
+    case "bridge-filter":
+      return [...out, tags.on(linkKey(ns, object.link))];
     case "neighbour":
       return [...out, tags.on(linkKey(ns, object.link)), tags.peer(ns, object.ip)];
     case "fdb":

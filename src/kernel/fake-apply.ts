@@ -95,6 +95,8 @@ export function fakeAppliers(world: FakeWorld): Appliers {
       world.namespaces.get(nsKey(object.ns))?.neighbours.delete(objectKey(object));
       return undefined;
     },
+    "bridge-filter.ensure": (step) => void world.linkOf(describeStep(step), step.object.ns, step.object.link),
+    "bridge-filter.remove": () => undefined,
     "fdb.ensure": (step) => {
       const { ns, link } = step.object;
       if (world.linkOf(describeStep(step), ns, link).link.type !== "vxlan") {

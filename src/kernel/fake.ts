@@ -230,6 +230,12 @@ class InMemoryKernel implements FakeKernel {
     return this.watchAddresses(ns, listener);
   }
 
+  /** No packets pass a kernel in memory. */
+  watchPacketLog(ns: Netns): Disposable {
+    this.#world.get(ns);
+    return new DisposableStack();
+  }
+
   openSocket(ns: Netns): number {
     return this.#refuseSocket(ns);
   }

@@ -73,6 +73,12 @@ export interface Kernel {
   /** Calls `listener` on a later tick when a link whose index is wanted may have changed, for example its carrier. */
   watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable;
   /**
+   * Calls `listener` with the packets that rules in the namespace log to an NFLOG group. The listener keeps the
+   * namespace alive until it is disposed.
+   * @throws {KernelError}
+   */
+  watchPacketLog(ns: Netns, group: number, listener: PacketLogListener): Disposable;
+  /**
    * Opens sockets inside a namespace. UDP and SCTP sockets are bound; TCP sockets are bound and listening. The caller
    * gives the descriptor to `net` or `giveToDgram`, which then owns it. Non-blocking, close-on-exec.
    * @throws {KernelError} EADDRINUSE, EADDRNOTAVAIL, …
@@ -166,6 +172,25 @@ export interface TcpConnection {
   readonly sentBytes: number;
   readonly receivedBytes: number;
 }
+
+/** The headers of a packet that an nftables rule has logged. */
+export interface LoggedPacket {
+  /** The rule's `log prefix`. */
+  readonly prefix: string;
+  /** The IP protocol number. */
+  readonly protocol: number;
+  readonly source: IpAddress;
+  readonly destination: IpAddress;
+  /** Both are 0 for protocols without ports. */
+  readonly sourcePort: number;
+  readonly destinationPort: number;
+}
+
+export type PacketLogListener = (batch: {
+  readonly packets: readonly LoggedPacket[];
+  /** Whether the socket's buffer has overflowed since the last batch. */
+  readonly hasLostPackets: boolean;
+}) => void;
 
 export type PeerInfo =
   | { readonly kind: "neighbour"; readonly ip: IpAddress; readonly mac: MacAddress }

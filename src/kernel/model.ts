@@ -41,6 +41,8 @@ export type KernelObject =
       readonly vtep: IpAddress;
     }
   | { readonly kind: "sysctl"; readonly ns: Netns; readonly key: string; readonly value: string }
+  /** The frames of this bridge pass the IP hooks of nftables, whatever the sysctls of br_netfilter say. */
+  | { readonly kind: "bridge-filter"; readonly ns: Netns; readonly link: string }
   | { readonly kind: "xfrm-state"; readonly ns: Netns; readonly state: XfrmState }
   | { readonly kind: "xfrm-policy"; readonly ns: Netns; readonly policy: XfrmPolicy }
   | { readonly kind: "nft-table"; readonly ns: Netns; readonly table: NftTable }
@@ -226,6 +228,8 @@ export interface NftTable {
    * once.
    */
   readonly isGuard?: boolean;
+  /** The body of a guard's copy, if it differs. The copy sees the same packets, so it must not log them again. */
+  readonly copyBody?: string;
 }
 
 /**
@@ -274,6 +278,8 @@ export function objectKey(object: KernelObject): string {
       return `neighbour ${nsKey(object.ns)} ${object.link} ${object.ip}`;
     case "fdb":
       return `fdb ${nsKey(object.ns)} ${object.link} ${object.mac === floodMac ? `flood ${object.vtep}` : object.mac}`;
+    case "bridge-filter":
+      return `bridge-filter ${nsKey(object.ns)} ${object.link}`;
     case "sysctl":
       return `sysctl ${nsKey(object.ns)} ${object.key}`;
     case "xfrm-state":

@@ -13,6 +13,7 @@ import {
   type Kernel,
   KernelError,
   type LinkInfo,
+  type PacketLogListener,
   type PeerInfo,
   type RouteInfo,
   type SecurityAssociation,
@@ -21,6 +22,7 @@ import {
 } from "./kernel.ts";
 import { findLink } from "./links.ts";
 import type { DnsChains, KernelObject, Netns, NftTable } from "./model.ts";
+import { listenToPacketLog } from "./netlink/nflog.ts";
 import { openNetlink } from "./netlink/socket.ts";
 import { decodeTcp, dumpTcp } from "./netlink/tcp.ts";
 import { watchAddressChanges, watchLinkChanges } from "./netlink/watcher.ts";
@@ -168,6 +170,10 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable {
     return this.#inside(ns, () => watchLinkChanges(isWanted, listener));
+  }
+
+  watchPacketLog(ns: Netns, group: number, listener: PacketLogListener): Disposable {
+    return this.#inside(ns, () => listenToPacketLog(group, listener));
   }
 
   openSocket(ns: Netns, socket: SocketRequest): number {

@@ -13,6 +13,8 @@ export type KernelStep =
   | { readonly kind: "link.ensure"; readonly object: Of<"link"> }
   | { readonly kind: "link.remove"; readonly object: Of<"link"> }
   | { readonly kind: "sysctl.ensure"; readonly object: Of<"sysctl"> }
+  | { readonly kind: "bridge-filter.ensure"; readonly object: Of<"bridge-filter"> }
+  | { readonly kind: "bridge-filter.remove"; readonly object: Of<"bridge-filter"> }
   | { readonly kind: "address.ensure"; readonly object: Of<"address"> }
   | { readonly kind: "address.remove"; readonly object: Of<"address"> }
   | { readonly kind: "route.ensure"; readonly object: Of<"route"> }
@@ -142,6 +144,8 @@ function describeObject(object: KernelObject): string {
       return `${describeNetns(object.ns)} ${object.link} ${object.ip} ${object.mac}`;
     case "fdb":
       return `${describeNetns(object.ns)} ${object.link} ${object.mac} behind ${object.vtep}`;
+    case "bridge-filter":
+      return `${describeNetns(object.ns)} ${object.link}`;
     case "sysctl":
       return `${describeNetns(object.ns)} ${object.key}=${object.value}`;
     case "xfrm-state": {

@@ -77,6 +77,7 @@ class Changes {
       case "link":
         return this.#inGoneNamespace(object.ns) && !holdsWhatIsOutside(object.link);
       case "address":
+      case "bridge-filter":
       case "neighbour":
       case "fdb":
         return this.#inGoneNamespace(object.ns) || this.#goneLinks.has(linkKey(object.ns, object.link));
@@ -128,6 +129,8 @@ function removal(object: KernelObject): readonly KernelStep[] {
       return [{ kind: "rule.remove", object }];
     case "neighbour":
       return [{ kind: "neighbour.remove", object }];
+    case "bridge-filter":
+      return [{ kind: "bridge-filter.remove", object }];
     case "fdb":
       return [{ kind: "fdb.remove", object }];
     case "xfrm-state":
@@ -158,6 +161,8 @@ function ensuring(object: KernelObject): readonly KernelStep[] {
       return [{ kind: "rule.ensure", object }];
     case "neighbour":
       return [{ kind: "neighbour.ensure", object }];
+    case "bridge-filter":
+      return [{ kind: "bridge-filter.ensure", object }];
     case "fdb":
       return [{ kind: "fdb.ensure", object }];
     case "xfrm-state":
@@ -339,6 +344,8 @@ export function phaseOf(object: KernelObject): number {
       return linkOfSysctl(object.key) === undefined ? 1 : 3;
     case "link":
       return 2;
+    case "bridge-filter":
+      return 3;
     case "address":
       return 4;
     case "route":

@@ -213,7 +213,10 @@ function sweepTables({ nft, units }: World, ns: Netns): Promise<readonly KernelO
     const removeElements: NftElement[] = [];
     const again: NftElement[] = [];
     for (const table of ourTables(context.query("list tables", "list tables") ?? "")) {
-      if (!units.isClaimed(objectKey({ kind: "nft-table", ns, table }))) {
+      const [claim] = units.claims.withKey(objectKey({ kind: "nft-table", ns, table }));
+      // Such a table has lost its unclaimed elements when this process loaded it.
+      if (claim?.object.kind === "nft-table" && claim.object.table.isWhole === true) continue;
+      if (claim === undefined) {
         if (ns !== "host" && table.name.startsWith(lateTablePrefix)) continue;
         removeTables.push(table);
         continue;

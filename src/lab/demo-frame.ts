@@ -18,9 +18,24 @@ export async function freshSwitch(lab: Lab, print: Print, signal: AbortSignal): 
   return openSwitch({ ...lab, isReachable: true }, print, signal);
 }
 
-export async function threeHosts(lab: Lab, print: Print, signal: AbortSignal): Promise<[LabHost, LabHost, LabHost]> {
-  const flags = [startNameServer(lab), ...(lab.flags ?? [])];
+/** Starts the lab's hosts. The lab's name server knows only `knownName`. */
+export async function threeHosts(
+  lab: Lab & { readonly knownName?: string },
+  print: Print,
+  signal: AbortSignal,
+): Promise<[LabHost, LabHost, LabHost]> {
+  const flags = [startNameServer(lab, lab.knownName), ...(lab.flags ?? [])];
   return [...(await labUp({ ...lab, flags }, 3, print, signal))] as [LabHost, LabHost, LabHost];
+}
+
+/** Makes the first host a manager and the others its workers, without showing the commands. */
+export async function formSwarm([manager, ...workers]: readonly [LabHost, ...LabHost[]], print: Print): Promise<void> {
+  const docker = ({ socket }: LabHost, ...args: readonly string[]) =>
+    run(["docker", "-H", `unix://${socket}`, ...args]);
+  await docker(manager, "swarm", "init", "--advertise-addr", manager.address);
+  const token = (await docker(manager, "swarm", "join-token", "-q", "worker")).trim();
+  for (const worker of workers) await docker(worker, "swarm", "join", "--token", token, `${manager.address}:2377`);
+  print("the hosts form a swarm");
 }
 
 /** Something to open in a browser. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { EngineError } from "../base/errors.ts";
 import { type Print, run } from "../host/mod.ts";
-import { freshSwitch, printNextSteps, problemOf, threeHosts } from "./demo-frame.ts";
+import { formSwarm, freshSwitch, printNextSteps, problemOf, threeHosts } from "./demo-frame.ts";
 import { type Step, show } from "./demo-step.ts";
 import type { Lab, LabHost } from "./model.ts";
 
@@ -12,13 +12,7 @@ export async function demoHttp(wanted: Lab, print: Print, signal: AbortSignal): 
   print("Weft demo: many services on port 80, chosen by host name and path");
   const lab = await freshSwitch(wanted, print, signal);
   const [one, two, three] = await threeHosts(lab, print, signal);
-  const docker = (...args: readonly string[]) => run(["docker", "-H", `unix://${one.socket}`, ...args]);
-  await docker("swarm", "init", "--advertise-addr", one.address);
-  const token = (await docker("swarm", "join-token", "-q", "worker")).trim();
-  for (const { socket } of [two, three]) {
-    await run(["docker", "-H", `unix://${socket}`, "swarm", "join", "--token", token, `${one.address}:2377`]);
-  }
-  print("the hosts form a swarm");
+  await formSwarm([one, two, three], print);
 
   await show(
     {

@@ -12,6 +12,8 @@ export interface Step {
   /** By default `docker`. */
   readonly program?: "docker" | "weft";
   readonly args: readonly string[];
+  /** The exit status that the command must have, if it is not 0. */
+  readonly status?: number;
 }
 
 /**
@@ -35,7 +37,7 @@ export async function show(step: Step, print: Print): Promise<void> {
     child.on("error", reject);
     child.on("close", resolve);
   });
-  if (code !== 0)
+  if (code !== (step.status ?? 0))
     throw new EngineError(
       "internal",
       `the command above failed with exit status ${code}; see the log ${step.host.logFile}`,

@@ -31,6 +31,8 @@ export class WeftMetrics {
   readonly #requestDurations;
   readonly #repairs;
   readonly #dns;
+  readonly #flows;
+  readonly #flowDrops;
   readonly #traffic;
   readonly #gauges = new Map<string, Gauge>();
 
@@ -52,6 +54,12 @@ export class WeftMetrics {
       ["kind"],
     );
     this.#dns = this.#counter("weft_dns_requests_total", "Answered DNS queries of containers", ["source", "rcode"]);
+    this.#flows = this.#counter("weft_flow_connections_total", "Connections that network policy has judged", [
+      "service",
+      "side",
+      "verdict",
+    ]);
+    this.#flowDrops = this.#counter("weft_flow_log_drops_total", "Times that the flow log dropped records", []);
     const counter = (name: string, help: string) => this.#counter(`weft_network_${name}_total`, help, ["network"]);
     this.#traffic = {
       receivedBytes: counter("receive_bytes", "Bytes that containers of this host received"),
@@ -64,6 +72,11 @@ export class WeftMetrics {
 
   count(occurrence: Occurrence): void {
     if (occurrence.kind === "repair") this.#repairs.inc({ kind: occurrence.object });
+    if (occurrence.kind === "flows-dropped") this.#flowDrops.inc();
+    if (occurrence.kind === "flow") {
+      const { service, side, verdict, connections } = occurrence;
+      this.#flows.inc({ service, side, verdict }, connections);
+    }
     if (occurrence.kind !== "dns") return;
     this.#dns.inc({ source: occurrence.source, rcode: rcodes[occurrence.rcode] ?? "other" });
   }

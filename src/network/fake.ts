@@ -70,6 +70,7 @@ export async function openFakeNetworks(options: FakeNetworksOptions, signal: Abo
       peerTable: options.peerTable ?? noPeers,
       hasIpv6: options.hasIpv6 ?? false,
       forwardingState: () => ({ isOn: true, links: [], forwarding: [] }),
+      bridgeModule: { isLoaded: () => true, canLoad: () => true, load: async () => {} },
       forwardRule: async () => {},
       openDns: async () => ({
         ...{ udpPort: 40053, tcpPort: 40054 },
@@ -104,6 +105,7 @@ function withSockets(kernel: Kernel): Kernel {
     routes: (ns) => kernel.routes(ns),
     watchAddresses: (ns, listener) => kernel.watchAddresses(ns, listener),
     watchLinks: (ns, isWanted, listener) => kernel.watchLinks(ns, isWanted, listener),
+    watchPacketLog: (ns, group, listener) => kernel.watchPacketLog(ns, group, listener),
     tcpConnections: (ns) => kernel.tcpConnections(ns),
     openSocket: () => openSync("/dev/null", "r"),
     openUnbound: () => openSync("/dev/null", "r"),

@@ -21,6 +21,8 @@ export { type FakeNetworksOptions, noPeers, noSwarm, openFakeNetworks } from "./
 export { removeForwardRule, withdrawForwardRule } from "./firewall/foreign-firewall.ts";
 export { restoreForwarding } from "./firewall/forwarding.ts";
 export { forwardMark } from "./firewall/host-table.ts";
+export { flowSides, flowVerdicts } from "./flows/report-rules.ts";
+export type { FlowEnd, FlowEvent } from "./flows/reporter.ts";
 export type { Claim, NetworkInspector } from "./inspector.ts";
 export { assignPools } from "./ipam/addresses.ts";
 export { globalDefaultPools, ipam, poolUsage } from "./ipam/mod.ts";
@@ -31,7 +33,9 @@ export type { NetworkMember, Networks } from "./networks.ts";
 export type { NodeNetworks } from "./node.ts";
 export { type NetworkModule, openNetworks } from "./open.ts";
 export type { NetworksOptions } from "./options.ts";
+export { type Identity, type Owner, type Workload, workloadSchema } from "./owner.ts";
 export { findPlugin, Plugins, pluginDirectories } from "./plugins/mod.ts";
+export * from "./policy/mod.ts";
 export type { FirewallReport, PortReport, Reach } from "./reach/explain.ts";
 export { endpointRequestSchema, networkSchema } from "./record-schemas.ts";
 export { isNamedOnly, type ServiceSettings, type SettingsUpdate, type TaskSettings } from "./service-settings.ts";

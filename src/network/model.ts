@@ -1,5 +1,6 @@
 import type { Cidr, IpAddress, MacAddress } from "../base/ip.ts";
 import type { Balancing } from "./balancing.ts";
+import type { Owner } from "./owner.ts";
 
 export type Scope = "local" | "swarm" | "global";
 
@@ -196,6 +197,10 @@ export interface SandboxRequest {
    * undone.
    */
   readonly controlsNetwork?: boolean;
+  /** The container's labels without those of its image, for network policy. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Set for a service's task. `hasRules` says whether the service had a policy when the task was created. */
+  readonly service?: { readonly id: string; readonly hasRules: boolean };
   /** The directory for `hosts`, `hostname` and `resolv.conf`. */
   readonly filesDirectory: string;
 }
@@ -260,6 +265,8 @@ export interface Endpoint {
   readonly ports: readonly PortBinding[];
   /** Only set for a service's task. Absent until the task runs; `starting` until it is healthy. */
   readonly serving?: "starting" | "active" | "draining";
+  /** Absent for this node's own endpoints, and in records of earlier releases. */
+  readonly owner?: Owner;
 }
 
 export interface Sandbox {

@@ -17,6 +17,7 @@ import { withDefaultOptions } from "./local/default-options.ts";
 import type { LocalNetworks } from "./local/local-networks.ts";
 import { isRemote } from "./local/remote-networks.ts";
 import type { Network, NetworkEvent, NetworkSpec, Sandbox } from "./model.ts";
+import { checkNetworkPolicy } from "./policy/mod.ts";
 import type { FirewallReport } from "./reach/explain.ts";
 import { checkAdvertising } from "./sandbox/advertiser.ts";
 import {
@@ -150,6 +151,7 @@ export class HostNetworks implements Networks {
     checkAdvertising(requested);
     checkSourceGuardOption(requested);
     checkMulticastOption(requested);
+    checkNetworkPolicy(requested);
     return mutex.run(this.#turn(requested), async () => {
       const network = isMadeBySwarm(requested, swarm())
         ? await this.#createInSwarm(requested, signal)

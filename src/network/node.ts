@@ -11,6 +11,7 @@ import type { NodeMesh } from "./ingress/mod.ts";
 import type { LocalNetworks } from "./local/local-networks.ts";
 import type { Network, Sandbox, SwarmNetwork } from "./model.ts";
 import type { Networks } from "./networks.ts";
+import type { NetworkPolicy } from "./policy/network-policy.ts";
 import { isBalancer } from "./sandbox/balancer-request.ts";
 import type { Sandboxes } from "./sandbox/sandboxes.ts";
 import { isNodeLocal, isOfSwarm, withVisibleScope } from "./scope.ts";
@@ -42,6 +43,8 @@ export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
   setUnreachable(nodes: ReadonlySet<IpAddress>): void;
   /** Puts services' settings into force, also for tasks that run. */
   updateServiceSettings(update: SettingsUpdate): void;
+  /** Why this host cannot enforce network policy; undefined if it can. */
+  policyProblem(): string | undefined;
   /** Sets all keys of encrypted networks, as the manager told them last. They are only kept in memory. */
   setEncryptionKeys(keys: readonly EncryptionKey[]): void;
   /** Called when a task runs but is not healthy yet: only tasks of the same service can find it. Idempotent. */
@@ -66,6 +69,7 @@ interface HostNodeNetworksDeps {
   readonly shared: SharedNetworks;
   readonly services: ServiceTable;
   readonly settings: SettingsTable;
+  readonly policy: Pick<NetworkPolicy, "problem">;
   readonly balancers: Balancers;
   readonly drainAcks: DrainAcks;
   readonly followers: ServiceFollowers;
@@ -121,6 +125,10 @@ export class HostNodeNetworks implements NodeNetworks {
 
   updateServiceSettings(update: SettingsUpdate): void {
     this.#deps.settings.update(update);
+  }
+
+  policyProblem(): string | undefined {
+    return this.#deps.policy.problem;
   }
 
   setEncryptionKeys(keys: readonly EncryptionKey[]): void {

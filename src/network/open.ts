@@ -42,6 +42,8 @@ import { HostNetworks, type Networks } from "./networks.ts";
 import { HostNodeNetworks, type NodeNetworks } from "./node.ts";
 import type { NetworksOptions } from "./options.ts";
 import { pluginDirectories } from "./plugins/mod.ts";
+import { type HostPolicy, hostPolicy } from "./policy/host-policy.ts";
+import { newNetworkPolicy, startNetworkPolicy } from "./policy-wiring.ts";
 import { HostPorts } from "./portmapping/host-ports.ts";
 import { reportFirewall } from "./reach/report.ts";
 import { NetworkRecovery } from "./recovery.ts";
@@ -60,6 +62,7 @@ export interface NetworkModule extends AsyncDisposable {
   readonly networks: Networks;
   readonly containers: ContainerNetworks;
   readonly node: NodeNetworks;
+  readonly policy: HostPolicy;
   readonly examiner: NetworkInspector;
   readonly edge: EdgeNetworks;
 }
@@ -78,7 +81,8 @@ export async function openNetworks(options: NetworksOptions, signal: AbortSignal
     following[Symbol.dispose]();
     return close(components);
   };
-  return { networks, containers, node, examiner, edge, [Symbol.asyncDispose]: dispose };
+  const policy = hostPolicy(components);
+  return { networks, containers, node, policy, examiner, edge, [Symbol.asyncDispose]: dispose };
 }
 
 function followResolvConf({ options, sandboxes }: Components): Disposable {
@@ -116,10 +120,12 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     ...(options.forwardingState !== undefined && { readState: options.forwardingState }),
   });
   const sourceGuard = new SourceGuard({ kernel, log, controlsNetwork: (id): boolean => sandboxes.controlsNetwork(id) });
+  const policy = newNetworkPolicy(options, catalogue, bridgeDefaults);
   const inherited = new InheritedState({ peerTable, clock });
   const overlay = openOverlayDriver({
     kernel,
     sourceGuard,
+    policy,
     peers: peerTable,
     inherited,
     swarm,
@@ -171,6 +177,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   const mesh = new NodeMesh({
     ...{ kernel, catalogue, services, peerTable, inherited, hostPorts, clock, log },
     obeysInput: config.publishedPortsObeyInput,
+    policy,
     relays: config.userlandProxy,
     forwardIpv6: async (signal) => hasIpv6 && (await forwarding.ensureAsHost(signal)),
     linksChanged: bridgesChanged,
@@ -193,6 +200,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     driverOf: (network) => driver(network.spec.driver),
     settings,
     meshTasks: mesh.tasks,
+    policy,
     sourceGuard,
     openDns: options.openDns ?? ((dnsOptions, signal) => openDnsServer(dnsDeps, dnsOptions, signal)),
     findNetwork: (term) => known.tryFindFor(term),
@@ -215,6 +223,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     ensureGatewayBridge: (signal) => predefined.ensureGatewayBridge(signal),
   });
   const node = new HostNodeNetworks({
+    policy,
     ...{ catalogue, known, overlay, local, shared, services, balancers, drainAcks, followers, sandboxes, mesh },
     ...{ tunnelGuard, mutex, clock },
     settings,
@@ -269,6 +278,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     ...{ networks, containers, node, examiner, options, catalogue, driver, forwarding, forwardRule, hasIpv6 },
     ...{ predefined, remote, shared, recovery, mesh, drainAcks, balancers, sandboxes, hostPorts },
     settings,
+    policy,
   };
 }
 
@@ -295,6 +305,7 @@ async function start(components: Components, signal: AbortSignal): Promise<void>
     }
   }
   await shared.start(signal);
+  await startNetworkPolicy(components);
 }
 
 function hostObjects({ options, hasIpv6 }: Components): readonly KernelObject[] {
@@ -317,6 +328,7 @@ async function close(components: Components): Promise<void> {
   await components.balancers[Symbol.asyncDispose]();
   await components.sandboxes[Symbol.asyncDispose]();
   await components.shared[Symbol.asyncDispose]();
+  await components.policy[Symbol.asyncDispose]();
   await components.settings[Symbol.asyncDispose]();
   components.remote[Symbol.dispose]();
   components.hostPorts[Symbol.dispose]();

@@ -9,7 +9,9 @@ import type { NetworksConfig } from "./config.ts";
 import type { DnsServer, DnsServerOptions } from "./dns/dns.ts";
 import type { FileWatchOptions } from "./dns/watch-resolv-conf.ts";
 import type { ForwardingState } from "./firewall/forwarding.ts";
+import type { FlowEvent } from "./flows/reporter.ts";
 import type { PluginDirectories } from "./plugins/mod.ts";
+import type { BridgeModule } from "./policy/support.ts";
 import type { PeerTable, SwarmNetworks } from "./swarm.ts";
 
 /** The options that `daemon/` passes to this room. */
@@ -29,12 +31,16 @@ export interface NetworksOptions {
   /** Returns the node's swarm. It is called each time, because the node can join and leave swarms. */
   readonly swarm: () => SwarmNetworks;
   readonly peerTable: PeerTable;
+  /** Receives the connections that network policy has judged. */
+  readonly onFlows?: (events: readonly FlowEvent[]) => void;
   /** Whether ports are also published on IPv6; found out if not given. */
   readonly hasIpv6?: boolean;
   /** The host's forwarding settings; found out if not given. */
   readonly forwardingState?: (family: IpFamily) => ForwardingState;
   /** Puts our rule at the head of foreign FORWARD chains. For tests with a fake kernel, which has no such chains. */
   readonly forwardRule?: (signal: AbortSignal) => Promise<void>;
+  /** br_netfilter. Tests with a fake kernel give their own. */
+  readonly bridgeModule?: BridgeModule;
   /** Where network and IPAM plugins are looked for; undefined for Docker's directories. */
   readonly pluginDirectories?: PluginDirectories;
   /** Keeps the sockets of containers' name servers while no weftd runs. */

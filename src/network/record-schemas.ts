@@ -1,9 +1,11 @@
 // The stored form of networks and endpoints. These names are on users' disks: a new field is optional, and any other
 // change needs a new version and an upgrade in the codec.
+
 import * as z from "zod";
 import type { Cidr, IpAddress, MacAddress } from "../base/ip.ts";
 import { field, schemaOf } from "../base/stored-json.ts";
 import type * as model from "./model.ts";
+import { ownerSchema } from "./owner.ts";
 
 const { string, boolean, strings, stringMap, mark, number, object, stringAs } = field;
 const ip = stringAs<IpAddress>();
@@ -85,4 +87,5 @@ export const endpointSchema = schemaOf<model.Endpoint>({
     schemaOf<model.PortBinding>({ protocol: stringAs(), containerPort: number, hostAddress: ip, hostPort: number }),
   ),
   serving: stringAs<NonNullable<model.Endpoint["serving"]>>().optional(),
+  owner: ownerSchema.optional(),
 });

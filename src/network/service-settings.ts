@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { IpAddress } from "../base/ip.ts";
 import type { Balancing } from "./balancing.ts";
 import type { EndpointRequest, ServicePort, TaskEndpoint } from "./model.ts";
+import type { ServiceWorkload } from "./policy/identity.ts";
 
 /** The settings that a service's running tasks follow when they change. */
 export type TaskSettings = Balancing &
@@ -19,6 +20,8 @@ export interface ServiceSettings {
   readonly exclusive?: { readonly addresses: readonly IpAddress[]; readonly ports: readonly ServicePort[] };
   /** By network id. */
   readonly virtualIps: Readonly<Record<string, IpAddress>>;
+  /** Absent if the leader runs a release without network policy. */
+  readonly workload?: ServiceWorkload;
 }
 
 /** The changes in one message of the manager. */

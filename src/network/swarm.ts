@@ -1,6 +1,7 @@
 import type { Cidr, IpAddress, MacAddress } from "../base/ip.ts";
 import type { Balancing } from "./balancing.ts";
 import type { Network, NetworkSpec, ServicePort } from "./model.ts";
+import type { Owner } from "./owner.ts";
 
 /**
  * The interface that this room needs from whoever makes networks for several hosts: a swarm (`node/`), or a cluster store
@@ -54,6 +55,10 @@ export interface OverlayPeer {
   readonly isWeft?: boolean;
   /** Whether this is a Weft node's own endpoint on ingress, where connections from outside enter. */
   readonly isEntry?: boolean;
+  /** Whose endpoint it is, for network policy. Other engines and earlier releases do not say. */
+  readonly owner?: Owner;
+  /** Set for an entry, from the release with network policy on. */
+  readonly host?: { readonly addresses: readonly IpAddress[]; readonly judgesClients: boolean };
 }
 
 /** A name of a remote endpoint on a swarm network, from gossip. */

@@ -200,6 +200,7 @@ export class ActiveNode implements AsyncDisposable {
         describeNode({ ...options.facts, routedSubnets: options.routedSubnets() }, this.#renewal.credentials, {
           encryption: ability.problem,
           manager: options.managerProblem(),
+          policy: options.networks().policyProblem(),
         }),
       logs: new TaskLogs({ ...options, nodeId: this.nodeId }),
       managerHosts: { probe: probeHost, onChange: (gone) => this.#unreachable.set("probe", gone) },

@@ -77,6 +77,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
       node.ingress = ingress;
     },
     updateServiceSettings() {},
+    policyProblem: () => undefined,
     setEncryptionKeys(keys: readonly { readonly lamportTime: bigint }[]) {
       node.encryptionKeys = keys.map(({ lamportTime }) => lamportTime);
     },

@@ -28,6 +28,7 @@ export type { NodeResources } from "./resources/table.ts";
 export { labelWarnings } from "./service-labels.ts";
 export { edgeLabelWarnings, supportsEdge, unsupportedNodesWarning } from "./state/edge-labels.ts";
 export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
+export { policyProblemOf, workloadOfService } from "./state/policy.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export type * from "./swarm.ts";

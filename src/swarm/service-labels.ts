@@ -53,7 +53,7 @@ interface KnownLabels {
 
 /** One warning for each misspelt name or value. Such labels are accepted, because Docker accepts any. */
 export function labelWarnings(labels: Labels): string[] {
-  const prefixes = [...Object.values(labelFamilies), "weft.http."];
+  const prefixes = [...Object.values(labelFamilies), "weft.http.", "weft.allow.", "weft.policy"];
   return misspellings(labels, { names: Object.values(serviceLabels), prefixes, values });
 }
 

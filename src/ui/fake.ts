@@ -55,7 +55,7 @@ export class FakeDaemon implements Daemon {
   }
 
   async lines(path: string, signal: AbortSignal): Promise<AsyncIterable<unknown>> {
-    if (path === "/weft/traffic") throw new EngineError("unsupported", "page not found");
+    if (path.startsWith("/weft/")) throw new EngineError("unsupported", "page not found");
     const events = this.#events;
     this.listeners += 1;
     signal.addEventListener("abort", () => {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AddressStatus, DoctorReport, NodeTraffic, PeerStatus, UnderlayStatus } from "../api/mod.ts";
+import type { AddressStatus, DoctorReport, FlowsReport, NodeTraffic, PeerStatus, UnderlayStatus } from "../api/mod.ts";
 import { anySignal } from "../base/async.ts";
 import { hasCode, messageOf } from "../base/errors.ts";
 import {
@@ -147,14 +147,18 @@ async function watchHost(daemon: Daemon, first: HostView, report: (message: Mess
 }
 
 async function sendTraffic(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
-  try {
-    for await (const line of await daemon.lines("/weft/traffic", signal)) {
-      report({ kind: "traffic", traffic: line as NodeTraffic });
+  const forward = async (path: string, toMessage: (line: unknown) => Message) => {
+    try {
+      for await (const line of await daemon.lines(path, signal)) report(toMessage(line));
+    } catch (error) {
+      // An older weftd does not have this. The page works without it.
+      if (!hasCode(error, "unsupported")) throw error;
     }
-  } catch (error) {
-    // An older weftd does not have this. The page works without it.
-    if (!hasCode(error, "unsupported")) throw error;
-  }
+  };
+  await Promise.all([
+    forward("/weft/traffic", (line) => ({ kind: "traffic", traffic: line as NodeTraffic })),
+    forward("/weft/flows?follow=1", (line) => ({ kind: "flows", flows: (line as FlowsReport).flows })),
+  ]);
 }
 
 /** Sends the doctor's findings, and the state of tunnels, floating addresses and peers. */

@@ -1,4 +1,4 @@
-import type { AddressStatus, Finding, NodeTraffic, NodeTunnels, PeerStatus } from "../api/mod.ts";
+import type { AddressStatus, Finding, Flow, NodeTraffic, NodeTunnels, PeerStatus } from "../api/mod.ts";
 
 /** The lists of objects that the page knows. The server reads them from Docker's API. */
 export interface Lists {
@@ -138,6 +138,8 @@ export type Message =
     }[Kind]
   /** The current traffic of a node's containers. A Weft node sends it every two seconds. */
   | { readonly kind: "traffic"; readonly traffic: NodeTraffic }
+  /** New records of the flow log. */
+  | { readonly kind: "flows"; readonly flows: readonly Flow[] }
   /** All findings of `weft doctor` on the host that is asked. They are sent again and again. */
   | { readonly kind: "findings"; readonly findings: readonly Finding[] }
   /** The WireGuard tunnels of all nodes; empty if the swarm has none. They are sent again and again. */

@@ -1,6 +1,7 @@
 // A visitor inside a network namespace: `visitor-child.ts once|always URL=ANSWER...`. It asks every URL, once or several
 // times a second, and prints a line for each answer: `answered`, `failed URL`, or `wrong URL` with what came instead.
 // A URL's user name is sent as the host's name.
+// The answer `forbidden` marks a URL that network policy must refuse: a connection to it is wrong, and nothing else is printed.
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { addressesOf } from "../support/dns-client.ts";
@@ -10,7 +11,7 @@ const isLasting = mode === "always";
 const pauseMs = 200;
 const timeoutMs = 3000;
 
-async function get(url: URL): Promise<string> {
+async function get(url: URL, onConnect: () => void): Promise<string> {
   const isAddress = /^[\d.]+$/.test(url.hostname);
   const host = isAddress ? url.hostname : (await addressesOf(url.hostname))[0];
   if (host === undefined) throw new Error("no address");
@@ -31,6 +32,7 @@ async function get(url: URL): Promise<string> {
   });
   asked.on("timeout", () => asked.destroy(new Error("no answer")));
   asked.on("error", reject);
+  asked.on("socket", (socket) => socket.on("connect", onConnect));
   asked.end();
   return promise;
 }
@@ -38,10 +40,14 @@ async function get(url: URL): Promise<string> {
 async function visit(target: string): Promise<void> {
   const at = target.indexOf("=");
   const url = new URL(target.slice(0, at));
+  const expected = target.slice(at + 1);
+  const isForbidden = expected === "forbidden";
+  const onConnect = () => isForbidden && process.stdout.write(`wrong ${url} is forbidden, and took a connection\n`);
   do {
-    const answer = await get(url).catch(() => undefined);
-    if (answer === undefined) process.stdout.write(`failed ${url}\n`);
-    else process.stdout.write(answer === target.slice(at + 1) ? "answered\n" : `wrong ${url} gave ${answer}\n`);
+    const answer = await get(url, onConnect).catch(() => undefined);
+    const line =
+      answer === undefined ? `failed ${url}` : answer === expected ? "answered" : `wrong ${url} gave ${answer}`;
+    if (!isForbidden) process.stdout.write(`${line}\n`);
     if (isLasting) await sleep(pauseMs);
   } while (isLasting);
 }

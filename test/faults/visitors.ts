@@ -17,6 +17,8 @@ const startAgainMs = 1000;
 export const visitor = "visitor";
 /** The overlay network of the sites. */
 export const street = "street";
+/** The published ports of the service `vault`. Its rules let visitors in at its port 81 and nobody at port 80. */
+const vault = { allowed: 8084, forbidden: 8083 } as const;
 
 export interface ClientResults {
   answered: number;
@@ -33,6 +35,11 @@ export async function openSites(lab: TestLab): Promise<void> {
     const route = labels(`hosts=${site}.test`, "port=80");
     await lab.ok(1, ...common, ...route, "--name", site, "-p", `${port}:80`, "toolbox", "sh", "-c", serve);
   }
+  const visitors = lab.hosts.map(({ number }) => `${visitor}${number}:81`);
+  const rules = labels(`weft.allow.from=${visitors.join()}`, "weft.allow.clients=any:81", "weft.allow.to=none");
+  const published = ["-p", `${vault.forbidden}:80`, "-p", `${vault.allowed}:81`];
+  const serve = "mkdir /w; echo vault >/w/index.html; httpd -p 80 -h /w; exec httpd -f -p 81 -h /w";
+  await lab.ok(1, ...common, ...rules, ...published, "--name", "vault", "toolbox", "sh", "-c", serve);
   await weft(lab, 1, "http", "enable");
   for (const { number } of lab.hosts) {
     const run = ["run", "-d", "--restart", "always", "--name", `${visitor}${number}`, "--network", street];
@@ -48,7 +55,18 @@ async function trips(lab: TestLab, host: number): Promise<readonly (readonly str
   const names = Object.keys(sites).map((site) => `http://${site}/=${site}`);
   const ports = Object.entries(sites).map(([site, port]) => `http://${address}:${port}/=${site}`);
   const routes = Object.keys(sites).map((site) => `http://${site}.test@${address}/=${site}`);
-  return [[`/run/netns/${namespace}`, ...ports, ...routes], ...(pid > 0 ? [[`/proc/${pid}/ns/net`, ...names]] : [])];
+  // A host's own programs are not judged, so the vault's clients are in the switch.
+  const clients = [`http://${address}:${vault.allowed}/=vault`, `http://${address}:${vault.forbidden}/=forbidden`];
+  const members = [
+    "http://vault:81/=vault",
+    "http://vault/=forbidden",
+    `http://${address}:${vault.forbidden}/=forbidden`,
+  ];
+  return [
+    [`/run/netns/${namespace}`, ...ports, ...routes],
+    [`/run/netns/${lab.lab.switchNamespace}`, ...clients],
+    ...(pid > 0 ? [[`/proc/${pid}/ns/net`, ...names, ...members]] : []),
+  ];
 }
 
 /** Asks both sites from everywhere until `signal` aborts. A visitor whose host loses its power comes back later. */
@@ -88,7 +106,7 @@ export async function unanswered(lab: TestLab): Promise<readonly string[]> {
     );
     const lines = heard.flatMap(({ stdout }) => stdout.split("\n")).filter((line) => line !== "");
     const answered = lines.filter((line) => line === "answered").length;
-    const isComplete = answered === 3 * Object.keys(sites).length;
+    const isComplete = answered === lines.length && answered === 3 * Object.keys(sites).length + 2;
     return isComplete ? [] : [`${hostname}: ${lines.filter((line) => line !== "answered").join(", ") || "no visitor"}`];
   });
   return (await Promise.all(asked)).flat();

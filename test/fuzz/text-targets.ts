@@ -15,6 +15,7 @@ import { defaultSettings } from "../../src/http-routing/haproxy/settings.ts";
 import { SharedNames } from "../../src/http-routing/labels/traefik-names.ts";
 import { decodeService, encodeService } from "../../src/http-routing/node-messages.ts";
 import { readService } from "../../src/http-routing/service.ts";
+import { formatRules, parseRules } from "../../src/network/mod.ts";
 import { ServiceSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
 import { decodeChunked } from "../../src/wire/http/hijack.ts";
 import type { Target } from "./fuzz.ts";
@@ -57,6 +58,15 @@ export const textTargets: readonly Target[] = [
         /\r\n\r\n$/,
         "a part of the body became stdin",
       );
+    },
+  },
+  {
+    name: "policy-rules",
+    samples: ["db:5432, label:tier=front:80-81/udp, *.example.com:443 [2001:db8::/32]:icmp, 10.0.0.0/8, stack:shop"],
+    refusals: [SyntaxError],
+    parse(input) {
+      const rules = parseRules("to", input.toString());
+      assert.deepEqual(parseRules("to", formatRules(rules)), rules);
     },
   },
   {

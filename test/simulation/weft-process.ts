@@ -80,6 +80,7 @@ export class WeftProcess {
       peers: (ns: Netns) => real.peers(ns),
       routes: (ns: Netns) => real.routes(ns),
       tcpConnections: () => [],
+      watchPacketLog: (ns, group, listener) => real.watchPacketLog(ns, group, listener),
       watchAddresses: (ns, listener) => real.watchAddresses(ns, () => withReal(listener, undefined)),
       watchLinks: (ns, isWanted, listener) => real.watchLinks(ns, isWanted, () => withReal(listener, undefined)),
       openSocket: (ns, socket) => real.openSocket(ns, socket),

@@ -1,5 +1,6 @@
 // A machine for tests of src/network: the test file runs again inside new network and mount namespaces, so that
 // everything that it makes disappears with it. "outside" is another machine on the same wire as the host's eth0.
+
 import { spawn, spawnSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -12,7 +13,7 @@ import { type IpAddress, parseIp } from "../../src/base/ip.ts";
 import { type Log, silentLog } from "../../src/base/log.ts";
 import { systemRandom } from "../../src/base/random.ts";
 import { type HostKernel, type Kernel, type Netns, openKernel } from "../../src/kernel/mod.ts";
-import type { NetworksConfig, PeerTable, SwarmNetworks } from "../../src/network/mod.ts";
+import type { FlowEvent, NetworksConfig, PeerTable, SwarmNetworks } from "../../src/network/mod.ts";
 import {
   defaultNetworksConfig,
   type NetworkModule,
@@ -115,6 +116,7 @@ export async function openWorld(
     /** Whether weftd restores what others remove. */
     readonly keeps?: boolean;
     readonly log?: Log;
+    readonly onFlows?: (events: readonly FlowEvent[]) => void;
   } = {},
 ): Promise<World> {
   const signal = new AbortController().signal;
@@ -139,6 +141,7 @@ export async function openWorld(
         engineId: "11111111-2222-4333-8444-555555555555",
         swarm: options.swarm ?? (() => noSwarm),
         peerTable: options.peerTable ?? noPeers,
+        ...(options.onFlows !== undefined && { onFlows: options.onFlows }),
       },
       signal,
     );

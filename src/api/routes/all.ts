@@ -37,9 +37,11 @@ import { weftDataRoutes } from "./weft-data.ts";
 import { weftDoctorRoutes } from "./weft-doctor.ts";
 import { weftEncryptionRoutes } from "./weft-encryption.ts";
 import { weftFirewallRoutes } from "./weft-firewall.ts";
+import { weftFlowsRoutes } from "./weft-flows.ts";
 import { weftForwardRoutes } from "./weft-forward.ts";
 import { weftHttpRoutes } from "./weft-http.ts";
 import { weftPeerRoutes } from "./weft-peers.ts";
+import { weftPolicyRoutes } from "./weft-policy.ts";
 import { weftRebalanceRoutes } from "./weft-rebalance.ts";
 import { weftRegistryRoutes } from "./weft-registries.ts";
 import { weftTrafficRoutes } from "./weft-traffic.ts";
@@ -91,5 +93,7 @@ export const allRoutes: readonly Route[] = [
   ...weftRegistryRoutes,
   ...weftUnderlayRoutes,
   ...weftTrafficRoutes,
+  ...weftFlowsRoutes,
+  ...weftPolicyRoutes,
   ...unsupportedRoutes,
 ];

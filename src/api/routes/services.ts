@@ -1,7 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { isDeepStrictEqual } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
+import { policyLabelsIn } from "../../network/mod.ts";
 import { edgeLabelWarnings, labelWarnings } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -77,7 +79,22 @@ async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const service: Service = await control.findService(call.params["id"] ?? "");
   const { spec, warnings } = await pinImage(withAuth(parsed, call), call, modules);
   const updated = await control.updateService(service.id, version, spec, options);
-  return json({ Warnings: await withProblems(warnings, updated, modules) });
+  const late = await awaitPolicy({ before: service, after: updated }, modules, call.gone);
+  return json({
+    Warnings: await withProblems(late.length === 0 ? warnings : [...(warnings ?? []), ...late], updated, modules),
+  });
+}
+
+/** If an update has changed rules, waits until they are in force. Returns a warning for each node where they are not. */
+async function awaitPolicy(
+  { before, after }: { readonly before: Service; readonly after: Service },
+  { policy }: ApiModules,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const [old, next] = [before, after].map(({ spec }) => policyLabelsIn(spec?.annotations?.labels ?? {}));
+  if (isDeepStrictEqual(old, next)) return [];
+  const behind = (await policy.status(signal)).filter(({ state }) => state === "behind");
+  return behind.map(({ node, reason }) => `node ${node} does not enforce the new rules yet: ${reason}`);
 }
 
 /** Adds warnings about labels and ports of the service that have no effect. */

@@ -21,7 +21,9 @@ export function openHttpRouting(
   },
 ): AsyncDisposable {
   const stack = new AsyncDisposableStack();
-  stack.use(new HttpProxy({ containers, networks: network.node, routes, clock, log: log("http") }));
+  stack.use(
+    new HttpProxy({ containers, networks: network.node, policy: network.policy, routes, clock, log: log("http") }),
+  );
   const orders = stack.use(new Scope({ clock, log: log("http") }));
   const ordering = ordersSwarm({
     control: () => swarm.control(),

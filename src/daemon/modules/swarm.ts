@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { dockerVersion } from "../../api/mod.ts";
@@ -8,11 +9,13 @@ import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts"
 import type { Doctor } from "../../doctor/mod.ts";
 import type { Edge } from "../../edge/mod.ts";
 import { FullDisk } from "../../engine/mod.ts";
+import type { HostFlows } from "../../flows/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
 import { ableLabel, hasHaproxy, type ReceivedRoutes } from "../../http-routing/mod.ts";
 import type { HostKernel } from "../../kernel/mod.ts";
-import type { NodeNetworks } from "../../network/mod.ts";
+import type { HostPolicy, NodeNetworks } from "../../network/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine } from "../../node/mod.ts";
+import { handlePolicyQuery } from "../../policy/mod.ts";
 import { meteredStore } from "../../store/mod.ts";
 import { fullDiskLabel, probeHost } from "../../swarm/mod.ts";
 import { openTunnels } from "../../underlay/mod.ts";
@@ -28,6 +31,8 @@ export function openNode(
     /** The modules that handle managers' queries. */
     readonly queried: Promise<{ readonly doctor: Doctor; readonly edge: Edge }>;
     readonly routes: ReceivedRoutes;
+    readonly policy: () => HostPolicy;
+    readonly hostFlows: Pick<HostFlows, "handleText">;
   },
   signal: AbortSignal,
 ): Promise<OpenSwarm> {
@@ -54,6 +59,9 @@ export function openNode(
         probe: async (host, until) => (await probeHost(host, until)) !== "silent",
       },
       handleQuery: async (query, until) => {
+        const early =
+          (await later.hostFlows.handleText(query, until)) ?? (await handlePolicyQuery(later.policy, query, until));
+        if (early !== undefined) return early;
         const { edge, doctor } = await withSignal(later.queried, until);
         return await (edge.handle(query, until) ?? doctor.handleQuery(query, until));
       },

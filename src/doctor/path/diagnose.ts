@@ -2,6 +2,7 @@ import { shell } from "../../base/foreign-text.ts";
 import type { Check, Finding } from "../model.ts";
 import { balances, hasSourcePorts, listens } from "./check-application.ts";
 import { findsName, knowsAll, queriesDirectly } from "./check-names.ts";
+import { isAllowedByPolicy } from "./check-policy.ts";
 import {
   carries,
   carriesLarge,
@@ -25,6 +26,7 @@ export function diagnosePath(path: Path): { readonly findings: readonly Finding[
     runs(path.from),
     runs(path.to),
     sharesNetwork(path),
+    ...(path.verdicts === undefined ? [] : [isAllowedByPolicy(path)]),
     hasInterface(path, "from"),
     hasInterface(path, "to"),
     ...(path.from.underlay === undefined ? [] : [hasTunnel(path)]),

@@ -1,6 +1,7 @@
 import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
-import { EngineError, messageOf } from "../../base/errors.ts";
+import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
+import type { PolicyControl } from "../../policy/mod.ts";
 import type { Swarm } from "../../swarm/mod.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { PathReport } from "../model.ts";
@@ -24,6 +25,7 @@ export interface ExamineOptions {
   readonly handler: QueryHandler;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "queryNode">;
   readonly clock: Clock;
+  readonly policy: Pick<PolicyControl, "check">;
 }
 
 export interface PathRequest {
@@ -55,11 +57,20 @@ export async function examinePath(
   const [a, b] = await Promise.all([from, to].map((term) => find(term, options, signal)));
   if (a === undefined || b === undefined) throw new TypeError("both were looked for");
   const seen = { from: a.end, to: b.end, shared: sharedNetwork(a.end.container, b.end.container) };
+  const verdicts = await policyVerdicts(seen, port, options);
   const [attempt, shared] = await Promise.all([
-    tryTrip({ a, b, path: seen, port }, signal),
+    // Refused probes would look like a broken network.
+    verdicts === undefined
+      ? tryTrip({ a, b, path: seen, port }, signal)
+      : { fault: "network policy would refuse them" },
     awaitingGossip(seen, [a, b], clock, signal),
   ]);
-  const path = { ...seen, shared, trip: "trip" in attempt ? attempt.trip : undefined };
+  const path = {
+    ...seen,
+    shared,
+    trip: "trip" in attempt ? attempt.trip : undefined,
+    ...(verdicts !== undefined && { verdicts }),
+  };
   const isOtherPortOpen = isCutBetween(path) ? await tryOtherPort(a, b, signal) : undefined;
   const { findings, checks } = diagnosePath({ ...path, ...(isOtherPortOpen !== undefined && { isOtherPortOpen }) });
   return {
@@ -70,6 +81,27 @@ export async function examinePath(
     checks,
     untried: "fault" in attempt ? attempt.fault : null,
   };
+}
+
+/** Undefined if the rules let everything pass between the two, or if one is on a node without network policy. */
+async function policyVerdicts(
+  { from, to, shared }: Omit<Path, "trip">,
+  port: number | undefined,
+  { policy }: ExamineOptions,
+): Promise<Path["verdicts"]> {
+  if (shared === undefined) return undefined;
+  const ends = { from: from.container.id, to: to.container.id };
+  try {
+    if ((await policy.check({ ...ends, target: { protocol: "other" } })).verdict !== "refused") return undefined;
+    const check = async (one: number) => ({
+      port: one,
+      report: await policy.check({ ...ends, target: { protocol: "tcp", port: one } }),
+    });
+    return await Promise.all(portsOf(to, port).map(check));
+  } catch (error) {
+    if (hasCode(error, "not-found")) return undefined;
+    throw error;
+  }
 }
 
 interface Found {

@@ -1,3 +1,4 @@
+import type { CheckReport } from "../../policy/mod.ts";
 import type { CauseCode } from "../causes.ts";
 import type { Finding } from "../model.ts";
 import type { DescribedContainer, HostDescription, Reach, Received } from "./queries.ts";
@@ -22,6 +23,14 @@ export interface Path {
    * do not.
    */
   readonly isOtherPortOpen?: boolean;
+  /** Absent if rules concern neither container. */
+  readonly verdicts?: readonly PortVerdict[];
+}
+
+/** The verdict of network policy on the connection to one TCP port. */
+export interface PortVerdict {
+  readonly port: number;
+  readonly report: CheckReport;
 }
 
 export interface Step {

@@ -1,5 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
 import { tryParseIp } from "../../base/ip.ts";
+import { hasPolicy, policyLabelsIn, readPolicy } from "../../network/mod.ts";
 import type { HealthSpec } from "../health/model.ts";
 import { checkWorkingDirectory } from "../lifecycle/merge.ts";
 import { checkRestartPolicy } from "../lifecycle/restart.ts";
@@ -30,6 +31,7 @@ export function checkSettings(spec: ContainerSpec): void {
   if (spec.stopSignal !== "") parseSignal(spec.stopSignal);
   if (spec.healthcheck !== undefined) checkHealth(spec.healthcheck);
   checkNetworkMode(spec);
+  checkPolicyLabels(spec);
   if (host.autoRemove && !["", "no"].includes(host.restartPolicy.name)) {
     refuse("can't create 'AutoRemove' container with restart policy");
   }
@@ -108,6 +110,19 @@ function checkConfinement(host: HostSpec): void {
 }
 
 /** compat: the same as runconfig.validateNetMode. The order decides which conflict is reported. */
+function checkPolicyLabels({ labels, networkMode, task }: ContainerSpec): void {
+  readPolicy(labels);
+  const [label] = Object.keys(policyLabelsIn(labels));
+  if (task !== undefined && label !== undefined && task.hasPolicy !== true && hasPolicy(labels)) {
+    refuse(`invalid container label ${label}: set it on the service, with --label or under deploy.labels`);
+  }
+  if (label === undefined && task?.hasPolicy !== true) return;
+  if (networkMode === "host") refuse("cannot enforce network policy on the host's network: use a bridge or an overlay");
+  if (networkMode.startsWith("container:")) {
+    refuse(`invalid label ${label}: set it on the container whose network this one shares`);
+  }
+}
+
 function checkNetworkMode(spec: ContainerSpec): void {
   const { host, networkMode } = spec;
   const conflict = (text: string) => refuse(`conflicting options: ${text}`);

@@ -112,7 +112,10 @@ test("publishOf() gives exposed ports free ones with -P, published ones stay", (
 
 test("sandboxRequest() tells what is exposed, published or not", () => {
   const host = { publish: [], publishAll: false, links: [], sysctls: {}, capAdd: [] };
-  const record = { id: "c", spec: { exposedPorts: ["80", "53/udp"], host, endpoints: [], networkMode: "none" } };
+  const record = {
+    id: "c",
+    spec: { exposedPorts: ["80", "53/udp"], host, endpoints: [], networkMode: "none", labels: {} },
+  };
   const networks = {} as Parameters<typeof sandboxRequest>[1];
   const request = sandboxRequest({ record } as unknown as LiveContainer, networks, new ContainerDirectory());
   assert.deepEqual(request.exposed, [

@@ -224,6 +224,7 @@ function withImage(spec: ContainerSpec, image: ImageToRun): ContainerSpec {
   return {
     ...spec,
     labels: mergeLabels(spec, image.config),
+    userLabels: Object.keys(spec.labels),
     rawConfig: effectiveConfig(spec, image.config),
     exposedPorts: [...new Set([...spec.exposedPorts, ...image.config.exposedPorts])],
     stopSignal: spec.stopSignal !== "" ? spec.stopSignal : image.config.stopSignal,

@@ -1,12 +1,13 @@
 import {
   type ContainerNetworks,
+  confirmedByName,
   type EndpointRequest,
   type ExposedPort,
   type PortPublish,
   plainEndpoint,
   type SandboxRequest,
 } from "../../network/mod.ts";
-import type { ContainerSpec } from "../model.ts";
+import type { ContainerRecord, ContainerSpec } from "../model.ts";
 import type { LiveContainer } from "./container.ts";
 import type { ContainerDirectory } from "./directory.ts";
 import { linkedHosts } from "./links.ts";
@@ -35,7 +36,16 @@ export function sandboxRequest(
     sysctls: Object.fromEntries(Object.entries(spec.host.sysctls).filter(([name]) => name.startsWith("net."))),
     filesDirectory: container.dataDirectory,
     controlsNetwork: record.networkControlled === true || mayControlNetwork(spec),
+    labels: userLabelsOf(record),
+    ...(spec.task !== undefined && { service: { id: spec.task.serviceId, hasRules: spec.task.hasPolicy === true } }),
   };
+}
+
+/** The labels that count for network policy. */
+export function userLabelsOf({ name, spec }: Pick<ContainerRecord, "name" | "spec">): Readonly<Record<string, string>> {
+  const { labels, userLabels } = spec;
+  if (userLabels === undefined) return confirmedByName(name, labels);
+  return Object.fromEntries(Object.entries(labels).filter(([label]) => userLabels.includes(label)));
 }
 
 /** Whether the container's processes may change links, addresses and routes of their namespace. */

@@ -1,4 +1,5 @@
 import type { Backend } from "../table.ts";
+import { clientRules } from "./client-rules.ts";
 import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
 import { forwardedRules } from "./forwarded.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
@@ -60,7 +61,8 @@ export function slotName(index: number): string {
 }
 
 /** Whether the backend can use any slot, because it needs no lines of its own. Its servers may still have options. */
-export function isPlain({ options, stripped }: Backend): boolean {
+export function isPlain({ options, stripped, clients }: Backend): boolean {
+  if (clients !== undefined) return false;
   const { sticky, passesTls, hidesHost, outage } = options;
   return sticky === undefined && passesTls !== true && hidesHost !== true && outage === undefined && stripped === "/";
 }
@@ -281,7 +283,7 @@ function portOf(port: number, usual: number): string {
 function ownLines(backend: Backend, cookieKey: string, socket: string): readonly string[] {
   const { options, stripped, cookie } = backend;
   const { sticky, passesTls, hidesHost, outage } = options;
-  const lines: string[] = passesTls === true ? ["mode tcp"] : [];
+  const lines: string[] = [...(passesTls === true ? ["mode tcp"] : []), ...clientRules(backend)];
   if (stripped !== "/") lines.push(...strippingLines(stripped));
   // `serverOf` (running-proxy.ts) names these servers by their addresses.
   if (hidesHost === true) lines.push("http-send-name-header host");

@@ -23,7 +23,7 @@ const IFLA = {
 const INFO = { KIND: 1, DATA: 2, SLAVE_KIND: 4, SLAVE_DATA: 5 } as const;
 const VETH_INFO_PEER = 1;
 /** VLAN filtering is left out, because kernels without it refuse the attribute. */
-const BR = { FORWARD_DELAY: 1, STP_STATE: 5 } as const;
+const BR = { FORWARD_DELAY: 1, STP_STATE: 5, NF_CALL_IPTABLES: 36, NF_CALL_IP6TABLES: 37 } as const;
 const BRPORT = { MODE: 4, LEARNING: 8, ISOLATED: 33 } as const;
 const VXLAN = {
   ID: 1,
@@ -330,6 +330,15 @@ export function changeLink(link: number | string, change: LinkChange): MessageBu
     );
   }
   return message;
+}
+
+/** Switches br_netfilter on or off for one bridge. This also succeeds if the module is not loaded. */
+export function filterBridge(index: number, { isOn }: { readonly isOn: boolean }): MessageBuilder {
+  return changeLink(index, {}).nest(IFLA.LINKINFO, (info) =>
+    info
+      .string(INFO.KIND, "bridge")
+      .nest(INFO.DATA, (data) => data.u8(BR.NF_CALL_IPTABLES, Number(isOn)).u8(BR.NF_CALL_IP6TABLES, Number(isOn))),
+  );
 }
 
 /** @throws {DecodeError} */

@@ -84,7 +84,9 @@ export class GuardCopies implements AsyncDisposable {
       // Linux before 5.12 has no owners, and another daemon in the namespace may have the name. The tables themselves
       // exist.
       if (!this.#isLogged)
-        this.#log.warn("guards of encrypted networks will not outlive a flush of nftables", { error });
+        this.#log.warn("network policy and the guards of encrypted networks will not outlive a flush of nftables", {
+          error,
+        });
       this.#isLogged = true;
     }
   }
@@ -94,7 +96,7 @@ export class GuardCopies implements AsyncDisposable {
 function whole({ table, elements }: Copy): string {
   const ensureElements = [...elements.values()].map(inCopy);
   const filling = transaction({ removeElements: [], removeTables: [], ensureTables: [], ensureElements }, []);
-  return `${destroy(table)}\ntable ${tableId(table)}${suffix} {\nflags owner;\n${table.body}\n}\n${filling}`;
+  return `${destroy(table)}\ntable ${tableId(table)}${suffix} {\nflags owner;\n${table.copyBody ?? table.body}\n}\n${filling}`;
 }
 
 /** The script that removes a copy. Without its flags the table would lose its owner, which the kernel refuses. */

@@ -26,6 +26,7 @@ import { checkEdgeLabels } from "./edge-checks.ts";
 import { withFixedAddresses } from "./fixed-addresses.ts";
 import { isNameTaken } from "./lookups.ts";
 import { checkIngressIsThere, type LocalNetwork, resolveNetworks } from "./service-networks.ts";
+import { checkServicePolicy } from "./service-policy.ts";
 import { checkPortsAreFree } from "./validation/endpoint-spec.ts";
 import { checkReferencesExist } from "./validation/references.ts";
 import { invalid } from "./validation/refusals.ts";
@@ -48,6 +49,7 @@ export function createService(draft: Draft, { id, local, now, ...request }: Serv
   checkReferencesExist(draft, spec);
   checkStartOrder(draft, spec);
   checkLabels(draft, spec, "");
+  checkServicePolicy(draft, spec, undefined);
   const name = spec.annotations?.name ?? "";
   if (isNameTaken(draft, "service", name)) {
     const text = `name conflicts with an existing object: service ${name} already exists`;
@@ -91,6 +93,7 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   checkReferencesExist(draft, nextSpec);
   checkStartOrder(draft, nextSpec);
   checkLabels(draft, nextSpec, update.id);
+  checkServicePolicy(draft, nextSpec, service);
   checkIngressIsThere(draft, nextSpec);
   checkVersion(service, update.version);
   const written = { ...next, spec: nextSpec };

@@ -53,7 +53,7 @@ export class AssignmentStreams {
   note(change: ObjectChange): void {
     const touched = change.kind === "resource" ? undefined : touchedBy(change);
     if (touched !== undefined) this.#markTouched(touched);
-    const shared = sharedAssignment(change);
+    const shared = sharedAssignment(this.#objects, change);
     if (shared !== undefined) this.#markShared(change.id, shared);
     if (change.kind !== "task") return;
     const { before, after } = change;

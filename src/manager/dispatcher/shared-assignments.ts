@@ -17,15 +17,15 @@ import { type Network, NetworkSchema, type Service, WeftResourceSchema } from ".
 const { UPDATE, REMOVE } = AssignmentChange_AssignmentAction;
 
 export function allSharedAssignments(view: View): readonly AssignmentChange[] {
-  const settings = view.list("service").map((after) => settingsChange(undefined, after));
+  const settings = view.list("service").map((after) => settingsChange(view, undefined, after));
   const networks = view.list("network").map((after) => networkChange(undefined, after));
   const resources = view.list("resource").map((value) => change(UPDATE, { case: "weftResource", value }));
   return [...resources, ...settings, ...networks].filter((one) => one !== undefined);
 }
 
 /** The change that nodes must get after a write; undefined if it changes nothing for them. */
-export function sharedAssignment(written: ObjectChange): AssignmentChange | undefined {
-  if (written.kind === "service") return settingsChange(written.before, written.after);
+export function sharedAssignment(view: View, written: ObjectChange): AssignmentChange | undefined {
+  if (written.kind === "service") return settingsChange(view, written.before, written.after);
   if (written.kind === "resource") {
     const value = written.after ?? create(WeftResourceSchema, { id: written.id });
     return change(written.after === undefined ? REMOVE : UPDATE, { case: "weftResource", value });
@@ -33,8 +33,12 @@ export function sharedAssignment(written: ObjectChange): AssignmentChange | unde
   return written.kind === "network" ? networkChange(written.before, written.after) : undefined;
 }
 
-function settingsChange(before: Service | undefined, after: Service | undefined): AssignmentChange | undefined {
-  const [had, value] = [before, after].map((service) => service && encodeServiceSettings(service));
+function settingsChange(
+  view: View,
+  before: Service | undefined,
+  after: Service | undefined,
+): AssignmentChange | undefined {
+  const [had, value] = [before, after].map((service) => service && encodeServiceSettings(view, service));
   if (value === undefined) {
     return had && change(REMOVE, { case: "weftSettings", value: create(WeftServiceSettingsSchema, { id: had.id }) });
   }

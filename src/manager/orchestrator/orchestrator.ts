@@ -98,7 +98,7 @@ export class Orchestrator implements Disposable {
   rebalance(serviceIds: readonly string[], dryRun: boolean): RebalanceReport {
     const { objects } = this.#options;
     const services = serviceIds.flatMap((id) => objects.get("service", id) ?? []);
-    const report = reportOf(services, { nodes: objects.list("node"), tasks: objects.list("task") });
+    const report = reportOf(services, { nodes: objects.list("node"), tasks: objects.list("task"), objects });
     if (!dryRun && report.moves.length > 0) {
       const moving = new Set(report.moves.map(({ service }) => service));
       const chosen = services.filter(({ id, spec }) => moving.has(spec?.annotations?.name ?? id));
@@ -286,7 +286,7 @@ export class Orchestrator implements Disposable {
       return all;
     };
     const everything = (): ClusterView => {
-      const all = { nodes: nodes(), tasks: draft.list("task") };
+      const all = { nodes: nodes(), tasks: draft.list("task"), objects: draft };
       this.looked += all.tasks.length;
       return all;
     };

@@ -1,4 +1,5 @@
 import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
+import type { View } from "../../swarm/state/objects.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { PortConfig_PublishMode, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { NodeLoads } from "../scheduler/node-loads.ts";
@@ -18,8 +19,8 @@ export interface Move {
 }
 
 /** The scheduler's view of the nodes at this moment. */
-export function loadsOf(nodes: readonly Node[], tasks: readonly Task[]): NodeLoads {
-  const loads = new NodeLoads(() => 0);
+export function loadsOf(nodes: readonly Node[], tasks: readonly Task[], swarm?: Pick<View, "list">): NodeLoads {
+  const loads = new NodeLoads(() => 0, swarm);
   for (const node of nodes) loads.setNode(node.id, node);
   for (const task of tasks) loads.setTask(task.id, task);
   return loads;

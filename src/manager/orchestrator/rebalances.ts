@@ -2,6 +2,7 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
+import type { View } from "../../swarm/state/objects.ts";
 import type { RebalanceMove, RebalanceReport } from "../../swarm/swarm.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -37,6 +38,7 @@ interface Job {
 export interface ClusterView {
   readonly nodes: readonly Node[];
   readonly tasks: readonly Task[];
+  readonly objects?: Pick<View, "list">;
 }
 
 /**
@@ -128,8 +130,8 @@ export class Rebalances implements Disposable {
     const delay = view.service.spec?.update?.delay;
     const nextMs = endOfDelayMs(view, job.movedMs, delay === undefined ? 0 : durationMs(delay));
     if (view.nowMs < nextMs) return { steps: [], recheckMs: nextMs };
-    const { nodes, tasks } = everything();
-    const move = nextMove(loadsOf(nodes, tasks), movable(view, slots));
+    const { nodes, tasks, objects } = everything();
+    const move = nextMove(loadsOf(nodes, tasks, objects), movable(view, slots));
     const slot = slots.find(({ number }) => number === move?.task.slot);
     if (move === undefined || slot === undefined) {
       this.#end(view, undefined);
@@ -155,7 +157,7 @@ export class Rebalances implements Disposable {
 
 /** The moves that balancing would make now. Pure. */
 export function reportOf(services: readonly Service[], everything: ClusterView): RebalanceReport {
-  const loads = loadsOf(everything.nodes, everything.tasks);
+  const loads = loadsOf(everything.nodes, everything.tasks, everything.objects);
   const nodes = new Map(everything.nodes.map((node) => [node.id, node]));
   const node = (id: string) => nodes.get(id);
   const moves: RebalanceMove[] = [];

@@ -2,6 +2,7 @@
 import { egressOf, supportsEdge } from "../../swarm/state/edge-labels.ts";
 import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
 import { hasFullDisk } from "../../swarm/state/full-disk.ts";
+import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { type GenericResource, Mount_Type, NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -59,6 +60,7 @@ const makers: readonly ((task: Task) => Filter | undefined)[] = [
   windowsOnEncrypted,
   encryption,
   egress,
+  networkPolicy,
 ];
 
 function ready(): Filter {
@@ -199,6 +201,21 @@ function encryption(task: Task): Filter | undefined {
 function egress(task: Task): Filter | undefined {
   if (egressOf(task.serviceAnnotations?.labels ?? {}) === undefined) return undefined;
   return { fits: ({ node }) => supportsEdge(node), explain: (n) => `weft.egress is not supported on ${counted(n)}` };
+}
+
+function networkPolicy(task: Task): Filter {
+  const problems = new Set<string>();
+  let isNeeded: boolean | undefined;
+  return {
+    fits: ({ node, swarm }) => {
+      const problem = policyProblemOf(node);
+      if (problem === undefined) return true;
+      isNeeded ??= taskNeedsPolicy(swarm, task);
+      if (isNeeded) problems.add(problem);
+      return !isNeeded;
+    },
+    explain: (n) => `network policy cannot be enforced on ${counted(n)}: ${[...problems].join(", or ")}`,
+  };
 }
 
 function isOnEncrypted(task: Task): boolean {

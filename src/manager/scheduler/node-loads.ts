@@ -1,3 +1,4 @@
+import type { View } from "../../swarm/state/objects.ts";
 import { stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -9,8 +10,10 @@ export class NodeLoads {
   readonly #loads = new Map<string, NodeLoad>();
   readonly #counted = new Map<string, Task>();
   readonly #nowMs: () => number;
+  readonly #swarm: Pick<View, "list"> | undefined;
 
-  constructor(nowMs: () => number) {
+  constructor(nowMs: () => number, swarm?: Pick<View, "list">) {
+    this.#swarm = swarm;
     this.#nowMs = nowMs;
   }
 
@@ -25,7 +28,7 @@ export class NodeLoads {
   setNode(id: string, node: Node | undefined): void {
     const known = this.#loads.get(id);
     if (node === undefined) this.#loads.delete(id);
-    else if (known === undefined) this.#loads.set(id, new NodeLoad(node));
+    else if (known === undefined) this.#loads.set(id, new NodeLoad(node, this.#swarm));
     else known.node = node;
   }
 

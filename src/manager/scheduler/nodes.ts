@@ -1,3 +1,4 @@
+import type { View } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { type GenericResource, PortConfig_PublishMode, TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -20,6 +21,8 @@ interface Failure {
 /** A node as the scheduler sees it: the object, and sums over its tasks, updated by changes. */
 export class NodeLoad {
   node: Node;
+  /** The swarm's other objects, for what does not depend on a task alone. */
+  readonly swarm: Pick<View, "list"> | undefined;
   /** Tasks that should run. */
   activeTasks = 0;
   reservedNanoCpus = 0n;
@@ -31,8 +34,9 @@ export class NodeLoad {
   readonly #named = new Map<string, Map<string, number>>();
   readonly #failures = new Map<string, readonly Failure[]>();
 
-  constructor(node: Node) {
+  constructor(node: Node, swarm?: Pick<View, "list">) {
     this.node = node;
+    this.swarm = swarm;
   }
 
   add(task: Task): void {

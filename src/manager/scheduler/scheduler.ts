@@ -1,8 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
+import { hasPolicy } from "../../network/mod.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
@@ -44,7 +46,7 @@ export class Scheduler implements Disposable {
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
-    this.#loads = new NodeLoads(() => options.clock.now());
+    this.#loads = new NodeLoads(() => options.clock.now(), options.objects);
     this.#rounds = new ReconcileLoop(() => this.#round(), { ...options, name: "scheduler" });
   }
 
@@ -68,6 +70,9 @@ export class Scheduler implements Disposable {
       if (change.kind === "node") {
         this.#loads.setNode(change.id, change.after);
         hasMoreCapacity ||= affectsScheduling(change.before, change.after);
+      } else if (change.kind === "service") {
+        const [had, has] = [change.before, change.after].map((one) => hasPolicy(one?.spec?.annotations?.labels ?? {}));
+        hasMoreCapacity ||= had === true && has === false;
       } else if (change.kind === "task") {
         // There is no short cut here, because every change must be counted.
         if (this.#recordTask(change.id, change.before, change.after)) hasMoreCapacity = true;

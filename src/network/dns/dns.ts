@@ -48,6 +48,14 @@ export interface Zone {
   readonly ttlSeconds: number;
 }
 
+/** Decides which queries of a container leave the host, and learns the addresses of the answers. */
+export interface QueryFilter {
+  mayForward(name: string): boolean;
+  needsAddresses(): boolean;
+  /** The answer waits for this. It is called for answers with records, also if none is an address. */
+  learn(name: string, addresses: readonly IpAddress[]): Promise<void>;
+}
+
 export interface DnsServerOptions {
   readonly namespace: Netns;
   readonly names: NameView;
@@ -55,6 +63,7 @@ export interface DnsServerOptions {
   readonly peer?: { readonly address: IpAddress; readonly zone: Zone };
   /** Called for every forwarded question. */
   upstreams(): readonly Upstream[];
+  readonly filter?: QueryFilter;
   /** Whether the user or the host has set `ndots` above 0, so that clients try their search domains first. */
   searchesFirst(): boolean;
 }

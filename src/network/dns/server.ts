@@ -22,6 +22,7 @@ import {
   plainUdpSize,
   type Query,
   rcode,
+  resolvedAddresses,
   unanswerable,
 } from "../../wire/dns/mod.ts";
 import type { DnsServer, DnsServerOptions, Upstream } from "./dns.ts";
@@ -209,10 +210,18 @@ class Resolver implements DnsServer {
         const answer = this.#answerLocally(query, limit, { hasWaited: true });
         if (answer !== undefined) return answer;
       }
+      const { filter } = this.#options;
+      // No rule has a name that is no host name.
+      const name = query.name ?? "?";
+      if (filter?.mayForward(name) === false) return encodeEmpty(query, rcode.nameError);
       const upstreams = this.#options.upstreams().filter((upstream) => !this.#isOurs(upstream));
       const signal = anySignal(this.#stop.signal, until);
       const answer = await this.#forwarder.forward(query, upstreams, transport, signal);
       if (answer === "failed") return encodeEmpty(query, rcode.serverFailure);
+      if (answer !== "busy" && filter?.needsAddresses() === true) {
+        const addresses = resolvedAddresses(query, answer);
+        if (addresses !== undefined) await filter.learn(name, addresses);
+      }
       // The answer is passed on whole: the upstream knows how much the client accepts, because it got the client's own
       // question.
       return answer === "busy" ? this.#refuseBusy(query) : answer;

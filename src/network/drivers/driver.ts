@@ -22,6 +22,8 @@ export interface Driver {
   /** Creates an endpoint's interface, addresses and routes inside `namespacePath`. */
   join(network: Network, endpoint: Endpoint, namespacePath: string, signal: AbortSignal): Promise<void>;
   leave(network: Network, endpoint: Endpoint, signal: AbortSignal): Promise<void>;
+  /** Publishes an endpoint's record again if its owner or its host's addresses have changed. */
+  announceAgain?(network: Network, endpoint: Endpoint): void;
   /** Additional calls for drivers in plugins, which may refuse. */
   readonly remote?: RemoteSide;
 }

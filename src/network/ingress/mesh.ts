@@ -6,6 +6,7 @@ import { type Cidr, familyOf, type IpAddress, type IpFamily } from "../../base/i
 import { KeyedLoop } from "../../base/reconcile.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { PortBinding } from "../model.ts";
+import type { NetworkPolicy } from "../policy/network-policy.ts";
 import { flushEarlierFlows } from "../portmapping/flush-flows.ts";
 import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
@@ -21,6 +22,8 @@ export interface MeshDeps extends EntryDeps {
   readonly inherited: InheritedState;
   readonly hostPorts: HostPorts;
   readonly clock: Clock;
+  /** Must limit a port's clients before it opens. */
+  readonly policy?: Pick<NetworkPolicy, "setMeshPort">;
   /** Whether the host's own input rules decide who reaches published ports. */
   readonly obeysInput: boolean;
   /** Whether weftd relays what the kernel cannot translate: IPv6 clients of tasks without IPv6, and [::1]. */
@@ -120,6 +123,7 @@ export class RoutingMesh implements AsyncDisposable {
       await this.#deps.kernel.reconcile(unitOf(key), [], signal);
       this.#deps.hostPorts.release(holder);
       closing.published.delete(key);
+      await this.#deps.policy?.setMeshPort(key, undefined);
     }
     await closing.entry.close(signal);
     await this.#deps.kernel.sweepPeers("host", signal);
@@ -240,9 +244,12 @@ export class RoutingMesh implements AsyncDisposable {
       await opened.entry.releaseIpv6(key, signal);
       hostPorts.release(before.holder);
       opened.published.delete(key);
+      await this.#deps.policy?.setMeshPort(key, undefined);
       return;
     }
     const { port, service } = owner;
+    const called = service.backends.flatMap(({ ingressPorts }) => ingressPorts).find((one) => portKey(one) === key);
+    await this.#deps.policy?.setMeshPort(key, called && { ...called, serviceId: service.serviceId });
     const holder = `mesh ${key}`;
     const { sandbox, entry } = opened;
     const takers = ipv6Coverage(port, service);

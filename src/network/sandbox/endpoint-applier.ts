@@ -10,6 +10,7 @@ import type { SourceGuard } from "../firewall/source-guard.ts";
 import type { MeshTasks } from "../ingress/mod.ts";
 import type { RemoteNetworks } from "../local/remote-networks.ts";
 import type { Endpoint, Network, NetworkEvent } from "../model.ts";
+import type { NetworkPolicy } from "../policy/network-policy.ts";
 import { flushEarlierFlows, flushFlowsTo } from "../portmapping/flush-flows.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
 import { connectsHosts } from "../scope.ts";
@@ -20,7 +21,7 @@ import { type ContainerFilesDeps, containerFiles, rewriteResolvConf, writeContai
 import { embeddedDnsAddress, namespaceObjects, sandboxObjects, withoutDriftRepair } from "./desired.ts";
 import type { EndpointNames } from "./endpoint-names.ts";
 import { type Attached, gatewayEndpoint } from "./gateway.ts";
-import { attachedOf, isImplicitGateway, type LiveSandbox } from "./live-sandbox.ts";
+import { attachedOf, isImplicitGateway, type LiveSandbox, ownerOf, withOwner } from "./live-sandbox.ts";
 import { hasNames } from "./names.ts";
 import { publishPorts, remotePorts } from "./publish.ts";
 import { type SandboxResolverDeps, settleResolver } from "./resolver.ts";
@@ -35,6 +36,7 @@ export interface EndpointApplierDeps extends ContainerFilesDeps, SandboxResolver
   readonly egress: Pick<EgressRoutes, "enter" | "leave">;
   readonly meshTasks: MeshTasks;
   readonly sourceGuard: Pick<SourceGuard, "refresh">;
+  readonly policy: NetworkPolicy;
   readonly clock: Clock;
   readonly log: Log;
   readonly emit: (event: NetworkEvent) => void;
@@ -62,13 +64,16 @@ export class EndpointApplier implements Disposable {
     const { catalogue } = this.#deps;
     const stored = catalogue.endpointsOf(live.id);
     const removed = stored.filter((endpoint) => !wanted.some((a) => a.endpoint.id === endpoint.id));
-    const next = publishPorts(this.#deps, live.request, { wanted, stored });
+    if (wanted.some(({ endpoint }) => live.fresh.has(endpoint.id))) this.#checkPolicy(live, wanted);
+    const owned = wanted.map((a) => ({ ...a, endpoint: withOwner(a.endpoint, live) }));
+    const next = publishPorts(this.#deps, live.request, { wanted: owned, stored });
     const changed = next.filter(({ endpoint }) => !isSame(live.applied.get(endpoint.id), endpoint));
     const isNew = live.applied.size === 0 && next.every(({ endpoint }) => live.fresh.has(endpoint.id));
     const isTakenOver = live.applied.size === 0 && stored.length > 0;
     await catalogue.saveEndpoints(changed.map(({ endpoint }) => endpoint));
     crashPoint("endpoint.store");
     const files = containerFiles(this.#deps, { request: live.request, attached: next });
+    await this.#deps.policy.enter(next.map(({ endpoint }) => endpoint));
     await this.leave({ live, endpoints: removed }, signal);
     if (live.request.mode === "private") {
       if (live.objects === undefined) await this.#reconcile(live, namespaceObjects(live.path), signal);
@@ -122,6 +127,11 @@ export class EndpointApplier implements Disposable {
     live.upstreams = files.upstreams(live.path);
     live.searchesFirst = files.searchesFirst;
     rewriteResolvConf(live.request.filesDirectory, files);
+  }
+
+  #checkPolicy(live: LiveSandbox, wanted: readonly Attached[]): void {
+    const networks = wanted.map(({ network }) => network);
+    this.#deps.policy.check(ownerOf(live), networks, { hasResolver: networks.some(hasNames) });
   }
 
   #linksOf({ path }: LiveSandbox): (link: string) => boolean {
@@ -204,6 +214,7 @@ export class EndpointApplier implements Disposable {
       live?.applied.delete(endpoint.id);
       live?.fresh.delete(endpoint.id);
       this.#deps.hostPorts.release(endpoint.id);
+      this.#deps.policy.leave(endpoint);
       if (udpPortsOf(endpoint).length > 0) {
         for (const cidr of [endpoint.ipv4, endpoint.ipv6])
           if (cidr !== undefined) flushFlowsTo(this.#deps, cidr.address);

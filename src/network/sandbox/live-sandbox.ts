@@ -3,6 +3,8 @@ import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { DnsServer, Upstream } from "../dns/dns.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
 import type { Endpoint, SandboxRequest } from "../model.ts";
+import type { Owner } from "../owner.ts";
+import { containerWorkload } from "../policy/identity.ts";
 import { type Attached, gatewayEndpointName } from "./gateway.ts";
 
 /** A sandbox that this process manages: a container's, or this node's own on a swarm network. */
@@ -56,4 +58,18 @@ function interfaceNumber(endpoint: Endpoint): number {
 /** The endpoint on docker_gwbridge that was added automatically. */
 export function isImplicitGateway({ endpoint, network }: Attached): boolean {
   return isGatewayBridge(network) && endpoint.containerName === gatewayEndpointName(endpoint.sandboxId);
+}
+
+/** Whom the sandbox's endpoints belong to; undefined for this node's own. */
+export function ownerOf({ kind, request }: LiveSandbox): Owner | undefined {
+  if (kind !== "container") return undefined;
+  const { service, containerId, containerName, labels = {} } = request;
+  if (service !== undefined) return { kind: "service", ...service };
+  return { kind: "container", ...containerWorkload(containerId, containerName, labels) };
+}
+
+/** The endpoint with the sandbox's present owner. */
+export function withOwner(endpoint: Endpoint, live: LiveSandbox): Endpoint {
+  const owner = ownerOf(live);
+  return owner === undefined ? endpoint : { ...endpoint, owner };
 }

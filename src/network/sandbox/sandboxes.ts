@@ -18,7 +18,7 @@ import { EndpointApplier, type EndpointApplierDeps } from "./endpoint-applier.ts
 import { EndpointNames, type EndpointNamesDeps } from "./endpoint-names.ts";
 import { SandboxEndpoints, type SandboxEndpointsDeps } from "./endpoints.ts";
 import type { Attached } from "./gateway.ts";
-import { attachedOf, isImplicitGateway, type LiveSandbox, newLiveSandbox } from "./live-sandbox.ts";
+import { attachedOf, isImplicitGateway, type LiveSandbox, newLiveSandbox, withOwner } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
 
 interface SandboxesDeps extends EndpointNamesDeps, AttachmentsDeps, SandboxEndpointsDeps, EndpointApplierDeps {
@@ -231,12 +231,14 @@ export class Sandboxes {
       if (live === undefined) return;
       live.request = { ...live.request, containerName };
       const attached = this.#attached(live).map((a): Attached => {
-        if (isImplicitGateway(a)) return a;
+        if (isImplicitGateway(a)) return { ...a, endpoint: withOwner(a.endpoint, live) };
         const dnsNames = namesOf(a.network, a.endpoint.request, live.request);
-        return { ...a, endpoint: { ...a.endpoint, containerName, dnsNames } };
+        return { ...a, endpoint: withOwner({ ...a.endpoint, containerName, dnsNames }, live) };
       });
       await this.#deps.catalogue.saveEndpoints(attached.map(({ endpoint }) => endpoint));
+      await this.#deps.policy.enter(attached.map(({ endpoint }) => endpoint));
       for (const a of attached) {
+        this.#deps.driverOf(a.network).announceAgain?.(a.network, a.endpoint);
         live.applied.set(a.endpoint.id, a.endpoint);
         this.#names.announce(a, attached);
       }
@@ -293,6 +295,7 @@ export class Sandboxes {
     this.#deps.log.info("releasing endpoints of dead containers", { count: dead.length });
     for (const endpoint of dead) {
       this.#deps.hostPorts.release(endpoint.id);
+      this.#deps.policy.leave(endpoint);
       this.#names.withdraw(endpoint);
       await this.#attachments.detach(undefined, endpoint.attachmentId);
     }

@@ -3,6 +3,7 @@ import { Hub } from "../../base/async.ts";
 import { parseIp } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { type Change, Collection, type Seal, type Store } from "../../store/mod.ts";
+import { serviceWorkloadSchema } from "../policy/identity.ts";
 import { differ, type ServiceSettings, type SettingsUpdate } from "../service-settings.ts";
 
 const ports = z.array(
@@ -29,6 +30,7 @@ const stored: z.ZodType<ServiceSettings> = z.object({
   namedPorts: ports,
   exclusive: z.object({ addresses: z.array(z.string().transform(parseIp)), ports }).exactOptional(),
   virtualIps: z.record(z.string(), z.string().transform(parseIp)),
+  workload: serviceWorkloadSchema.exactOptional(),
 });
 
 interface SettingsTableDeps {
@@ -73,9 +75,11 @@ export class SettingsTable implements AsyncDisposable {
   update({ isComplete, changed, removed }: SettingsUpdate): void {
     const dropped = new Set(isComplete ? this.#settings.keys() : removed);
     const affected = new Set<string>();
-    for (const settings of changed) {
-      const { serviceId, version } = settings;
+    for (const received of changed) {
+      const { serviceId, version } = received;
       const before = this.#settings.get(serviceId);
+      // A leader of an earlier release must not lift the rules.
+      const settings = before?.workload === undefined ? received : { workload: before.workload, ...received };
       dropped.delete(serviceId);
       if (before?.version === version && !differ(before, settings)) continue;
       this.#settings.set(serviceId, settings);

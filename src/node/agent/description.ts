@@ -21,6 +21,7 @@ export interface NodeProblems {
   readonly encryption: string | undefined;
   /** Why the host cannot be one of several managers; empty if it can. */
   readonly manager: string;
+  readonly policy?: string | undefined;
 }
 
 export interface EngineFacts {
@@ -71,6 +72,7 @@ export function describeNode(
     engine: { engineVersion: facts.engineVersion, labels, plugins },
     weftManagerFault: problems.manager,
     weftEdge: true,
+    weftPolicyProblem: problems.policy ?? "",
     weftRoutedSubnets: encodeRoutedSubnets(facts.routedSubnets ?? []),
     tlsInfo: {
       trustRoot: credentials.rootPem,

@@ -10,6 +10,7 @@ import type { OverlayPeer, PeerTable, RemoteName, ServicePort } from "../../netw
 import { protocolOf, protocols } from "../../swarm/state/ports.ts";
 import { type EndpointRecord, EndpointRecordSchema, type PortConfig } from "../../wire/gen/agent_pb.ts";
 import { type PeerRecord, PeerRecordSchema } from "../../wire/gen/overlay_pb.ts";
+import { decodePolicyFields, encodePolicyFields } from "./policy-fields.ts";
 import { type RecordFacts, type RecordListener, type RemoteRecord, RemoteRecords } from "./remote-records.ts";
 import { Retention, type RetentionDeps } from "./retention.ts";
 
@@ -378,6 +379,7 @@ export function encodePeer(peer: OverlayPeer): Uint8Array {
       tunnelEndpointIp: peer.vtep,
       weft: peer.isWeft === true ? weftRecordVersion : 0,
       weftEntry: peer.isEntry === true,
+      ...encodePolicyFields(peer),
     }),
   );
 }
@@ -392,6 +394,7 @@ export function decodePeer(endpointId: string, record: PeerRecord): OverlayPeer 
     vtep: parseIp(record.tunnelEndpointIp),
     isWeft: record.weft > 0,
     ...(record.weftEntry && { isEntry: true }),
+    ...decodePolicyFields(endpointId, record),
   };
 }
 

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../base/errors.ts";
 import { expandTemplate } from "../../base/go-template.ts";
@@ -17,6 +18,7 @@ import {
   withDefaultUlimits,
 } from "../../engine/mod.ts";
 import { isProxyTask } from "../../http-routing/mod.ts";
+import { taskHasPolicy } from "../../swarm/state/policy.ts";
 import { taskName } from "../../swarm/state/tasks.ts";
 import { type TaskNode, taskScope } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -134,7 +136,13 @@ export function taskContainer(
 
 export function taskIdentity(task: Task): TaskIdentity {
   const { id, serviceId, nodeId } = task;
-  return { id, serviceId, nodeId, ...(isProxyTask(task) && { isHttpProxy: true }) };
+  return {
+    id,
+    serviceId,
+    nodeId,
+    ...(isProxyTask(task) && { isHttpProxy: true }),
+    ...(taskHasPolicy(task) && { hasPolicy: true }),
+  };
 }
 
 /** @throws {EngineError} `unsupported` for tasks that are not containers. */

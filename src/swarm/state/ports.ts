@@ -1,3 +1,4 @@
+import type { ServicePort } from "../../network/mod.ts";
 import type { EndpointSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { type PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../wire/gen/swarm_types_pb.ts";
 
@@ -30,4 +31,9 @@ export function isHostPort({ publishMode }: PortConfig): boolean {
 /** Whether the service has ports of the routing mesh. It then needs an address on ingress. */
 export function needsIngress(spec: EndpointSpec | undefined): boolean {
   return spec?.ports.some(isIngressPort) ?? false;
+}
+
+export function servicePort(port: PortConfig): ServicePort {
+  const { name, targetPort, publishedPort } = port;
+  return { name, protocol: protocolOf(port), targetPort, publishedPort };
 }

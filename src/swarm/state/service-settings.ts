@@ -1,14 +1,25 @@
 import { create } from "@bufbuild/protobuf";
 import { tryParseCidr } from "../../base/ip.ts";
 import { drainLabel, drainMsOf } from "../../http-routing/mod.ts";
-import { isNamedOnly, type ServicePort, type ServiceSettings, type TaskSettings } from "../../network/mod.ts";
-import { type WeftServiceSettings, WeftServiceSettingsSchema } from "../../wire/gen/swarm_dispatcher_pb.ts";
+import {
+  isNamedOnly,
+  type ServiceSettings,
+  type ServiceWorkload,
+  serviceIdentity,
+  type TaskSettings,
+} from "../../network/mod.ts";
+import {
+  type WeftServiceSettings,
+  WeftServiceSettingsSchema,
+  type WeftWorkload,
+} from "../../wire/gen/swarm_dispatcher_pb.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import type { PortConfig } from "../../wire/gen/swarm_types_pb.ts";
 import { labelFamilies, serviceLabels, stackLabel } from "../service-labels.ts";
 import { affinityLabelOf, egressOf, exclusiveAddressesOf, gatewayNamesOf } from "./edge-labels.ts";
 import { namedPorts } from "./named-ports.ts";
-import { isHostPort, protocolOf } from "./ports.ts";
+import type { View } from "./objects.ts";
+import { meshPortsIn, workloadOfService } from "./policy.ts";
+import { isHostPort, servicePort } from "./ports.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -27,17 +38,30 @@ function isNetworkLabel(label: string): boolean {
 }
 
 /** The message for nodes; undefined until the allocator has given the service its endpoint. */
-export function encodeServiceSettings({ id, meta, spec, endpoint }: Service): WeftServiceSettings | undefined {
+export function encodeServiceSettings(view: Pick<View, "get">, service: Service): WeftServiceSettings | undefined {
+  const { id, meta, spec, endpoint } = service;
   if (endpoint === undefined) return undefined;
   const all = spec?.annotations?.labels ?? {};
   const isSent = (label: string) => isNetworkLabel(label) || (label === stackLabel && serviceLabels.egress in all);
   const labels = Object.entries(all).filter(([label]) => isSent(label));
+  const {
+    identity,
+    labels: policyLabels,
+    networks,
+  } = workloadOfService(service, (networkId) => view.get("network", networkId)?.spec?.annotations);
   return create(WeftServiceSettingsSchema, {
     id,
     version: meta?.version?.index ?? 0n,
     labels: Object.fromEntries(labels),
     virtualIps: endpoint.virtualIps,
     ports: endpoint.ports,
+    workload: {
+      name: identity.name,
+      stack: identity.stack ?? "",
+      labelDigests: [...identity.labels],
+      policyLabels,
+      networks: [...networks],
+    },
   });
 }
 
@@ -55,6 +79,21 @@ export function decodeServiceSettings(message: WeftServiceSettings): ServiceSett
     namedPorts: [...message.ports.map(servicePort).filter(isNamedOnly), ...namedPorts(message)],
     ...(addresses !== undefined && { exclusive: { addresses, ports } }),
     virtualIps: Object.fromEntries(virtualIps),
+    ...(message.workload !== undefined && { workload: decodeWorkload(message, message.workload) }),
+  };
+}
+
+function decodeWorkload({ id, ports }: WeftServiceSettings, workload: WeftWorkload): ServiceWorkload {
+  const { name, stack, labelDigests } = workload;
+  return {
+    identity: serviceIdentity({ id, name, labels: labelDigests, ...(stack !== "" && { stack }) }),
+    labels: { ...workload.policyLabels },
+    networks: workload.networks.map((network) => ({
+      id: network.id,
+      name: network.name,
+      labels: { ...network.labels },
+    })),
+    meshPorts: meshPortsIn(ports),
   };
 }
 
@@ -73,9 +112,4 @@ export function readTaskSettings(labels: Labels): TaskSettings {
     ...(labels[serviceLabels.ipv6] === "direct" && { directIpv6: true }),
     ...(drainMs !== undefined && { drainMs }),
   };
-}
-
-export function servicePort(port: PortConfig): ServicePort {
-  const { name, targetPort, publishedPort } = port;
-  return { name, protocol: protocolOf(port), targetPort, publishedPort };
 }

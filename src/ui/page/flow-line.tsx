@@ -1,4 +1,4 @@
-import type { Line } from "./lines.ts";
+import { connectionsWith, type Line } from "./lines.ts";
 
 /** The position of a row in a column, counted from above. */
 export interface Row {
@@ -22,11 +22,9 @@ interface Drawn {
 
 export function FlowLine({ line, from, to, hue, part }: Drawn) {
   const [start, end] = [from, to].map(({ at }) => (at + 0.5) * rowHeight);
-  const isStill = line.rate + line.open + line.ended === 0;
-  const state = line.silent > 0 ? "unheard" : isStill ? "still" : "";
   return (
     <path
-      class={`${state} ${hue === undefined ? "plain" : ""}`}
+      class={`${stateOf(line)} ${hue === undefined ? "plain" : ""}`}
       d={`M0 ${start}C45 ${start} 55 ${end} 100 ${end}`}
       data-from={line.from.key}
       data-to={line.to.key}
@@ -36,4 +34,11 @@ export function FlowLine({ line, from, to, hue, part }: Drawn) {
       }}
     />
   );
+}
+
+function stateOf(line: Line): string {
+  if (connectionsWith(line, "refused") > 0) return "refused";
+  if (line.silent > 0) return "unheard";
+  if (connectionsWith(line, "audited") > 0) return "audited";
+  return line.rate + line.open + line.ended + line.logged.length === 0 ? "still" : "";
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TrafficFlow } from "../../api/mod.ts";
-import { linesOf } from "./lines.ts";
+import { connectionsWith, linesOf } from "./lines.ts";
 import { applyMessage, emptyState, indexOf } from "./state.ts";
 import { TrafficHistory } from "./traffic.ts";
 
@@ -61,4 +61,31 @@ test("who is no container is outside, and a line stays when it falls silent", ()
     ],
   );
   assert.deepEqual(reported(rows, 400_000), []);
+});
+
+test("the flow log adds refused calls and outside hosts by name, for five minutes", () => {
+  const flow = {
+    from: { kind: "service", name: "web" },
+    to: { kind: "service", name: "db" },
+    protocol: "udp",
+    port: 53,
+    side: "from",
+    verdict: "refused",
+    connections: 2,
+    firstSeenMs: 0,
+    lastSeenMs: 0,
+  } as const;
+  const book = new TrafficHistory();
+  book.hear({ nodeId: "n", rows: [] }, 0);
+  book.recentFlows.add([flow, flow, { ...flow, to: { kind: "domain", name: "example.com" }, verdict: "allowed" }], 0);
+  const linesAt = (nowMs: number) =>
+    linesOf({ ...indexOf(world), traffic: book.step(nowMs) }).map((line) => [
+      line.to.name,
+      connectionsWith(line, "refused"),
+    ]);
+  assert.deepEqual(linesAt(0), [
+    ["db", 4],
+    ["example.com", 0],
+  ]);
+  assert.deepEqual(linesAt(400_000), []);
 });

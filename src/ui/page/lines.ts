@@ -1,7 +1,9 @@
+import type { Flow, Peer } from "../../api/mod.ts";
+import { valueFor } from "../../base/groups.ts";
 import type { Index, Member } from "./state.ts";
 import type { Spoken } from "./traffic.ts";
 
-/** The TCP connections from one place to another, with their traffic. `from` is the side that opens them. */
+/** The connections from one place to another, with their traffic. `from` is the side that opens them. */
 export interface Line {
   readonly key: string;
   readonly from: End;
@@ -14,23 +16,30 @@ export interface Line {
   readonly ended: number;
   /** The number of connections that get no answer. */
   readonly silent: number;
+  /** The flow log's records for these two ends. */
+  readonly logged: readonly Flow[];
 }
 
-export type End = Pick<Member, "key" | "name" | "page"> | typeof outside;
+export type End =
+  | Pick<Member, "key" | "name" | "page">
+  | { readonly key: string; readonly name: string; readonly page: undefined };
 
 /** Stands for the clients of published ports, and for servers that are not containers of the swarm. */
 export const outside = { key: "", name: "Outside", page: undefined } as const;
 
 /** The numbers for a line as one of its two ends reports them. */
-type Side = Omit<Line, "key" | "from" | "to" | "ports">;
+type Side = Omit<Line, "key" | "from" | "to" | "ports" | "logged">;
 
-interface Told {
+interface Reported {
   readonly ports: Set<number>;
   client: Side;
   server: Side;
+  readonly logged: Flow[];
 }
 
-const untold: Side = { rate: 0, open: 0, ended: 0, silent: 0 };
+const unreported: Side = { rate: 0, open: 0, ended: 0, silent: 0 };
+/** Further outside hosts are drawn as `outside`. */
+const maxDomains = 20;
 
 /**
  * Combines the reports of both ends into lines, sorted by name. If both ends are on Weft nodes, both report a
@@ -39,18 +48,32 @@ const untold: Side = { rate: 0, open: 0, ended: 0, silent: 0 };
 export function linesOf(index: Index): readonly Line[] {
   const ends = new Map<string, End>(index.members.map((member) => [member.key, member]));
   const owners = ownersOf(index);
-  const lines = new Map<string, Told>();
+  const lines = new Map<string, Reported>();
+  const lineFor = (key: string) =>
+    valueFor(lines, key, (): Reported => ({ ports: new Set(), client: unreported, server: unreported, logged: [] }));
   for (const connection of index.traffic.spoken) {
     const peer = owners.get(placeOf(connection.network, connection.peer)) ?? outside.key;
     if (!ends.has(connection.owner)) continue;
     const key = connection.isServed ? `${peer} ${connection.owner}` : `${connection.owner} ${peer}`;
-    const reported = lines.get(key) ?? { ports: new Set(), client: untold, server: untold };
+    const reported = lineFor(key);
     reported.ports.add(connection.port);
     const side = connection.isServed ? "server" : "client";
     reported[side] = added(reported[side], connection);
-    lines.set(key, reported);
   }
-  const named = [...lines].map(([key, { ports, client, server }]): Line => {
+  const byName = new Map(index.members.map(({ name, key }) => [name, key]));
+  const keyOf = ({ kind, name }: Peer): string => {
+    if (kind === "service" || kind === "container") return byName.get(name) ?? outside.key;
+    const key = `domain:${encodeURIComponent(name)}`;
+    if (kind === "domain" && ends.size < index.members.length + maxDomains)
+      ends.set(key, { key, name, page: undefined });
+    return kind === "domain" && ends.has(key) ? key : outside.key;
+  };
+  for (const flow of index.traffic.logged) {
+    const line = lineFor(`${keyOf(flow.from)} ${keyOf(flow.to)}`);
+    if (flow.port !== 0) line.ports.add(flow.port);
+    line.logged.push(flow);
+  }
+  const named = [...lines].map(([key, { ports, client, server, logged }]): Line => {
     const [from = "", to = ""] = key.split(" ");
     return {
       ...{ key, from: ends.get(from) ?? outside, to: ends.get(to) ?? outside },
@@ -60,9 +83,21 @@ export function linesOf(index: Index): readonly Line[] {
       // These are added up, because only the end that closes a connection first remembers it.
       ended: client.ended + server.ended,
       silent: client.silent,
+      logged,
     };
   });
   return named.sort((a, b) => compare(a.from, b.from) || compare(a.to, b.to));
+}
+
+/** The number of a line's connections that got this verdict. */
+export function connectionsWith({ logged }: Line, verdict: Flow["verdict"]): number {
+  const sides = Map.groupBy(
+    logged.filter((flow) => flow.verdict === verdict),
+    ({ side }) => side,
+  );
+  const sums = [...sides.values()].map((flows) => flows.reduce((sum, { connections }) => sum + connections, 0));
+  // Only one side can refuse a connection, but both can let it pass.
+  return verdict === "refused" ? sums.reduce((a, b) => a + b, 0) : Math.max(0, ...sums);
 }
 
 const { compare: compareNames } = new Intl.Collator("en", { numeric: true });

@@ -58,6 +58,7 @@ void listen(
   (messages) => {
     for (const message of messages) {
       if (message.kind === "traffic") book.hear(message.traffic, Date.now());
+      else if (message.kind === "flows") book.recentFlows.add(message.flows, Date.now());
       else world = applyMessage(world, message);
     }
     draw();

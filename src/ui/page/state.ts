@@ -61,6 +61,7 @@ export function applyMessage(world: PageState, message: Message): PageState {
       return { ...world, tunnels: message.nodes };
     case "quiet":
     case "traffic":
+    case "flows":
       return world;
     case "all":
       return { ...world, [message.of]: new Map(message.items.map((item) => [item.id, item])) };

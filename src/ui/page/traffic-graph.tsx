@@ -2,7 +2,7 @@ import { shell } from "../../base/foreign-text.ts";
 import { Command, Empty, State } from "./components.tsx";
 import { FlowLine, type Row } from "./flow-line.tsx";
 import { plural, rate } from "./format.ts";
-import { compare, type End, type Line, linesOf, outside } from "./lines.ts";
+import { compare, connectionsWith, type End, type Line, linesOf, outside } from "./lines.ts";
 import { linkTo } from "./route.ts";
 import type { Index } from "./state.ts";
 
@@ -138,7 +138,10 @@ function emphasize({ type, target, currentTarget }: Event): void {
 }
 
 function Lines({ lines, index }: Drawn) {
-  const busy = [...lines].sort((a, b) => b.silent - a.silent || b.rate - a.rate || b.open + b.ended - a.open - a.ended);
+  const refused = (line: Line) => connectionsWith(line, "refused");
+  const busy = [...lines].sort(
+    (a, b) => refused(b) - refused(a) || b.silent - a.silent || b.rate - a.rate || b.open + b.ended - a.open - a.ended,
+  );
   return (
     <table class="list">
       <thead>
@@ -157,6 +160,8 @@ function Lines({ lines, index }: Drawn) {
               <Name end={line.from} /> <span class="unseen">calls</span>
               <span aria-hidden="true">→</span> <Name end={line.to} />
               {line.silent > 0 && <NoAnswer line={line} index={index} />}
+              <Refusals line={line} verdict="refused" />
+              <Refusals line={line} verdict="audited" />
             </th>
             <td class="quiet">{line.ports.slice(0, shownPorts).join(", ")}</td>
             <td class={`number flow ${line.rate === 0 ? "still" : ""}`}>{line.rate === 0 ? "–" : rate(line.rate)}</td>
@@ -182,6 +187,20 @@ function Name({ end }: { readonly end: End }) {
 /** The name by which `weft doctor` finds it. Containers of different hosts may have the same one. */
 function askedAs({ page, key, name }: End): string {
   return page === "containers" ? key.slice(0, 12) : name;
+}
+
+function Refusals({ line, verdict }: { readonly line: Line; readonly verdict: "refused" | "audited" }) {
+  const count = connectionsWith(line, verdict);
+  if (count === 0) return null;
+  const named = line.from === outside ? line.to : line.from;
+  return (
+    <div class="unanswered" data-name={verdict}>
+      <State tone={verdict === "refused" ? "trouble" : "warning"}>
+        {plural(count, "call")} {verdict === "refused" ? "refused by policy" : "that policy would refuse"}
+      </State>
+      {verdict === "refused" && named !== outside && <Command text={shell`weft flows --refused ${named.name}`} />}
+    </div>
+  );
 }
 
 function NoAnswer({ line: { from, to, silent, ports }, index }: { readonly line: Line; readonly index: Index }) {

@@ -1,4 +1,5 @@
-import type { NodeTraffic, TrafficFlow } from "../../api/mod.ts";
+import type { Flow as LoggedFlow, NodeTraffic, TrafficFlow } from "../../api/mod.ts";
+import { RecentFlows } from "./recent-flows.ts";
 
 /** Traffic in bytes a second. */
 export interface Flow {
@@ -24,9 +25,11 @@ export interface Traffic {
   readonly past: readonly number[];
   /** Who talks to whom. Silent ones stay here for some minutes, so that the picture keeps its form. */
   readonly spoken: readonly Spoken[];
+  /** The flow log's records of the last minutes. */
+  readonly logged: readonly LoggedFlow[];
 }
 
-export const noTraffic: Traffic = { isKnown: false, flows: new Map(), total: 0, past: [], spoken: [] };
+export const noTraffic: Traffic = { isKnown: false, flows: new Map(), total: 0, past: [], spoken: [], logged: [] };
 export const still: Flow = { received: 0, sent: 0 };
 export const stepMs = 2000;
 const steps = 60;
@@ -36,6 +39,7 @@ const rememberedMs = 300_000;
 
 /** Adds up the reports of the nodes. */
 export class TrafficHistory {
+  readonly recentFlows = new RecentFlows();
   readonly #nodes = new Map<string, { readonly traffic: NodeTraffic; readonly atMs: number }>();
   readonly #spoken = new Map<string, { readonly last: Spoken; readonly atMs: number }>();
   #past: readonly number[] = [];
@@ -62,7 +66,14 @@ export class TrafficHistory {
       }
     }
     this.#past = [...this.#past, total].slice(-steps);
-    return { isKnown, flows, total, past: this.#past, spoken: this.#listen(nowMs) };
+    return {
+      isKnown,
+      flows,
+      total,
+      past: this.#past,
+      spoken: this.#listen(nowMs),
+      logged: this.recentFlows.list(nowMs),
+    };
   }
 
   #listen(nowMs: number): readonly Spoken[] {

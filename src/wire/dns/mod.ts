@@ -4,4 +4,5 @@
  */
 export * from "./codec.ts";
 export * from "./question.ts";
+export * from "./resolved-addresses.ts";
 export * from "./stream.ts";

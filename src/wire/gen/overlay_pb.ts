@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file overlay.proto.
  */
 export const file_overlay: GenFile = /*@__PURE__*/
-  fileDesc("Cg1vdmVybGF5LnByb3RvEgdvdmVybGF5IncKClBlZXJSZWNvcmQSEwoLZW5kcG9pbnRfaXAYASABKAkSFAoMZW5kcG9pbnRfbWFjGAIgASgJEhoKEnR1bm5lbF9lbmRwb2ludF9pcBgDIAEoCRINCgR3ZWZ0GOkHIAEoDRITCgp3ZWZ0X2VudHJ5GOoHIAEoCGIGcHJvdG8z");
+  fileDesc("Cg1vdmVybGF5LnByb3RvEgdvdmVybGF5IoICCgpQZWVyUmVjb3JkEhMKC2VuZHBvaW50X2lwGAEgASgJEhQKDGVuZHBvaW50X21hYxgCIAEoCRIaChJ0dW5uZWxfZW5kcG9pbnRfaXAYAyABKAkSDQoEd2VmdBjpByABKA0SEwoKd2VmdF9lbnRyeRjqByABKAgSGAoPd2VmdF9zZXJ2aWNlX2lkGOsHIAEoCRIvCg53ZWZ0X2NvbnRhaW5lchjsByABKAsyFi5vdmVybGF5LldlZnRDb250YWluZXISJQoJd2VmdF9ob3N0GO0HIAEoCzIRLm92ZXJsYXkuV2VmdEhvc3QSFwoOd2VmdF9oYXNfcnVsZXMY7gcgASgIIlQKDVdlZnRDb250YWluZXISDAoEbmFtZRgBIAEoCRINCgVzdGFjaxgCIAEoCRIPCgdzZXJ2aWNlGAMgASgJEhUKDWxhYmVsX2RpZ2VzdHMYBCADKAkiNQoIV2VmdEhvc3QSEQoJYWRkcmVzc2VzGAEgAygJEhYKDmp1ZGdlc19jbGllbnRzGAIgASgIYgZwcm90bzM");
 
 /**
  * @generated from message overlay.PeerRecord
@@ -53,6 +53,30 @@ export type PeerRecord = Message<"overlay.PeerRecord"> & {
    * @generated from field: bool weft_entry = 1002;
    */
   weftEntry: boolean;
+
+  /**
+   * Ours, for network policy. An endpoint is a service's, a plain container's, or the entry of its host.
+   *
+   * @generated from field: string weft_service_id = 1003;
+   */
+  weftServiceId: string;
+
+  /**
+   * @generated from field: overlay.WeftContainer weft_container = 1004;
+   */
+  weftContainer?: WeftContainer | undefined;
+
+  /**
+   * @generated from field: overlay.WeftHost weft_host = 1005;
+   */
+  weftHost?: WeftHost | undefined;
+
+  /**
+   * whether rules are enforced for the service or container
+   *
+   * @generated from field: bool weft_has_rules = 1006;
+   */
+  weftHasRules: boolean;
 };
 
 /**
@@ -61,4 +85,58 @@ export type PeerRecord = Message<"overlay.PeerRecord"> & {
  */
 export const PeerRecordSchema: GenMessage<PeerRecord> = /*@__PURE__*/
   messageDesc(file_overlay, 0);
+
+/**
+ * @generated from message overlay.WeftContainer
+ */
+export type WeftContainer = Message<"overlay.WeftContainer"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string stack = 2;
+   */
+  stack: string;
+
+  /**
+   * @generated from field: string service = 3;
+   */
+  service: string;
+
+  /**
+   * @generated from field: repeated string label_digests = 4;
+   */
+  labelDigests: string[];
+};
+
+/**
+ * Describes the message overlay.WeftContainer.
+ * Use `create(WeftContainerSchema)` to create a new message.
+ */
+export const WeftContainerSchema: GenMessage<WeftContainer> = /*@__PURE__*/
+  messageDesc(file_overlay, 1);
+
+/**
+ * @generated from message overlay.WeftHost
+ */
+export type WeftHost = Message<"overlay.WeftHost"> & {
+  /**
+   * @generated from field: repeated string addresses = 1;
+   */
+  addresses: string[];
+
+  /**
+   * @generated from field: bool judges_clients = 2;
+   */
+  judgesClients: boolean;
+};
+
+/**
+ * Describes the message overlay.WeftHost.
+ * Use `create(WeftHostSchema)` to create a new message.
+ */
+export const WeftHostSchema: GenMessage<WeftHost> = /*@__PURE__*/
+  messageDesc(file_overlay, 2);
 

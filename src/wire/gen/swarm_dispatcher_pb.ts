@@ -20,7 +20,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file swarm_dispatcher.proto.
  */
 export const file_swarm_dispatcher: GenFile = /*@__PURE__*/
-  fileDesc("ChZzd2FybV9kaXNwYXRjaGVyLnByb3RvEhJkb2NrZXIuc3dhcm1raXQudjEiXgoOU2Vzc2lvblJlcXVlc3QSOAoLZGVzY3JpcHRpb24YASABKAsyIy5kb2NrZXIuc3dhcm1raXQudjEuTm9kZURlc2NyaXB0aW9uEhIKCnNlc3Npb25faWQYAiABKAkiywIKDlNlc3Npb25NZXNzYWdlEhIKCnNlc3Npb25faWQYASABKAkSJgoEbm9kZRgCIAEoCzIYLmRvY2tlci5zd2FybWtpdC52MS5Ob2RlEjIKCG1hbmFnZXJzGAMgAygLMiAuZG9ja2VyLnN3YXJta2l0LnYxLldlaWdodGVkUGVlchJBChZuZXR3b3JrX2Jvb3RzdHJhcF9rZXlzGAQgAygLMiEuZG9ja2VyLnN3YXJta2l0LnYxLkVuY3J5cHRpb25LZXkSDgoGUm9vdENBGAUgASgMEhkKEHdlZnRfdW5yZWFjaGFibGUY6QcgAygJEhYKDXdlZnRfbWFuYWdlcnMY6gcgASgIEi8KDXdlZnRfdW5kZXJsYXkY6wcgASgLMhcud2VmdC5VbmRlcmxheURpcmVjdG9yeRISCgl3ZWZ0X2Rvd24Y7AcgAygJIiYKEEhlYXJ0YmVhdFJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoCSI+ChFIZWFydGJlYXRSZXNwb25zZRIpCgZwZXJpb2QYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24i0QEKF1VwZGF0ZVRhc2tTdGF0dXNSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkSTQoHdXBkYXRlcxgDIAMoCzI8LmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVUYXNrU3RhdHVzUmVxdWVzdC5UYXNrU3RhdHVzVXBkYXRlGlMKEFRhc2tTdGF0dXNVcGRhdGUSDwoHdGFza19pZBgBIAEoCRIuCgZzdGF0dXMYAiABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuVGFza1N0YXR1cyIaChhVcGRhdGVUYXNrU3RhdHVzUmVzcG9uc2UiuQEKGVVwZGF0ZVZvbHVtZVN0YXR1c1JlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoCRJRCgd1cGRhdGVzGAIgAygLMkAuZG9ja2VyLnN3YXJta2l0LnYxLlVwZGF0ZVZvbHVtZVN0YXR1c1JlcXVlc3QuVm9sdW1lU3RhdHVzVXBkYXRlGjUKElZvbHVtZVN0YXR1c1VwZGF0ZRIKCgJpZBgBIAEoCRITCgt1bnB1Ymxpc2hlZBgCIAEoCCIcChpVcGRhdGVWb2x1bWVTdGF0dXNSZXNwb25zZSIiCgxUYXNrc1JlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoCSI3CgxUYXNrc01lc3NhZ2USJwoFdGFza3MYASADKAsyGC5kb2NrZXIuc3dhcm1raXQudjEuVGFzayIoChJBc3NpZ25tZW50c1JlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoCSK9AwoKQXNzaWdubWVudBIoCgR0YXNrGAEgASgLMhguZG9ja2VyLnN3YXJta2l0LnYxLlRhc2tIABIsCgZzZWNyZXQYAiABKAsyGi5kb2NrZXIuc3dhcm1raXQudjEuU2VjcmV0SAASLAoGY29uZmlnGAMgASgLMhouZG9ja2VyLnN3YXJta2l0LnYxLkNvbmZpZ0gAEjYKBnZvbHVtZRgEIAEoCzIkLmRvY2tlci5zd2FybWtpdC52MS5Wb2x1bWVBc3NpZ25tZW50SAASNAoKd2VmdF9yb3V0ZRjpByABKAsyHS5kb2NrZXIuc3dhcm1raXQudjEuV2VmdFJvdXRlSAASQQoNd2VmdF9zZXR0aW5ncxjqByABKAsyJy5kb2NrZXIuc3dhcm1raXQudjEuV2VmdFNlcnZpY2VTZXR0aW5nc0gAEjQKDHdlZnRfbmV0d29yaxjrByABKAsyGy5kb2NrZXIuc3dhcm1raXQudjEuTmV0d29ya0gAEjoKDXdlZnRfcmVzb3VyY2UY7AcgASgLMiAuZG9ja2VyLnN3YXJta2l0LnYxLldlZnRSZXNvdXJjZUgAQgYKBGl0ZW0ikgIKE1dlZnRTZXJ2aWNlU2V0dGluZ3MSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBJDCgZsYWJlbHMYAyADKAsyMy5kb2NrZXIuc3dhcm1raXQudjEuV2VmdFNlcnZpY2VTZXR0aW5ncy5MYWJlbHNFbnRyeRI7Cgt2aXJ0dWFsX2lwcxgEIAMoCzImLmRvY2tlci5zd2FybWtpdC52MS5FbmRwb2ludC5WaXJ0dWFsSVASLQoFcG9ydHMYBSADKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuUG9ydENvbmZpZxotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIn0KCVdlZnRSb3V0ZRIwCgRraW5kGAEgASgOMiIuZG9ja2VyLnN3YXJta2l0LnYxLldlZnRSb3V0ZS5LaW5kEgoKAmlkGAIgASgJEgwKBGRhdGEYAyABKAwiJAoES2luZBILCgdTRVJWSUNFEAASDwoLQ0VSVElGSUNBVEUQASK5AQoQQXNzaWdubWVudENoYW5nZRIyCgphc3NpZ25tZW50GAEgASgLMh4uZG9ja2VyLnN3YXJta2l0LnYxLkFzc2lnbm1lbnQSRQoGYWN0aW9uGAIgASgOMjUuZG9ja2VyLnN3YXJta2l0LnYxLkFzc2lnbm1lbnRDaGFuZ2UuQXNzaWdubWVudEFjdGlvbiIqChBBc3NpZ25tZW50QWN0aW9uEgoKBlVQREFURRAAEgoKBlJFTU9WRRABIvIBChJBc3NpZ25tZW50c01lc3NhZ2USOQoEdHlwZRgBIAEoDjIrLmRvY2tlci5zd2FybWtpdC52MS5Bc3NpZ25tZW50c01lc3NhZ2UuVHlwZRISCgphcHBsaWVzX3RvGAIgASgJEhIKCnJlc3VsdHNfaW4YAyABKAkSNQoHY2hhbmdlcxgEIAMoCzIkLmRvY2tlci5zd2FybWtpdC52MS5Bc3NpZ25tZW50Q2hhbmdlEhsKEndlZnRfaGFzX3Jlc291cmNlcxjpByABKAgiJQoEVHlwZRIMCghDT01QTEVURRAAEg8KC0lOQ1JFTUVOVEFMEAEyzwQKCkRpc3BhdGNoZXISUwoHU2Vzc2lvbhIiLmRvY2tlci5zd2FybWtpdC52MS5TZXNzaW9uUmVxdWVzdBoiLmRvY2tlci5zd2FybWtpdC52MS5TZXNzaW9uTWVzc2FnZTABElgKCUhlYXJ0YmVhdBIkLmRvY2tlci5zd2FybWtpdC52MS5IZWFydGJlYXRSZXF1ZXN0GiUuZG9ja2VyLnN3YXJta2l0LnYxLkhlYXJ0YmVhdFJlc3BvbnNlEm0KEFVwZGF0ZVRhc2tTdGF0dXMSKy5kb2NrZXIuc3dhcm1raXQudjEuVXBkYXRlVGFza1N0YXR1c1JlcXVlc3QaLC5kb2NrZXIuc3dhcm1raXQudjEuVXBkYXRlVGFza1N0YXR1c1Jlc3BvbnNlEnMKElVwZGF0ZVZvbHVtZVN0YXR1cxItLmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVWb2x1bWVTdGF0dXNSZXF1ZXN0Gi4uZG9ja2VyLnN3YXJta2l0LnYxLlVwZGF0ZVZvbHVtZVN0YXR1c1Jlc3BvbnNlEk0KBVRhc2tzEiAuZG9ja2VyLnN3YXJta2l0LnYxLlRhc2tzUmVxdWVzdBogLmRvY2tlci5zd2FybWtpdC52MS5UYXNrc01lc3NhZ2UwARJfCgtBc3NpZ25tZW50cxImLmRvY2tlci5zd2FybWtpdC52MS5Bc3NpZ25tZW50c1JlcXVlc3QaJi5kb2NrZXIuc3dhcm1raXQudjEuQXNzaWdubWVudHNNZXNzYWdlMAFiBnByb3RvMw", [file_swarm_types, file_swarm_objects, file_underlay, file_google_protobuf_duration]);
+  fileDesc("ChZzd2FybV9kaXNwYXRjaGVyLnByb3RvEhJkb2NrZXIuc3dhcm1raXQudjEiXgoOU2Vzc2lvblJlcXVlc3QSOAoLZGVzY3JpcHRpb24YASABKAsyIy5kb2NrZXIuc3dhcm1raXQudjEuTm9kZURlc2NyaXB0aW9uEhIKCnNlc3Npb25faWQYAiABKAkiywIKDlNlc3Npb25NZXNzYWdlEhIKCnNlc3Npb25faWQYASABKAkSJgoEbm9kZRgCIAEoCzIYLmRvY2tlci5zd2FybWtpdC52MS5Ob2RlEjIKCG1hbmFnZXJzGAMgAygLMiAuZG9ja2VyLnN3YXJta2l0LnYxLldlaWdodGVkUGVlchJBChZuZXR3b3JrX2Jvb3RzdHJhcF9rZXlzGAQgAygLMiEuZG9ja2VyLnN3YXJta2l0LnYxLkVuY3J5cHRpb25LZXkSDgoGUm9vdENBGAUgASgMEhkKEHdlZnRfdW5yZWFjaGFibGUY6QcgAygJEhYKDXdlZnRfbWFuYWdlcnMY6gcgASgIEi8KDXdlZnRfdW5kZXJsYXkY6wcgASgLMhcud2VmdC5VbmRlcmxheURpcmVjdG9yeRISCgl3ZWZ0X2Rvd24Y7AcgAygJIiYKEEhlYXJ0YmVhdFJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoCSI+ChFIZWFydGJlYXRSZXNwb25zZRIpCgZwZXJpb2QYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24i0QEKF1VwZGF0ZVRhc2tTdGF0dXNSZXF1ZXN0EhIKCnNlc3Npb25faWQYASABKAkSTQoHdXBkYXRlcxgDIAMoCzI8LmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVUYXNrU3RhdHVzUmVxdWVzdC5UYXNrU3RhdHVzVXBkYXRlGlMKEFRhc2tTdGF0dXNVcGRhdGUSDwoHdGFza19pZBgBIAEoCRIuCgZzdGF0dXMYAiABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuVGFza1N0YXR1cyIaChhVcGRhdGVUYXNrU3RhdHVzUmVzcG9uc2UiuQEKGVVwZGF0ZVZvbHVtZVN0YXR1c1JlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoCRJRCgd1cGRhdGVzGAIgAygLMkAuZG9ja2VyLnN3YXJta2l0LnYxLlVwZGF0ZVZvbHVtZVN0YXR1c1JlcXVlc3QuVm9sdW1lU3RhdHVzVXBkYXRlGjUKElZvbHVtZVN0YXR1c1VwZGF0ZRIKCgJpZBgBIAEoCRITCgt1bnB1Ymxpc2hlZBgCIAEoCCIcChpVcGRhdGVWb2x1bWVTdGF0dXNSZXNwb25zZSIiCgxUYXNrc1JlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoCSI3CgxUYXNrc01lc3NhZ2USJwoFdGFza3MYASADKAsyGC5kb2NrZXIuc3dhcm1raXQudjEuVGFzayIoChJBc3NpZ25tZW50c1JlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoCSK9AwoKQXNzaWdubWVudBIoCgR0YXNrGAEgASgLMhguZG9ja2VyLnN3YXJta2l0LnYxLlRhc2tIABIsCgZzZWNyZXQYAiABKAsyGi5kb2NrZXIuc3dhcm1raXQudjEuU2VjcmV0SAASLAoGY29uZmlnGAMgASgLMhouZG9ja2VyLnN3YXJta2l0LnYxLkNvbmZpZ0gAEjYKBnZvbHVtZRgEIAEoCzIkLmRvY2tlci5zd2FybWtpdC52MS5Wb2x1bWVBc3NpZ25tZW50SAASNAoKd2VmdF9yb3V0ZRjpByABKAsyHS5kb2NrZXIuc3dhcm1raXQudjEuV2VmdFJvdXRlSAASQQoNd2VmdF9zZXR0aW5ncxjqByABKAsyJy5kb2NrZXIuc3dhcm1raXQudjEuV2VmdFNlcnZpY2VTZXR0aW5nc0gAEjQKDHdlZnRfbmV0d29yaxjrByABKAsyGy5kb2NrZXIuc3dhcm1raXQudjEuTmV0d29ya0gAEjoKDXdlZnRfcmVzb3VyY2UY7AcgASgLMiAuZG9ja2VyLnN3YXJta2l0LnYxLldlZnRSZXNvdXJjZUgAQgYKBGl0ZW0ixgIKE1dlZnRTZXJ2aWNlU2V0dGluZ3MSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBJDCgZsYWJlbHMYAyADKAsyMy5kb2NrZXIuc3dhcm1raXQudjEuV2VmdFNlcnZpY2VTZXR0aW5ncy5MYWJlbHNFbnRyeRI7Cgt2aXJ0dWFsX2lwcxgEIAMoCzImLmRvY2tlci5zd2FybWtpdC52MS5FbmRwb2ludC5WaXJ0dWFsSVASLQoFcG9ydHMYBSADKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuUG9ydENvbmZpZxIyCgh3b3JrbG9hZBgGIAEoCzIgLmRvY2tlci5zd2FybWtpdC52MS5XZWZ0V29ya2xvYWQaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKZAwoMV2VmdFdvcmtsb2FkEgwKBG5hbWUYASABKAkSDQoFc3RhY2sYAiABKAkSFQoNbGFiZWxfZGlnZXN0cxgDIAMoCRJJCg1wb2xpY3lfbGFiZWxzGAQgAygLMjIuZG9ja2VyLnN3YXJta2l0LnYxLldlZnRXb3JrbG9hZC5Qb2xpY3lMYWJlbHNFbnRyeRI6CghuZXR3b3JrcxgFIAMoCzIoLmRvY2tlci5zd2FybWtpdC52MS5XZWZ0V29ya2xvYWQuTmV0d29yaxqYAQoHTmV0d29yaxIKCgJpZBgBIAEoCRIMCgRuYW1lGAIgASgJEkQKBmxhYmVscxgDIAMoCzI0LmRvY2tlci5zd2FybWtpdC52MS5XZWZ0V29ya2xvYWQuTmV0d29yay5MYWJlbHNFbnRyeRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGjMKEVBvbGljeUxhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEifQoJV2VmdFJvdXRlEjAKBGtpbmQYASABKA4yIi5kb2NrZXIuc3dhcm1raXQudjEuV2VmdFJvdXRlLktpbmQSCgoCaWQYAiABKAkSDAoEZGF0YRgDIAEoDCIkCgRLaW5kEgsKB1NFUlZJQ0UQABIPCgtDRVJUSUZJQ0FURRABIrkBChBBc3NpZ25tZW50Q2hhbmdlEjIKCmFzc2lnbm1lbnQYASABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuQXNzaWdubWVudBJFCgZhY3Rpb24YAiABKA4yNS5kb2NrZXIuc3dhcm1raXQudjEuQXNzaWdubWVudENoYW5nZS5Bc3NpZ25tZW50QWN0aW9uIioKEEFzc2lnbm1lbnRBY3Rpb24SCgoGVVBEQVRFEAASCgoGUkVNT1ZFEAEi8gEKEkFzc2lnbm1lbnRzTWVzc2FnZRI5CgR0eXBlGAEgASgOMisuZG9ja2VyLnN3YXJta2l0LnYxLkFzc2lnbm1lbnRzTWVzc2FnZS5UeXBlEhIKCmFwcGxpZXNfdG8YAiABKAkSEgoKcmVzdWx0c19pbhgDIAEoCRI1CgdjaGFuZ2VzGAQgAygLMiQuZG9ja2VyLnN3YXJta2l0LnYxLkFzc2lnbm1lbnRDaGFuZ2USGwoSd2VmdF9oYXNfcmVzb3VyY2VzGOkHIAEoCCIlCgRUeXBlEgwKCENPTVBMRVRFEAASDwoLSU5DUkVNRU5UQUwQATLPBAoKRGlzcGF0Y2hlchJTCgdTZXNzaW9uEiIuZG9ja2VyLnN3YXJta2l0LnYxLlNlc3Npb25SZXF1ZXN0GiIuZG9ja2VyLnN3YXJta2l0LnYxLlNlc3Npb25NZXNzYWdlMAESWAoJSGVhcnRiZWF0EiQuZG9ja2VyLnN3YXJta2l0LnYxLkhlYXJ0YmVhdFJlcXVlc3QaJS5kb2NrZXIuc3dhcm1raXQudjEuSGVhcnRiZWF0UmVzcG9uc2USbQoQVXBkYXRlVGFza1N0YXR1cxIrLmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVUYXNrU3RhdHVzUmVxdWVzdBosLmRvY2tlci5zd2FybWtpdC52MS5VcGRhdGVUYXNrU3RhdHVzUmVzcG9uc2UScwoSVXBkYXRlVm9sdW1lU3RhdHVzEi0uZG9ja2VyLnN3YXJta2l0LnYxLlVwZGF0ZVZvbHVtZVN0YXR1c1JlcXVlc3QaLi5kb2NrZXIuc3dhcm1raXQudjEuVXBkYXRlVm9sdW1lU3RhdHVzUmVzcG9uc2USTQoFVGFza3MSIC5kb2NrZXIuc3dhcm1raXQudjEuVGFza3NSZXF1ZXN0GiAuZG9ja2VyLnN3YXJta2l0LnYxLlRhc2tzTWVzc2FnZTABEl8KC0Fzc2lnbm1lbnRzEiYuZG9ja2VyLnN3YXJta2l0LnYxLkFzc2lnbm1lbnRzUmVxdWVzdBomLmRvY2tlci5zd2FybWtpdC52MS5Bc3NpZ25tZW50c01lc3NhZ2UwAWIGcHJvdG8z", [file_swarm_types, file_swarm_objects, file_underlay, file_google_protobuf_duration]);
 
 /**
  * @generated from message docker.swarmkit.v1.SessionRequest
@@ -417,6 +417,11 @@ export type WeftServiceSettings = Message<"docker.swarmkit.v1.WeftServiceSetting
    * @generated from field: repeated docker.swarmkit.v1.PortConfig ports = 5;
    */
   ports: PortConfig[];
+
+  /**
+   * @generated from field: docker.swarmkit.v1.WeftWorkload workload = 6;
+   */
+  workload?: WeftWorkload | undefined;
 };
 
 /**
@@ -425,6 +430,76 @@ export type WeftServiceSettings = Message<"docker.swarmkit.v1.WeftServiceSetting
  */
 export const WeftServiceSettingsSchema: GenMessage<WeftServiceSettings> = /*@__PURE__*/
   messageDesc(file_swarm_dispatcher, 12);
+
+/**
+ * Ours: a service as network policy knows it.
+ *
+ * @generated from message docker.swarmkit.v1.WeftWorkload
+ */
+export type WeftWorkload = Message<"docker.swarmkit.v1.WeftWorkload"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string stack = 2;
+   */
+  stack: string;
+
+  /**
+   * Of all labels, which may hold password hashes.
+   *
+   * @generated from field: repeated string label_digests = 3;
+   */
+  labelDigests: string[];
+
+  /**
+   * @generated from field: map<string, string> policy_labels = 4;
+   */
+  policyLabels: { [key: string]: string };
+
+  /**
+   * @generated from field: repeated docker.swarmkit.v1.WeftWorkload.Network networks = 5;
+   */
+  networks: WeftWorkload_Network[];
+};
+
+/**
+ * Describes the message docker.swarmkit.v1.WeftWorkload.
+ * Use `create(WeftWorkloadSchema)` to create a new message.
+ */
+export const WeftWorkloadSchema: GenMessage<WeftWorkload> = /*@__PURE__*/
+  messageDesc(file_swarm_dispatcher, 13);
+
+/**
+ * @generated from message docker.swarmkit.v1.WeftWorkload.Network
+ */
+export type WeftWorkload_Network = Message<"docker.swarmkit.v1.WeftWorkload.Network"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * Only its policy and its stack.
+   *
+   * @generated from field: map<string, string> labels = 3;
+   */
+  labels: { [key: string]: string };
+};
+
+/**
+ * Describes the message docker.swarmkit.v1.WeftWorkload.Network.
+ * Use `create(WeftWorkload_NetworkSchema)` to create a new message.
+ */
+export const WeftWorkload_NetworkSchema: GenMessage<WeftWorkload_Network> = /*@__PURE__*/
+  messageDesc(file_swarm_dispatcher, 13, 0);
 
 /**
  * Ours, sent to Weft agents that ask for it: what the HTTP proxies on a node must know.
@@ -457,7 +532,7 @@ export type WeftRoute = Message<"docker.swarmkit.v1.WeftRoute"> & {
  * Use `create(WeftRouteSchema)` to create a new message.
  */
 export const WeftRouteSchema: GenMessage<WeftRoute> = /*@__PURE__*/
-  messageDesc(file_swarm_dispatcher, 13);
+  messageDesc(file_swarm_dispatcher, 14);
 
 /**
  * @generated from enum docker.swarmkit.v1.WeftRoute.Kind
@@ -483,7 +558,7 @@ export type WeftRoute_Kind = (typeof WeftRoute_Kind)[keyof typeof WeftRoute_Kind
  * Describes the enum docker.swarmkit.v1.WeftRoute.Kind.
  */
 export const WeftRoute_KindSchema: GenEnum<WeftRoute_Kind> = /*@__PURE__*/
-  enumDesc(file_swarm_dispatcher, 13, 0);
+  enumDesc(file_swarm_dispatcher, 14, 0);
 
 /**
  * @generated from message docker.swarmkit.v1.AssignmentChange
@@ -505,7 +580,7 @@ export type AssignmentChange = Message<"docker.swarmkit.v1.AssignmentChange"> & 
  * Use `create(AssignmentChangeSchema)` to create a new message.
  */
 export const AssignmentChangeSchema: GenMessage<AssignmentChange> = /*@__PURE__*/
-  messageDesc(file_swarm_dispatcher, 14);
+  messageDesc(file_swarm_dispatcher, 15);
 
 /**
  * @generated from enum docker.swarmkit.v1.AssignmentChange.AssignmentAction
@@ -531,7 +606,7 @@ export type AssignmentChange_AssignmentAction = (typeof AssignmentChange_Assignm
  * Describes the enum docker.swarmkit.v1.AssignmentChange.AssignmentAction.
  */
 export const AssignmentChange_AssignmentActionSchema: GenEnum<AssignmentChange_AssignmentAction> = /*@__PURE__*/
-  enumDesc(file_swarm_dispatcher, 14, 0);
+  enumDesc(file_swarm_dispatcher, 15, 0);
 
 /**
  * @generated from message docker.swarmkit.v1.AssignmentsMessage
@@ -570,7 +645,7 @@ export type AssignmentsMessage = Message<"docker.swarmkit.v1.AssignmentsMessage"
  * Use `create(AssignmentsMessageSchema)` to create a new message.
  */
 export const AssignmentsMessageSchema: GenMessage<AssignmentsMessage> = /*@__PURE__*/
-  messageDesc(file_swarm_dispatcher, 15);
+  messageDesc(file_swarm_dispatcher, 16);
 
 /**
  * @generated from enum docker.swarmkit.v1.AssignmentsMessage.Type
@@ -596,7 +671,7 @@ export type AssignmentsMessage_Type = (typeof AssignmentsMessage_Type)[keyof typ
  * Describes the enum docker.swarmkit.v1.AssignmentsMessage.Type.
  */
 export const AssignmentsMessage_TypeSchema: GenEnum<AssignmentsMessage_Type> = /*@__PURE__*/
-  enumDesc(file_swarm_dispatcher, 15, 0);
+  enumDesc(file_swarm_dispatcher, 16, 0);
 
 /**
  * @generated from service docker.swarmkit.v1.Dispatcher

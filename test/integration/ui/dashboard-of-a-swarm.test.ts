@@ -49,6 +49,14 @@ test("a real swarm in a real browser", { skip: process.getuid?.() === 0 ? false 
       assert.ok(Number(connections) > 0, connections ?? "");
     });
 
+    await t.test("calls that network policy refuses are red", async () => {
+      await lab.ok(1, "service", "update", "-d", "--label-add", "weft.allow.from=none", "web");
+      const line = page.locator(".list tbody tr", { hasText: "reader calls→ web" });
+      await line.getByText("refused by policy").waitFor();
+      await page.locator(".loom path.refused").waitFor({ state: "attached" });
+      await lab.ok(1, "service", "update", "-d", "--label-rm", "weft.allow.from", "web");
+    });
+
     await t.test("a container of another host is on its network", async () => {
       await page.getByRole("link", { name: "Networks" }).click();
       const row = page.locator(".weave tbody tr", { hasText: `on ${lab.host(2).hostname}` });

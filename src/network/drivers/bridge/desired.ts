@@ -35,7 +35,7 @@ export function bridgeName(network: Network, defaults: BridgeDefaults): string {
 }
 
 /** The name of the host's end of the veth pair: `veth` and the first digits of the endpoint id, 15 bytes in all. */
-function vethName(endpointId: string): string {
+export function vethName(endpointId: string): string {
   return `veth${endpointId.slice(0, 11)}`;
 }
 

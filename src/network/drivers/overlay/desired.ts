@@ -16,6 +16,7 @@ import { floodMac } from "../../../kernel/mod.ts";
 import { type GuardedPort, hasSourceGuard } from "../../firewall/source-guard.ts";
 import type { Endpoint, IpamPool, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
+import { vethName } from "../bridge/desired.ts";
 import { ipv6For, ipv6Pool } from "./ipv6.ts";
 import { answeredLocally, arpTable } from "./multicast.ts";
 import { parseOverlayOptions } from "./options.ts";
@@ -66,10 +67,8 @@ export function networkObjects(network: Network, host: OverlayHost): readonly Ke
   const { mtuBytes } = parseOverlayOptions(network.spec.options);
   const subnets = subnetsOf(network);
   const objects: KernelObject[] = [{ kind: "netns", path: ns.path }];
-  // Nothing is filtered at the bridge. Passing netfilter would cost a tenth of the throughput.
-  for (const table of ["iptables", "ip6tables", "arptables"]) {
-    objects.push({ kind: "sysctl", ns, key: `net.bridge.bridge-nf-call-${table}`, value: "0" });
-  }
+  // Only network policy filters at the bridge. Passing netfilter would cost a tenth of the throughput.
+  objects.push(...unfilteredBridges(ns));
   if (subnets.length > 1) objects.push({ kind: "sysctl", ns, key: "net.ipv4.ip_forward", value: "1" });
   for (const [i, subnet] of subnets.entries()) {
     const mac = bridgeMac(network, host.dataPath.address, i);
@@ -102,6 +101,16 @@ export function networkObjects(network: Network, host: OverlayHost): readonly Ke
   return objects;
 }
 
+/** The settings by which the frames of a namespace's bridges do not pass the IP hooks. */
+export function unfilteredBridges(ns: Netns): readonly KernelObject[] {
+  return ["iptables", "ip6tables", "arptables"].map((table) => ({
+    kind: "sysctl",
+    ns,
+    key: `net.bridge.bridge-nf-call-${table}`,
+    value: "0",
+  }));
+}
+
 function gatewayAddress(ns: Netns, link: string, pool: IpamPool): KernelObject {
   const address = { address: pool.gateway as IpAddress, prefix: pool.subnet.prefix };
   return { kind: "address", ns, link, address, noDad: true };
@@ -117,10 +126,6 @@ function bridgeMac(network: Network, vtep: IpAddress, index: number): MacAddress
   return macFromBytes(Uint8Array.from([0x02, ...digest.subarray(0, 5)]));
 }
 
-function vethName(endpoint: Endpoint): string {
-  return `veth${endpoint.id.slice(0, 11)}`;
-}
-
 /**
  * How the source guard treats an endpoint's port; undefined if the network has no guard. On ingress no task has a use
  * for other addresses, whatever its capabilities.
@@ -128,7 +133,7 @@ function vethName(endpoint: Endpoint): string {
 export function guardedPort(network: Network, endpoint: Endpoint, netnsDirectory: string): GuardedPort | undefined {
   if (!network.spec.ingress && !hasSourceGuard(network.spec)) return undefined;
   const checks = network.spec.ingress ? "all" : "unprivileged";
-  return { ns: overlayNamespace(network, netnsDirectory), port: vethName(endpoint), checks };
+  return { ns: overlayNamespace(network, netnsDirectory), port: vethName(endpoint.id), checks };
 }
 
 /**
@@ -162,7 +167,7 @@ export function endpointObjects(
       ns: overlayNamespace(network, netnsDirectory),
       link: {
         type: "veth",
-        name: vethName(endpoint),
+        name: vethName(endpoint.id),
         mtuBytes: parseOverlayOptions(network.spec.options).mtuBytes,
         master: own.bridge,
         isBound: true,

@@ -1,5 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-
+import { isDeepStrictEqual } from "node:util";
 import { KeyedMutex } from "../../../base/async.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { crashPoint } from "../../../base/crash-point.ts";
@@ -32,12 +32,14 @@ import { arpTable, hasMulticast } from "./multicast.ts";
 import { overlayOptionKeys, parseOverlayOptions } from "./options.ts";
 import { PeerProgrammer } from "./peer-programmer.ts";
 import { PeerSet } from "./peer-set.ts";
+import type { OverlayPolicy } from "./policy.ts";
 import { tuningObjects } from "./tuning.ts";
 
 export interface OverlayDeps {
   readonly kernel: Kernel;
   readonly peers: PeerTable;
   readonly sourceGuard: Pick<SourceGuard, "ensure" | "remove">;
+  readonly policy?: OverlayPolicy;
   readonly inherited: Pick<InheritedState, "whenSweepable">;
   readonly swarm: () => Pick<SwarmNetworks, "dataPath">;
   /** The directory for namespace files, `<exec root>/netns`. Sandboxes have theirs there too. */
@@ -173,6 +175,14 @@ class Overlays implements OverlayDriver {
     this.#deps.log.info("tunnels start at another address", { network: network.id, address: dataPath.address });
   }
 
+  announceAgain(network: Network, endpoint: Endpoint): void {
+    const installed = this.#installed.get(network.id);
+    const before = installed?.published.get(endpoint.id);
+    if (installed === undefined || before === undefined) return;
+    const peer = { ...before, ...this.#deps.policy?.describe(network, endpoint) };
+    if (!isDeepStrictEqual(peer, before)) this.#publish(installed, peer);
+  }
+
   #publish({ network, published }: Installed, peer: OverlayPeer): void {
     published.set(peer.endpointId, peer);
     this.#deps.peers.publishPeer(network.id, peer);
@@ -198,6 +208,7 @@ class Overlays implements OverlayDriver {
       const usable = peer === undefined ? undefined : this.#usable(network, peer, warn);
       const changed = peers.put(endpointId, usable);
       security?.record(endpointId, usable?.vtep);
+      this.#deps.policy?.setPeer(network, endpointId, usable);
       programmer.mark(changed);
     });
     const sweeping = new DisposableStack();
@@ -272,6 +283,7 @@ class Overlays implements OverlayDriver {
       installed.watch[Symbol.dispose]();
       installed.sweeping.dispose();
       this.#deps.peers.leave(network.id);
+      this.#deps.policy?.forgetPeers(network.id);
     });
   }
 
@@ -291,6 +303,8 @@ class Overlays implements OverlayDriver {
       const { mac, ipv4 } = endpoint;
       if (mac === undefined || ipv4 === undefined) return;
       try {
+        const bridges = subnetsOf(network).map(({ bridge }) => bridge);
+        await this.#deps.policy?.openOverlay(network.id, overlayNamespace(network, netnsDirectory), bridges);
         const port = guardedPort(network, endpoint, netnsDirectory);
         if (port !== undefined) await this.#deps.sourceGuard.ensure(endpoint, port, signal);
         await kernel.reconcile(`endpoint/${endpoint.id}`, objects, signal);
@@ -302,7 +316,7 @@ class Overlays implements OverlayDriver {
       }
       // The endpoint is announced at once, because other hosts are waiting for it.
       const isEntry = network.spec.ingress && endpoint.sandboxId === ingressSandboxId;
-      const own = { isWeft: true, ...(isEntry && { isEntry }) };
+      const own = { isWeft: true, ...(isEntry && { isEntry }), ...this.#deps.policy?.describe(network, endpoint) };
       this.#publish(installed, { endpointId: endpoint.id, address: ipv4, mac, vtep: dataPath.address, ...own });
       crashPoint("overlay.publish");
       const local = { endpointId: endpoint.id, address: ipv4, mac };
@@ -378,6 +392,7 @@ class Overlays implements OverlayDriver {
     await installed.programmer.clear(signal);
     crashPoint("overlay.peer");
     await installed.security?.stop();
+    await this.#deps.policy?.closeOverlay(network.id, signal);
     // The devices go first. If they went with the namespace, their VNIs would be blocked for a while.
     await kernel.reconcile(
       `network/${network.id}`,

@@ -4,7 +4,9 @@
  * `PeerTable`; the manager has assigned addresses and VNIs.
  */
 
+export { unfilteredBridges } from "./desired.ts";
 export { type OverlayDeps, type OverlayDriver, openOverlayDriver } from "./driver.ts";
 export { cannotEncrypt } from "./encryption/mod.ts";
 export { carriesIpv6, ipv6For } from "./ipv6.ts";
 export { checkMulticastOption, hasMulticast, multicastRoutes } from "./multicast.ts";
+export type { OverlayPolicy } from "./policy.ts";

@@ -1,0 +1,33 @@
+import { type FlowsReport, maxNameLength } from "../../flows/mod.ts";
+import { type Call, json, type Reply, type Route } from "../call.ts";
+import { invalid } from "../errors.ts";
+import type { ApiModules } from "../modules.ts";
+import { drained } from "./stream-pump.ts";
+
+/**
+ * Weft's own API for `weft flows`, with the parameters `name`, `since` and `refused`. With `follow` the response is a
+ * stream of reports, one in each line.
+ */
+export const weftFlowsRoutes: readonly Route[] = [{ method: "GET", path: "/weft/flows", handle: listFlows }];
+
+async function listFlows({ query, gone }: Call, { flows }: ApiModules): Promise<Reply> {
+  const name = query.text("name");
+  if (name.length > maxNameLength)
+    throw invalid(`the name has ${name.length} characters, expected at most ${maxNameLength}`);
+  const filter = { name, sinceMs: query.timeMs("since") ?? 0, onlyRefused: query.flag("refused") };
+  if (!query.flag("follow")) return json(await flows.query(filter, gone));
+  return {
+    kind: "stream",
+    contentType: "application/json",
+    run: async (out) => {
+      const publish = async (report: FlowsReport) => {
+        if (!out.write(`${JSON.stringify(report)}\n`)) await drained(out);
+      };
+      try {
+        await flows.follow(filter, publish, gone);
+      } catch (error) {
+        if (!gone.aborted) throw error;
+      }
+    },
+  };
+}

@@ -1,0 +1,142 @@
+import type { Flow, FlowsReport, Peer } from "../api/mod.ts";
+import { EngineError } from "../base/errors.ts";
+import { allVisible } from "../base/foreign-text.ts";
+import { parseGoDuration } from "../base/go-values.ts";
+import { type Command, UsageError } from "./command.ts";
+import { callDaemon, jsonLines, sendToDaemon } from "./daemon.ts";
+import type { OptionValue } from "./option-values.ts";
+import { print, printLine, table } from "./output.ts";
+
+/** Go's durations, and days. */
+function parseAge(text: string): number | undefined {
+  const days = /^(\d{1,4})d$/.exec(text)?.[1];
+  return days === undefined ? parseGoDuration(text) : Number(days) * 86_400_000;
+}
+
+const age: OptionValue = { expected: "a duration such as 10m, 12h or 2d", fits: (text) => (parseAge(text) ?? 0) > 0 };
+
+export const sinceOption = { value: "DURATION", about: "only flows seen in this time (default 7d)", takes: age };
+
+export const flowsCommand: Command = {
+  name: "flows",
+  summary: "List who has called whom, and what network policy has refused",
+  details: `Flows are recorded where network policy is enforced or audited, and kept for a week.
+On a manager it shows the whole swarm, elsewhere this host.`,
+  takes: [{ name: "NAME", about: "a service, container, stack or outside host (default: all)", isOptional: true }],
+  options: {
+    follow: { short: "f", about: "print new flows until Ctrl-C" },
+    since: sinceOption,
+    refused: { about: "only flows that were refused, or would be without audit mode" },
+    json: { about: "print JSON; with --follow, one flow in each line" },
+  },
+  example: "weft flows shop --refused --follow",
+  run: async ({ words: [name = ""], has, value }, signal) => {
+    const path = `/weft/flows?${new URLSearchParams({ name, ...sinceParameter(value("since")), ...(has("refused") && { refused: "1" }) })}`;
+    if (has("follow")) {
+      if (has("since")) throw new UsageError(flowsCommand, "--follow prints only new flows: leave out --since");
+      await follow(`${path}&follow=1`, { isJson: has("json") }, signal);
+      return 0;
+    }
+    const report = (await callDaemon(path, process.env, signal)) as FlowsReport;
+    print(formatFlows(report.flows, Date.now()), report, has("json"));
+    for (const warning of warningsOf(report)) warn(warning);
+    return 0;
+  },
+};
+
+/** The query parameter for the option `--since`. */
+export function sinceParameter(text: string | undefined): { readonly since?: string } {
+  const ageMs = parseAge(text ?? "");
+  return ageMs === undefined ? {} : { since: new Date(Math.max(0, Date.now() - ageMs)).toISOString() };
+}
+
+function warn(text: string): void {
+  process.stderr.write(`warning: ${text}\n`);
+}
+
+async function follow(path: string, { isJson }: { readonly isJson: boolean }, signal: AbortSignal): Promise<void> {
+  const line = (cells: readonly string[]) => cells.map((cell, at) => cell.padEnd(liveWidths[at] ?? 0)).join("   ");
+  let needsHeader = !isJson;
+  try {
+    for await (const received of jsonLines(await sendToDaemon({ path }, process.env, signal))) {
+      const report = allVisible(received as FlowsReport);
+      if (needsHeader) printLine(line(["TIME", ...headings]));
+      needsHeader = false;
+      for (const flow of report.flows) {
+        if (isJson) printLine(JSON.stringify(flow));
+        else if (flow.verdict !== "unknown")
+          printLine(line([timeOfDay(flow.lastSeenMs), ...cellsOf(flow), verdictText(flow)]));
+      }
+      for (const warning of warningsOf(report)) warn(warning);
+    }
+  } catch (error) {
+    if (signal.aborted) return;
+    if ((error as NodeJS.ErrnoException).code !== "ECONNRESET") throw error;
+  }
+  throw new EngineError("unavailable", "weftd closed the connection; it may be restarting");
+}
+
+const headings = ["FROM", "TO", "PORT", "CONNECTIONS", "VERDICT"];
+const liveWidths = [8, 22, 26, 9, 11];
+
+function cellsOf(flow: Flow): readonly string[] {
+  return [
+    peerText(flow.from),
+    peerText(flow.to),
+    portText(flow),
+    flow.connections === 0 ? "open" : `${flow.connections}`,
+  ];
+}
+
+function verdictText({ verdict, side }: Flow): string {
+  if (verdict === "allowed") return verdict;
+  return `${verdict === "audited" ? "would be refused" : verdict} by weft.allow.${side}`;
+}
+
+function peerText({ kind, name }: Peer): string {
+  return kind === "many" ? "(others)" : name;
+}
+
+function portText({ protocol, port }: Flow): string {
+  if (protocol === "dns") return "lookup";
+  return port === 0 ? protocol || "-" : `${port}/${protocol}`;
+}
+
+function timeOfDay(ms: number): string {
+  return new Date(ms).toTimeString().slice(0, 8);
+}
+
+/** A duration in its largest unit, or in the two largest. */
+export function durationText(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  const [minutes, hours] = [Math.floor(seconds / 60), Math.floor(seconds / 3600)];
+  if (seconds < 120) return `${seconds} s`;
+  if (hours < 1) return `${minutes} min`;
+  return hours < 48 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} days ${hours % 24} h`;
+}
+
+/** The table of `weft flows`, sorted by name. Pure. */
+export function formatFlows(flows: readonly Flow[], nowMs: number): string {
+  const { compare } = new Intl.Collator("en", { numeric: true });
+  const rows = flows
+    .filter(({ verdict }) => verdict !== "unknown")
+    .toSorted((a, b) => compare(a.from.name, b.from.name) || compare(a.to.name, b.to.name) || a.port - b.port)
+    .map((flow) => [...cellsOf(flow), verdictText(flow), `${durationText(nowMs - flow.lastSeenMs)} ago`]);
+  if (rows.length > 0) return table([[...headings, "LAST SEEN"], ...rows]);
+  return "No such flow was recorded. Flows are recorded only where network policy is enforced or audited.\n";
+}
+
+/** One warning for each gap in a report. Pure. */
+export function warningsOf({ flows, missingNodes }: FlowsReport): readonly string[] {
+  const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 19)}Z`;
+  return [
+    ...missingNodes.map(({ node, reason }) => `the flows of ${node} are missing: ${reason}`),
+    ...flows
+      .filter(({ verdict }) => verdict === "unknown")
+      .map(({ from, lastSeenMs }) =>
+        from.kind === "many"
+          ? `some records were dropped, last at ${timeOf(lastSeenMs)}`
+          : `records of ${from.name} were dropped, last at ${timeOf(lastSeenMs)}: it called too many different ports or addresses`,
+      ),
+  ];
+}

@@ -1,0 +1,21 @@
+import { bad, named, ok, type Path, type PortVerdict, type Step, untested } from "./step.ts";
+
+/** Without a named port, one allowed port is enough: rules are there to close the others. */
+export function isAllowedByPolicy({ from, to, verdicts = [] }: Path): Step {
+  const name = "network policy";
+  const open = verdicts.filter(({ report }) => report.verdict === "allowed" || report.verdict === "audited");
+  const refused = verdicts.filter(({ report }) => report.verdict === "refused");
+  const portsOf = (list: readonly PortVerdict[]) => list.map(({ port }) => port).join(", ");
+  const [first] = refused;
+  if (open.length > 0) {
+    return ok(name, `passes port ${portsOf(open)}${first === undefined ? "" : `, and refuses ${portsOf(refused)}`}`);
+  }
+  if (first === undefined) return untested(name);
+  const steps = first.report.steps.filter(({ verdict }) => verdict === "refused");
+  return bad(name, "WEFT216", {
+    what: `network policy refuses connections from ${named(from)} to port ${portsOf(refused)} of ${named(to)}`,
+    evidence: steps.map(({ reason }) => reason),
+    remedy: steps.flatMap(({ remedy }) => remedy?.command ?? []).join("; "),
+    node: steps[0]?.side === "to" ? from.node : to.node,
+  });
+}

@@ -1,0 +1,8 @@
+/**
+ * The flow log: who has called whom, for a week and live. Each host keeps what its own kernel reports through
+ * `network/flows`, and a manager adds up all nodes when somebody asks. This module decides nothing about packets.
+ */
+
+export { HostFlows } from "./host-flows.ts";
+export { type Flow, type FlowFilter, type FlowsReport, maxNameLength, type Peer } from "./model.ts";
+export { type Flows, SwarmFlows } from "./swarm-flows.ts";

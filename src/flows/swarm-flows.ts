@@ -1,0 +1,165 @@
+import { withSignal } from "../base/async.ts";
+import type { Clock } from "../base/clock.ts";
+import { messageOf } from "../base/errors.ts";
+import { valueFor } from "../base/groups.ts";
+import type { Swarm } from "../swarm/mod.ts";
+import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
+import { combineSides } from "./combine-sides.ts";
+import { FlowTable } from "./flow-table.ts";
+import { type FlowsRequest, type FlowsResponse, type HostFlows, responseSchema } from "./host-flows.ts";
+import type { FlowFilter, FlowsReport, MissingNode } from "./model.ts";
+
+/** The flows of all nodes on a manager, and those of this host elsewhere. */
+export interface Flows {
+  /** The newest come last. */
+  query(filter: FlowFilter, signal: AbortSignal): Promise<FlowsReport>;
+  /** The same with a row for each side that has judged a connection. */
+  queryBySide(filter: FlowFilter, signal: AbortSignal): Promise<FlowsReport>;
+  /**
+   * Publishes new flows, with a row for each side that has judged, until the signal aborts. The first report has no flows, and means that all nodes listen. A
+   * node is reported as missing once for each outage. While `publish` is pending, the nodes hold their flows back.
+   */
+  follow(filter: FlowFilter, publish: (report: FlowsReport) => Promise<void>, signal: AbortSignal): Promise<void>;
+}
+
+export interface SwarmFlowsOptions {
+  readonly host: Pick<HostFlows, "handle">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "queryNode">;
+  readonly clock: Clock;
+}
+
+const maxReportRows = 20_000;
+/** How soon a follower notices new nodes, and tries again those that have failed. */
+const retryMs = 3000;
+/** Limits the memory that a query takes on the manager. */
+const maxParallelQueries = 16;
+
+interface NodeClient {
+  readonly id: string;
+  readonly name: string;
+  call(request: FlowsRequest, signal: AbortSignal): Promise<FlowsResponse>;
+}
+
+export class SwarmFlows implements Flows {
+  readonly #options: SwarmFlowsOptions;
+
+  constructor(options: SwarmFlowsOptions) {
+    this.#options = options;
+  }
+
+  async query(filter: FlowFilter, signal: AbortSignal): Promise<FlowsReport> {
+    const { flows, missingNodes } = await this.queryBySide(filter, signal);
+    return { flows: combineSides(flows).toSorted((a, b) => a.lastSeenMs - b.lastSeenMs), missingNodes };
+  }
+
+  async queryBySide(filter: FlowFilter, signal: AbortSignal): Promise<FlowsReport> {
+    const table = new FlowTable(maxReportRows);
+    const missingNodes: MissingNode[] = [];
+    const waiting = (await this.#nodes()).values();
+    const work = async () => {
+      for (const node of waiting) {
+        try {
+          table.add((await node.call({ kind: "flows.query", filter }, signal)).flows);
+        } catch (error) {
+          missingNodes.push({ node: node.name, reason: messageOf(error) });
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: maxParallelQueries }, work));
+    signal.throwIfAborted();
+    return { flows: table.rows(), missingNodes };
+  }
+
+  async follow(
+    filter: FlowFilter,
+    publish: (report: FlowsReport) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const followers = new Map<string, NodeFollower>();
+    const followerOf = ({ id }: NodeClient) =>
+      valueFor(followers, id, () => new NodeFollower(filter, this.#options.clock));
+    const first = await Promise.all((await this.#nodes()).map((node) => followerOf(node).read(node, signal)));
+    await publish({ flows: [], missingNodes: first.flatMap(({ missingNodes }) => missingNodes) });
+    const stop = new AbortController();
+    const until = AbortSignal.any([signal, stop.signal]);
+    try {
+      for (;;) {
+        for (const node of await this.#nodes()) followerOf(node).ensureRunning(node, publish, until);
+        await this.#options.clock.sleep(retryMs, signal);
+      }
+    } finally {
+      stop.abort();
+    }
+  }
+
+  async #nodes(): Promise<readonly NodeClient[]> {
+    const { host, swarm } = this.#options;
+    const { controlAvailable, nodeId } = swarm.info();
+    const local = { id: "", name: "this host", call: host.handle.bind(host) };
+    const others = controlAvailable ? (await swarm.nodes()).filter(({ id }) => id !== nodeId) : [];
+    return [
+      local,
+      ...others.map(({ id, description, status }) => ({
+        id,
+        name: description?.hostname ?? id,
+        call: async (request: FlowsRequest, signal: AbortSignal) => {
+          if (status?.state === NodeStatus_State.DOWN) throw new Error("it is down");
+          const text = await withSignal(swarm.queryNode(id, JSON.stringify(request)), signal);
+          const response = responseSchema.safeParse(JSON.parse(text)).data;
+          if (response === undefined) throw new Error("its response is not a list of flows");
+          return response;
+        },
+      })),
+    ];
+  }
+}
+
+/** A node's responses to one follower come at most this often, even if it does not wait as it should. */
+const minReadIntervalMs = 500;
+
+/** Reads one node's feed, and keeps the position over outages. */
+class NodeFollower {
+  readonly #filter: FlowFilter;
+  readonly #clock: Clock;
+  #cursor: FlowsResponse["next"];
+  #hasFailed = false;
+  #isRunning = false;
+
+  constructor(filter: FlowFilter, clock: Clock) {
+    this.#filter = filter;
+    this.#clock = clock;
+  }
+
+  async read(node: NodeClient, signal: AbortSignal): Promise<FlowsReport> {
+    try {
+      const { flows, next } = await node.call(
+        { kind: "flows.follow", filter: this.#filter, cursor: this.#cursor },
+        signal,
+      );
+      this.#cursor = next;
+      this.#hasFailed = false;
+      return { flows, missingNodes: [] };
+    } catch (error) {
+      signal.throwIfAborted();
+      const missingNodes = this.#hasFailed ? [] : [{ node: node.name, reason: messageOf(error) }];
+      this.#hasFailed = true;
+      return { flows: [], missingNodes };
+    }
+  }
+
+  /** Reads until the node fails. */
+  ensureRunning(node: NodeClient, publish: (report: FlowsReport) => Promise<void>, signal: AbortSignal): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    const run = async () => {
+      do {
+        const report = await this.read(node, signal);
+        if (report.flows.length + report.missingNodes.length > 0) await publish(report);
+        await this.#clock.sleep(minReadIntervalMs, signal);
+      } while (!this.#hasFailed);
+      this.#isRunning = false;
+    };
+    // It only rejects when the reader has gone, which ends `follow` too.
+    run().catch(() => {});
+  }
+}

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseIp } from "../../base/ip.ts";
+import { silentLog } from "../../base/log.ts";
+import type { PacketLogListener } from "../../kernel/mod.ts";
+import { type FlowDirectory, type FlowEvent, FlowReporter } from "./reporter.ts";
+
+const web = { kind: "service", id: "1", name: "web" } as const;
+const db = { kind: "service", id: "2", name: "db" } as const;
+const directory: FlowDirectory = {
+  identityAt: (address) => ({ "10.0.0.1": web, "10.0.0.2": db })[address as string],
+  publisherOf: (_protocol, _address, hostPort) => (hostPort === 8080 ? { identity: web, targetPort: 80 } : undefined),
+  nameOf: (id, address) => (id === web.id && address === "203.0.113.1" ? "api.example.com" : undefined),
+  isHost: (address) => address === "192.168.0.1",
+};
+
+/** The event for a TCP packet from `ADDRESS:PORT` to `ADDRESS:PORT`, as text. */
+function reported(prefix: string, from: string, to: string): string {
+  const events: FlowEvent[] = [];
+  const [source = "", sourcePort] = from.split(":");
+  const [destination = "", destinationPort] = to.split(":");
+  const packet = {
+    prefix,
+    protocol: 6,
+    source: parseIp(source),
+    destination: parseIp(destination),
+    sourcePort: Number(sourcePort),
+    destinationPort: Number(destinationPort),
+  };
+  const watchPacketLog = (_ns: unknown, _group: number, listener: PacketLogListener) => {
+    listener({ packets: [packet], hasLostPackets: false });
+    return new DisposableStack();
+  };
+  const onFlows = (batch: readonly FlowEvent[]) => events.push(...batch);
+  new FlowReporter({ kernel: { watchPacketLog }, onFlows, log: silentLog }).watch("host", () => directory);
+  return events
+    .map((event) =>
+      event.kind === "dropped"
+        ? `dropped ${event.from?.name}`
+        : `${event.from.kind} ${event.from.name} > ${event.to.kind} ${event.to.name}:${event.port} x${event.connections}`,
+    )
+    .join();
+}
+
+test("a packet of the server is reported as its client's connection", () => {
+  const expected = "service web > service db:5432 x0";
+  assert.equal(reported("connection refused from 0 original", "10.0.0.1:40000", "10.0.0.2:5432"), expected);
+  assert.equal(reported("connection refused from 0 reply", "10.0.0.2:5432", "10.0.0.1:40000"), expected);
+});
+
+test("an outside address has the name by which the caller itself has found it", () => {
+  const prefix = "connection allowed to 1 original";
+  assert.equal(reported(prefix, "10.0.0.1:1", "203.0.113.1:443"), "service web > domain api.example.com:443 x1");
+  assert.equal(reported(prefix, "10.0.0.2:1", "203.0.113.1:443"), "service db > address 203.0.113.1:443 x1");
+  assert.equal(reported(prefix, "10.0.0.2:1", "192.168.0.1:22"), "service db > host 192.168.0.1:22 x1");
+});
+
+test("a client of a published port calls the container's port", () => {
+  const event = reported("connection allowed clients 1 original", "198.51.100.7:1", "192.168.0.1:8080");
+  assert.equal(event, "client 198.51.100.7 > service web:80 x1");
+});
+
+test("a sender over its limit is named, and the packets of other rules are ignored", () => {
+  assert.equal(reported("overflow original", "10.0.0.1:1", "10.0.0.2:9"), "dropped web");
+  assert.equal(reported("somebody's rule", "10.0.0.1:1", "10.0.0.2:9"), "");
+});

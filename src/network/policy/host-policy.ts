@@ -1,0 +1,95 @@
+import { createHash } from "node:crypto";
+import { withSignal } from "../../base/async.ts";
+import type { Cidr, IpAddress } from "../../base/ip.ts";
+import type { Endpoint } from "../model.ts";
+import type { Workload } from "../owner.ts";
+import { connectsHosts } from "../scope.ts";
+import type { ServiceSettings } from "../service-settings.ts";
+import { type KeyExists, networkPolicyLabels, type ServiceWorkload } from "./identity.ts";
+import { addressesOf, isImplicit, type KnownRecords } from "./members.ts";
+import type { NetworkPolicy } from "./network-policy.ts";
+import type { PolicyNetwork } from "./verdict.ts";
+
+/** A service, or a running container, with what decides its connections. */
+export interface Participant extends Workload {
+  /** The networks that the user has attached it to, with its addresses there as far as they are known. */
+  readonly networks: readonly (PolicyNetwork & { readonly id: string; readonly addresses?: readonly IpAddress[] })[];
+}
+
+/** Network policy on this host, for other modules. */
+export interface HostPolicy {
+  /** This host's running containers. A task has the identity and the rules of its service. */
+  containers(): readonly (Participant & Pick<Endpoint, "containerId" | "containerName">)[];
+  readonly exists: KeyExists;
+  /** The addresses of this host and of the swarm's other nodes. */
+  hostAddresses(): ReadonlySet<IpAddress>;
+  watchHostAddresses(listener: () => void): Disposable;
+  /** The subnets of the overlays on this host. */
+  overlaySubnets(): readonly Cidr[];
+  /**
+   * Resolves when the kernel enforces the rules of services with this `policyDigest`.
+   * @throws if the kernel has refused them.
+   */
+  inForce(digest: string, signal: AbortSignal): Promise<void>;
+}
+
+/** Equal on all nodes that judge by the same services. */
+export function policyDigest(workloads: Iterable<ServiceWorkload | undefined>): string {
+  const lines = [...workloads].flatMap((workload) => {
+    if (workload === undefined) return [];
+    const { identity, meshPorts, networks } = workload;
+    const ports = meshPorts.map(({ protocol, publishedPort, targetPort }) => [protocol, publishedPort, targetPort]);
+    // The digests of the labels cover the rules.
+    return JSON.stringify([identity.id, identity.labels, networks.map(({ id }) => id), ports]);
+  });
+  return createHash("sha256").update(lines.sort().join("\n")).digest("base64");
+}
+
+interface Settings {
+  all(): Iterable<ServiceSettings>;
+  readonly changes: { listen(listener: () => void): Disposable };
+}
+
+export function hostPolicy(components: {
+  readonly policy: NetworkPolicy;
+  readonly settings: Settings;
+  readonly catalogue: KnownRecords;
+}): HostPolicy {
+  const { policy, settings, catalogue } = components;
+  return {
+    containers: () =>
+      [...Map.groupBy(catalogue.endpoints(), ({ sandboxId }) => sandboxId).values()].flatMap((endpoints) => {
+        const attached = endpoints.flatMap((endpoint) => {
+          const network = catalogue.network(endpoint.networkId);
+          return network === undefined || isImplicit(network) ? [] : [{ endpoint, network }];
+        });
+        const endpoint = attached[0]?.endpoint ?? endpoints[0];
+        const workload = policy.members.workloadOf(endpoint?.owner);
+        if (endpoint === undefined || workload === undefined) return [];
+        const networks = attached.map(({ network: { id, spec }, endpoint: on }) => ({
+          id,
+          name: spec.name,
+          labels: networkPolicyLabels(spec.labels),
+          addresses: addressesOf(on),
+        }));
+        const { containerId, containerName } = endpoint;
+        return [{ identity: workload.identity, labels: workload.labels, networks, containerId, containerName }];
+      }),
+    exists: policy.members.exists,
+    overlaySubnets: () =>
+      catalogue
+        .networks()
+        .filter(connectsHosts)
+        .flatMap(({ pools }) => pools.map(({ subnet }) => subnet)),
+    hostAddresses: policy.hostAddresses,
+    watchHostAddresses: (listener) => policy.hostsChanged.listen(listener),
+    async inForce(digest, signal) {
+      while (policyDigest([...settings.all()].map(({ workload }) => workload)) !== digest) {
+        const changed = Promise.withResolvers<void>();
+        using _listener = settings.changes.listen(changed.resolve);
+        await withSignal(changed.promise, signal);
+      }
+      await policy.inForce();
+    },
+  };
+}

@@ -1,0 +1,310 @@
+/*
+ * The table that judges packets (reference: network-policy 2). Its chains are fixed, and all rules are elements.
+ *
+ * Each packet is judged, by the addresses and the port with which its connection began. So answers pass, and removing an
+ * element cuts the connections that it allowed. Two kinds of numbers are looked up, into `meta priority`:
+ *
+ *   the subject's address                                  -> its number, for one side   (to, from, clients, clientsAt)
+ *   that number and the other end's identity or address    -> a list of ports            (members, exact, ranges, hostRanges)
+ *
+ * A task's start therefore adds a few elements, however many rules there are. Identities need a second register, the
+ * packet's mark, which is only free in an overlay's namespace. On the host, members are exact addresses.
+ */
+import type { IpFamily } from "../../base/ip.ts";
+import type { NftTable } from "../../kernel/mod.ts";
+import { hex } from "../firewall/host-table.ts";
+import { nftKeywords } from "../firewall/nft-keywords.ts";
+import { flowReportRules, reversedMark, silentReportRules } from "../flows/report-rules.ts";
+import { portProtocols, type Side, sides } from "./rules.ts";
+
+export const policyTableName = "weft-policy";
+
+/** Whose namespace a table is in. */
+export type TableKind = "host" | "overlay";
+/** The tuple of connection tracking that leads from the client to the server. */
+type Tuple = "original" | "reply";
+
+const families = [4, 6] as const;
+const tuples = ["original", "reply"] as const;
+/** Linux takes clients' ports from here on. */
+const firstEphemeralPort = 32768;
+
+/** The bit in a connection's mark that keeps its first packet from being reported twice. */
+const judgedEarlyMark = 0x20000000;
+
+const tables = new Map<TableKind, NftTable>();
+
+export function judgeTable(kind: TableKind): NftTable {
+  const table = tables.get(kind) ?? {
+    family: "inet",
+    name: policyTableName,
+    body: `${flowReportRules}\n${body(kind)}`,
+    isWhole: true,
+    ...(kind === "host" && { isGuard: true, copyBody: `${silentReportRules}\n${body(kind)}` }),
+  };
+  tables.set(kind, table);
+  return table;
+}
+
+function chain(name: string, rules: readonly string[]): string {
+  return `chain ${name} {\n${rules.map((rule) => `  ${rule}\n`).join("")}}`;
+}
+
+function body(kind: TableKind): string {
+  const usedSides = kind === "host" ? sides : (["to", "from"] as const);
+  return [
+    ...sets(kind),
+    ...tuples.map(portsChain),
+    ...usedSides.flatMap((side) => verdictChains(kind, side)),
+    ...families.flatMap((family) => [
+      ...tuples.flatMap((tuple) => [
+        sideChain(kind, { side: "to", family, tuple }),
+        sideChain(kind, { side: "from", family, tuple }),
+        connectionChain(kind, family, tuple),
+      ]),
+      ...(kind === "host" ? hostChains(family) : []),
+    ]),
+    chain("stateless", [
+      // Neighbour discovery cannot be routed: a router would have lowered the hop limit.
+      "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } ip6 hoplimit 255 accept",
+      ...families.flatMap((family) => {
+        const { ip } = nftKeywords(family);
+        return [`${ip} saddr @enforced${family} drop`, `${ip} daddr @enforced${family} drop`];
+      }),
+    ]),
+    pickUpChain(kind),
+    chain("reversed", [
+      // Otherwise a made-up segment could prepare the way for a new connection in the forbidden direction.
+      "tcp flags & syn == syn drop",
+      ...byFamily((family) => `goto reply${family}`),
+    ]),
+    chain("forward", [
+      ...hookRules("forward"),
+      "ct state new tcp flags & syn == 0 jump pickUp",
+      `ct mark & ${hex(reversedMark)} != 0 goto reversed`,
+      ...byFamily((family) => `goto original${family}`),
+    ]),
+    ...(kind === "host"
+      ? [
+          earlyChain(),
+          chain("input", [...hookRules("input"), "ct direction reply accept", ...byFamily((f) => `goto local${f}`)]),
+        ]
+      : []),
+  ].join("\n");
+}
+
+function byFamily(statement: (family: IpFamily) => string): readonly string[] {
+  return families.map((family) => `meta nfproto ipv${family} ${statement(family)}`);
+}
+
+/**
+ * Judges a container's first packet to the host before it is translated. If it is then bridged to a published port, a
+ * refusal would come from the translated address, and the caller would ignore it.
+ */
+function earlyChain(): string {
+  return chain("prerouting", [
+    "type filter hook prerouting priority dstnat - 10; policy accept;",
+    "ct state != new accept",
+    "iifname != @bridges accept",
+    "fib daddr type != local accept",
+    ...byFamily((family) => `ct status & confirmed == 0 jump judgeLocal${family}`),
+    `ct mark set ct mark | ${hex(judgedEarlyMark)}`,
+  ]);
+}
+
+/** The chains come before the host's own table and an administrator's rules, whose `accept` does not undo a refusal. */
+function hookRules(hook: "forward" | "input"): readonly string[] {
+  return [
+    `type filter hook ${hook} priority filter - 21; policy accept;`,
+    ...(hook === "input" ? ["iif lo accept"] : []),
+    "ct state invalid,untracked goto stateless",
+    "ct state related accept",
+  ];
+}
+
+/** Sets with intervals exist for each protocol, because nft 1.0.6 and Linux 7.3 disagree about `meta l4proto` in them. */
+function sets(kind: TableKind): readonly string[] {
+  return [
+    "set audited { type classid; }",
+    "set anyPort { type classid; }",
+    "set icmpLists { type classid; }",
+    "set single { type classid . inet_proto . inet_service; }",
+    ...portProtocols.map((protocol) => `set ${protocol}Ranges { type classid . inet_service; flags interval; }`),
+    ...(kind === "host"
+      ? ["set bridges { type ifname; }", "set filtered { type ifname . ifname; }"]
+      : ["map members { type classid . mark : classid; }"]),
+    ...families.flatMap((family) => {
+      const { address } = nftKeywords(family);
+      return [
+        `set subjects${family} { type ${address}; }`,
+        `set enforced${family} { type ${address}; }`,
+        `set hosts${family} { type ${address}; }`,
+        `map to${family} { type ${address} : classid; }`,
+        `map from${family} { type ${address} : classid; }`,
+        `map exact${family} { type classid . ${address} : classid; }`,
+        `map ranges${family} { type classid . ${address} : classid; flags interval; }`,
+        `map hostRanges${family} { type classid . ${address} : classid; flags interval; }`,
+        ...(kind === "host"
+          ? [
+              `map clients${family} { type inet_proto . inet_service : classid; }`,
+              `map clientsAt${family} { type ${address} . inet_proto . inet_service : classid; }`,
+            ]
+          : [`map identities${family} { type ${address} : mark; }`]),
+      ];
+    }),
+  ];
+}
+
+/** Clears the register if the list of ports in it has the connection's port. */
+function portsChain(tuple: Tuple): string {
+  const port = `ct ${tuple} proto-dst`;
+  return chain(
+    `ports_${tuple}`,
+    [
+      `meta l4proto { ${portProtocols.join(", ")} } meta priority . meta l4proto . ${port} @single`,
+      "meta priority @anyPort",
+      ...portProtocols.map((protocol) => `meta l4proto ${protocol} meta priority . ${port} @${protocol}Ranges`),
+      "meta l4proto { icmp, ipv6-icmp } meta priority @icmpLists",
+    ].map((match) => `${match} meta priority set none return`),
+  );
+}
+
+/** `deny` expects the subject's number in the register. */
+function verdictChains(kind: TableKind, side: Side): readonly string[] {
+  const clear = `meta priority set none${kind === "overlay" ? " meta mark set 0" : ""}`;
+  return [
+    chain(`allow_${side}`, [`jump report_allowed_${side}`, clear]),
+    chain(`audit_${side}`, [`jump report_audited_${side}`, clear]),
+    chain(`deny_${side}`, [
+      `meta priority @audited goto audit_${side}`,
+      `jump report_refused_${side}`,
+      // The record of the other end may be on its way. A retransmission then passes, whereas a reset would be final.
+      ...(kind === "overlay" ? ["meta mark 0 drop"] : []),
+      clear,
+      "meta l4proto tcp reject with tcp reset",
+      "reject with icmpx admin-prohibited",
+    ]),
+  ];
+}
+
+interface Lookup {
+  readonly side: Side;
+  readonly tuple: Tuple;
+  /** The statement that puts the subject's number into the register. */
+  readonly subject: string;
+  /** The steps in which a list of ports is looked for: each is a condition and the rest of a key with its map. */
+  readonly steps: readonly (readonly [condition: string, lookup: string])[];
+}
+
+/** Tries the steps in turn. The register has the subject's number at the start, and is restored for each step. */
+function lookupRules({ side, tuple, subject, steps }: Lookup): readonly string[] {
+  return [
+    ...steps.flatMap(([condition, lookup]) => [
+      `${condition} meta priority set meta priority . ${lookup} jump ports_${tuple}`.trim(),
+      `meta priority none goto allow_${side}`,
+      subject,
+    ]),
+    `goto deny_${side}`,
+  ];
+}
+
+function subjectLookup(side: "to" | "from", family: IpFamily, tuple: Tuple): string {
+  const { ip } = nftKeywords(family);
+  return `meta priority set ct ${tuple} ${ip} ${side === "to" ? "saddr" : "daddr"} map @${side}${family}`;
+}
+
+function sideChain(
+  kind: TableKind,
+  { side, family, tuple }: { readonly side: "to" | "from"; readonly family: IpFamily; readonly tuple: Tuple },
+): string {
+  const peer = `ct ${tuple} ${nftKeywords(family).ip} ${side === "to" ? "daddr" : "saddr"}`;
+  const steps: Lookup["steps"] = [
+    ...(kind === "overlay"
+      ? [[`meta mark set ${peer} map @identities${family}`, "meta mark map @members"] as const]
+      : []),
+    ["", `${peer} map @exact${family}`],
+    [`${peer} @hosts${family}`, `${peer} map @hostRanges${family}`],
+    [`${peer} != @hosts${family}`, `${peer} map @ranges${family}`],
+  ];
+  return chain(`${side}_${tuple}${family}`, [
+    `meta priority @anyPort goto allow_${side}`,
+    ...lookupRules({ side, tuple, subject: subjectLookup(side, family, tuple), steps }),
+  ]);
+}
+
+/** Both ends of a connection can be subjects of this table. */
+function connectionChain(kind: TableKind, family: IpFamily, tuple: Tuple): string {
+  return chain(`${tuple}${family}`, [
+    ...(kind === "host" && tuple === "original" ? [`ct status dnat goto local${family}`] : []),
+    ...(["to", "from"] as const).map((side) => `${subjectLookup(side, family, tuple)} jump ${side}_${tuple}${family}`),
+  ]);
+}
+
+/** The statements that find the subject behind a port at one address, and behind one at all addresses of the host. */
+function publishedLookups(family: IpFamily): readonly [at: string, everywhere: string] {
+  const start = `meta l4proto { ${portProtocols.join(", ")} } meta priority set`;
+  const port = "meta l4proto . ct original proto-dst";
+  return [
+    `${start} ct original ${nftKeywords(family).ip} daddr . ${port} map @clientsAt${family}`,
+    `${start} ${port} map @clients${family}`,
+  ];
+}
+
+/** The chains for connections to an address of the host: to its own programs, to relays and to published ports. */
+function hostChains(family: IpFamily): readonly string[] {
+  const { ip } = nftKeywords(family);
+  const [client, server] = [`ct original ${ip} saddr`, `ct original ${ip} daddr`];
+  const [at, everywhere] = publishedLookups(family);
+  const caller = subjectLookup("to", family, "original");
+  const clientChains = (name: string, subject: string) => {
+    const lookup = (map: string) =>
+      lookupRules({ side: "clients", tuple: "original", subject, steps: [["", `${client} map @${map}${family}`]] });
+    return [
+      chain(`${name}_host`, lookup("hostRanges")),
+      chain(name, [
+        "meta priority @anyPort goto allow_clients",
+        // Containers count as the host, whatever source address they write.
+        `ct direction original iifname @bridges goto ${name}_host`,
+        `ct direction reply oifname @bridges goto ${name}_host`,
+        `${client} @hosts${family} goto ${name}_host`,
+        ...lookup("ranges"),
+      ]),
+    ];
+  };
+  const steps = ["exact", "hostRanges"].map((map) => ["", `${server} map @${map}${family}`] as const);
+  return [
+    chain(`to_host${family}`, [
+      "meta priority @anyPort goto allow_to",
+      ...lookupRules({ side: "to", tuple: "original", subject: caller, steps }),
+    ]),
+    ...clientChains(`clientsAt${family}`, at),
+    ...clientChains(`clients${family}`, everywhere),
+    chain(`judgeLocal${family}`, [
+      `${caller} jump to_host${family}`,
+      `${at} goto clientsAt${family}`,
+      `${everywhere} goto clients${family}`,
+    ]),
+    chain(`local${family}`, [
+      `ct status & confirmed == 0 ct mark & ${hex(judgedEarlyMark)} != 0 accept`,
+      `goto judgeLocal${family}`,
+    ]),
+  ];
+}
+
+/**
+ * Connection tracking takes whoever speaks first for the client of a TCP connection that is older than the table. If
+ * the ports say that this was the server, the connection is marked, and judged the other way round. The host tracks
+ * what it routes in any case.
+ */
+function pickUpChain(kind: TableKind): string {
+  const mark = `ct mark set ct mark | ${hex(reversedMark)}`;
+  return chain("pickUp", [
+    ...(kind === "host" ? ["iifname . oifname != @filtered return", "ct status dnat return"] : []),
+    `tcp sport >= ${firstEphemeralPort} return`,
+    `tcp dport < ${firstEphemeralPort} return`,
+    ...families.flatMap((family) => {
+      const { ip } = nftKeywords(family);
+      return [`${ip} saddr @subjects${family} ${mark}`, `${ip} daddr @subjects${family} ${mark}`];
+    }),
+  ]);
+}

@@ -1,0 +1,125 @@
+import * as z from "zod";
+import { valueFor } from "../../base/groups.ts";
+import { type IpAddress, parseIp } from "../../base/ip.ts";
+import type { Log } from "../../base/log.ts";
+import { type Change, Collection, type Seal, type Store } from "../../store/mod.ts";
+
+/** The most pairs of a name and an address for one service or container. */
+export const maxLearntPairs = 4096;
+
+const pairSchema = z.object({ workloadId: z.string(), name: z.string(), address: z.string().transform(parseIp) });
+type Pair = z.infer<typeof pairSchema>;
+
+interface Learnt {
+  /** In both maps the latest come last. */
+  readonly byName: Map<string, Set<IpAddress>>;
+  readonly byAddress: Map<IpAddress, readonly string[]>;
+  size: number;
+}
+
+interface LearntNamesDependencies {
+  readonly store: Store;
+  readonly seal: Seal;
+  readonly log: Log;
+}
+
+const none: ReadonlyMap<IpAddress, readonly string[]> = new Map();
+
+/**
+ * The addresses that workloads got for DNS names. They have no time to live, because programs keep addresses for as long
+ * as they run. They are stored, so that a restart of weftd cuts nothing.
+ */
+export class LearntNames implements AsyncDisposable {
+  readonly #deps: LearntNamesDependencies;
+  readonly #records: Collection<Pair>;
+  readonly #workloads = new Map<string, Learnt>();
+  readonly #unsaved = new Map<string, Change>();
+  #saving: Promise<void> = Promise.resolve();
+
+  constructor(deps: LearntNamesDependencies) {
+    this.#deps = deps;
+    const codec = { version: 1, upgrade: (json: unknown) => pairSchema.parse(json) };
+    this.#records = new Collection({ store: deps.store, seal: deps.seal, prefix: "policy-name", codec });
+  }
+
+  /** @param isPresent whether a workload still has a container on this host. */
+  async load(isPresent: (workloadId: string) => boolean): Promise<void> {
+    const stored = (await this.#records.list()).toSorted((a, b) => a.revision - b.revision);
+    for (const { value } of stored) this.#insert(value);
+    for (const id of [...this.#workloads.keys()]) if (!isPresent(id)) this.forget(id);
+  }
+
+  of(workloadId: string): ReadonlyMap<IpAddress, readonly string[]> {
+    return this.#workloads.get(workloadId)?.byAddress ?? none;
+  }
+
+  /** @returns whether any of the addresses is new for the name. */
+  add(workloadId: string, name: string, addresses: readonly IpAddress[]): boolean {
+    const added = addresses.map((address) => ({ workloadId, name, address })).filter((pair) => this.#insert(pair));
+    for (const pair of added) this.#save(pair, "put");
+    const learnt = this.#workloads.get(workloadId);
+    while (learnt !== undefined && learnt.size > maxLearntPairs) this.#evict(workloadId, learnt);
+    return added.length > 0;
+  }
+
+  forget(workloadId: string): void {
+    for (const [name, addresses] of this.#workloads.get(workloadId)?.byName ?? []) {
+      for (const address of addresses) this.#save({ workloadId, name, address }, "delete");
+    }
+    this.#workloads.delete(workloadId);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#saving;
+  }
+
+  /** Makes the pair the latest. @returns whether it is new. */
+  #insert({ workloadId, name, address }: Pair): boolean {
+    const learnt = valueFor(this.#workloads, workloadId, () => ({ byName: new Map(), byAddress: new Map(), size: 0 }));
+    const addresses = learnt.byName.get(name) ?? new Set();
+    const isNew = !addresses.delete(address);
+    learnt.byName.delete(name);
+    learnt.byName.set(name, addresses.add(address));
+    learnt.byAddress.set(address, [...withoutName(learnt, address, name), name]);
+    if (isNew) learnt.size += 1;
+    return isNew;
+  }
+
+  /** The name with the most addresses loses its oldest, so a storage service's churn costs a database's name nothing. */
+  #evict(workloadId: string, learnt: Learnt): void {
+    const [name, addresses] = learnt.byName
+      .entries()
+      .reduce((most, next) => (next[1].size > most[1].size ? next : most));
+    for (const address of addresses.values().take(1)) {
+      addresses.delete(address);
+      const left = withoutName(learnt, address, name);
+      if (left.length === 0) learnt.byAddress.delete(address);
+      else learnt.byAddress.set(address, left);
+      this.#save({ workloadId, name, address }, "delete");
+    }
+    if (addresses.size === 0) learnt.byName.delete(name);
+    learnt.size -= 1;
+  }
+
+  #save(pair: Pair, kind: "put" | "delete"): void {
+    const id = `${pair.workloadId}/${pair.address}/${pair.name}`;
+    this.#unsaved.set(id, kind === "put" ? this.#records.putChange(id, pair) : this.#records.deleteChange(id));
+    this.#saving = this.#saving.then(() => this.#commit());
+  }
+
+  /** Never rejects. What cannot be written is learnt again with the next lookup after a restart. */
+  async #commit(): Promise<void> {
+    const changes = [...this.#unsaved.values()];
+    this.#unsaved.clear();
+    if (changes.length === 0) return;
+    try {
+      await this.#deps.store.commit(changes);
+    } catch (error) {
+      this.#deps.log.warn("cannot store the addresses of allowed names", { error });
+    }
+  }
+}
+
+function withoutName({ byAddress }: Learnt, address: IpAddress, name: string): readonly string[] {
+  return (byAddress.get(address) ?? []).filter((other) => other !== name);
+}

@@ -1,0 +1,12 @@
+/**
+ * Network policy: what the labels `weft.allow.…` mean, and the kernel's tables that enforce them. Each host judges its
+ * own containers. This file has the pure part, for other modules.
+ */
+
+export { type AddressClass, classOf, privateRanges, specialRanges } from "./address-classes.ts";
+export { type HostPolicy, type Participant, policyDigest } from "./host-policy.ts";
+export * from "./identity.ts";
+export * from "./labels.ts";
+export * from "./placement.ts";
+export * from "./rules.ts";
+export * from "./verdict.ts";

@@ -1,0 +1,372 @@
+import { Hub } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import type { IpAddress } from "../../base/ip.ts";
+import type { Log } from "../../base/log.ts";
+import { KeyedLoop } from "../../base/reconcile.ts";
+import type { Kernel, Netns } from "../../kernel/mod.ts";
+import type { Seal, Store } from "../../store/mod.ts";
+import { ipv6For, type OverlayPolicy, unfilteredBridges } from "../drivers/overlay/mod.ts";
+import { type FlowDirectory, type FlowEvent, FlowReporter } from "../flows/reporter.ts";
+import type { Endpoint, Network, ServicePort } from "../model.ts";
+import type { Owner } from "../owner.ts";
+import { ingressSandboxId } from "../scope.ts";
+import type { OverlayPeer } from "../swarm.ts";
+import { flowDirectory } from "./directory.ts";
+import { HostAddresses } from "./host-addresses.ts";
+import { announcedOwner, type ServiceWorkload } from "./identity.ts";
+import { LearntNames } from "./learnt-names.ts";
+import { addressesOf, type KnownRecords, type Member, Members, ownerOf } from "./members.ts";
+import { type NamespacePlan, NamespacePlanner, type NamespaceState, type PlannedNetwork } from "./namespace-planner.ts";
+import { checkPlacement, needsPolicy, type Placement } from "./placement.ts";
+import { MeshPorts, publishedPorts } from "./published-ports.ts";
+import { type BridgeModule, findPolicyProblem } from "./support.ts";
+import { matchesName, mayLookUp } from "./verdict.ts";
+
+export interface NetworkPolicyDependencies {
+  readonly kernel: Pick<Kernel, "reconcile" | "tableError" | "watchPacketLog" | "links" | "watchAddresses">;
+  readonly catalogue: KnownRecords;
+  /** The bridge of a network of this host. */
+  readonly bridgeOf: (network: Network) => Omit<PlannedNetwork, "network">;
+  readonly bridgeModule: BridgeModule;
+  readonly onFlows: (events: readonly FlowEvent[]) => void;
+  readonly store: Store;
+  readonly seal: Seal;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** The host's namespace, or that of an overlay which is up. */
+interface Namespace {
+  readonly ns: Netns;
+  /** Undefined for the host. */
+  readonly bridges: readonly string[] | undefined;
+  readonly planner: NamespacePlanner;
+  plan: NamespacePlan | undefined;
+  /** The networks that the plan has seen. */
+  seen: ReadonlySet<string>;
+  flows: { directory: FlowDirectory; readonly watch: Disposable } | undefined;
+}
+
+const hostKey = "host";
+
+/**
+ * Keeps network policy in force on this host, for its own containers. A namespace has tables only while rules concern
+ * it. Everything comes from stored records, so the first plan after a restart is already the whole one.
+ */
+export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
+  /** Emitted when `hostAddresses` may have changed. */
+  readonly hostsChanged = new Hub<void>();
+  readonly #deps: NetworkPolicyDependencies;
+  readonly #members: Members;
+  readonly #names: LearntNames;
+  readonly #meshPorts = new MeshPorts();
+  readonly #ownAddresses: HostAddresses;
+  readonly #reporter: FlowReporter;
+  /** By the id of the overlay, or `hostKey`. */
+  readonly #namespaces = new Map<string, Namespace>();
+  readonly #loop: KeyedLoop<string>;
+  #hosts: ReadonlySet<IpAddress> | undefined;
+  #support: { readonly problem: string | undefined } | undefined;
+
+  constructor(deps: NetworkPolicyDependencies) {
+    this.#deps = deps;
+    this.#members = new Members(deps.catalogue);
+    this.#names = new LearntNames(deps);
+    this.#reporter = new FlowReporter(deps);
+    this.#ownAddresses = new HostAddresses(deps.kernel, () => this.#noteHosts());
+    this.#loop = new KeyedLoop({
+      clock: deps.clock,
+      apply: (key, signal) => this.#apply(key, signal),
+      onRefused: (namespace, error) =>
+        deps.log.error("cannot enforce network policy, trying again", { namespace, error: messageOf(error) }),
+      keysPerTurn: 1,
+    });
+  }
+
+  /** Call it when the host's bridges exist, and services' settings and overlays' peers have been passed in. */
+  async start(): Promise<void> {
+    for (const endpoint of this.#deps.catalogue.endpoints()) this.#members.set(localMember(endpoint));
+    await this.#names.load((id) => this.#isPresent(id));
+    this.#namespaces.set(hostKey, newNamespace("host", undefined));
+    this.#loop.mark([hostKey]);
+    await this.#loop.settle();
+  }
+
+  get members(): Pick<Members, "workloadOf" | "exists"> {
+    return this.#members;
+  }
+
+  /** Why this host cannot enforce rules; undefined if it can. */
+  get problem(): string | undefined {
+    this.#support ??= { problem: findPolicyProblem(this.#deps.kernel, this.#deps.bridgeModule) };
+    return this.#support.problem;
+  }
+
+  /** @throws {EngineError} if a container would have rules that cannot be enforced on these networks or on this host. */
+  check(owner: Owner | undefined, networks: readonly Network[], { hasResolver }: Pick<Placement, "hasResolver">): void {
+    if (owner?.kind === "service" && owner.hasRules && this.#members.service(owner.id) === undefined) {
+      const reason =
+        "the leading manager does not send the service's rules. It must run a release of Weft with network policy";
+      throw new EngineError("unsupported", `cannot enforce network policy: ${reason}`);
+    }
+    if (owner === undefined) return;
+    const labels = this.#members.workloadOf(owner)?.labels ?? {};
+    const placement = { labels, networks: networks.map(({ spec }) => spec), hasResolver };
+    checkPlacement(placement);
+    if (!needsPolicy(placement) && !networks.some((network) => this.#members.hasEnforcedRules(network))) return;
+    // The operator may have installed what was missing.
+    if (this.#support?.problem !== undefined) this.#support = undefined;
+    if (this.problem !== undefined)
+      throw new EngineError("unsupported", `cannot enforce network policy: ${this.problem}`);
+  }
+
+  /** Puts the rules for a sandbox's endpoints into force. Call it before their links exist. Idempotent. */
+  async enter(endpoints: readonly Endpoint[]): Promise<void> {
+    const members = endpoints.map(localMember);
+    for (const member of members) this.#members.set(member);
+    await this.#ready(members.flatMap((member) => this.#concerned(member)));
+  }
+
+  /** Call it after the endpoint's link is gone. Idempotent. */
+  leave({ id, sandboxId, owner }: Endpoint): void {
+    const concerned = this.#members.ofSandbox(sandboxId).flatMap((member) => this.#concerned(member));
+    this.#members.delete(id);
+    const ownerId = owner?.kind === "service" ? owner.id : owner?.identity.id;
+    if (ownerId !== undefined && !this.#isPresent(ownerId)) this.#names.forget(ownerId);
+    this.#loop.mark(concerned);
+  }
+
+  /** Undefined removes the service. */
+  setService(id: string, workload: ServiceWorkload | undefined): void {
+    const hadPolicy = this.#members.servicesWithPolicy().length > 0;
+    if (!this.#members.setService(id, workload)) return;
+    const hasPolicy = hadPolicy || this.#members.servicesWithPolicy().length > 0;
+    this.#markWhere(({ plan }) => hasPolicy || (plan?.objects.length ?? 0) > 0);
+  }
+
+  /** Call it before the routing mesh opens a port, and with undefined after it has closed it. */
+  async setMeshPort(key: string, port: (ServicePort & { readonly serviceId: string }) | undefined): Promise<void> {
+    const services = this.#meshPorts.set(key, port);
+    const hasPolicy = (id: string) => MeshPorts.policyOf(id, this.#members) !== undefined;
+    const isJudging = this.#namespaces.get(hostKey)?.plan?.isJudging === true;
+    if (services.some(hasPolicy) || (isJudging && services.length > 0)) this.#loop.mark([hostKey]);
+    if (port !== undefined && hasPolicy(port.serviceId)) await this.#loop.ready(hostKey);
+  }
+
+  setPeer(network: Network, endpointId: string, peer: OverlayPeer | undefined): void {
+    const before = this.#members.get(endpointId);
+    if (before?.kind === "local") return;
+    if (before !== undefined) this.#loop.mark(this.#concerned(before));
+    if (peer === undefined) this.#members.delete(endpointId);
+    else {
+      const { address } = peer.address;
+      const addresses = [address, ipv6For(network, address)?.address].filter((one) => one !== undefined);
+      const member: Member = { kind: "remote", id: endpointId, networkId: network.id, addresses, peer };
+      this.#members.set(member);
+      this.#loop.mark(this.#concerned(member));
+    }
+    // Every node has one endpoint on ingress that is no task. Those of other engines look like their tasks.
+    if (network.spec.ingress && (peer ?? before?.peer)?.owner === undefined) this.#noteHosts();
+  }
+
+  forgetPeers(networkId: string): void {
+    for (const { kind, id } of [...this.#members.on(networkId)]) if (kind === "remote") this.#members.delete(id);
+    if (this.#deps.catalogue.network(networkId)?.spec.ingress === true) this.#noteHosts();
+  }
+
+  describe(network: Network, { owner, sandboxId }: Endpoint): Pick<OverlayPeer, "owner" | "host"> {
+    if (sandboxId === ingressSandboxId) {
+      return { host: { addresses: this.#ownAddresses.get(), judgesClients: this.problem === undefined } };
+    }
+    const labels = this.#members.workloadOf(owner)?.labels ?? {};
+    return owner === undefined ? {} : { owner: announcedOwner(owner, labels, network.spec.labels) };
+  }
+
+  async openOverlay(networkId: string, ns: Netns, bridges: readonly string[]): Promise<void> {
+    if (!this.#namespaces.has(networkId)) {
+      this.#namespaces.set(networkId, newNamespace(ns, bridges));
+      this.#loop.mark([networkId]);
+    }
+    await this.#loop.ready(networkId);
+  }
+
+  async closeOverlay(networkId: string, signal: AbortSignal): Promise<void> {
+    const namespace = this.#namespaces.get(networkId);
+    if (namespace === undefined) return;
+    this.#namespaces.delete(networkId);
+    await this.#loop.ready(networkId).catch(() => {});
+    this.#loop.forget(networkId);
+    namespace.flows?.watch[Symbol.dispose]();
+    await this.#deps.kernel.reconcile(unitOf(networkId), [], signal);
+  }
+
+  /** The addresses of this host and of the swarm's other nodes. */
+  readonly hostAddresses = (): ReadonlySet<IpAddress> => {
+    this.#hosts ??= new Set([
+      ...this.#ownAddresses.get(),
+      ...this.#members
+        .networkIds()
+        .filter((id) => this.#deps.catalogue.network(id)?.spec.ingress === true)
+        .flatMap((id) => [...this.#members.on(id)])
+        .flatMap((one) => (one.kind === "remote" ? [one.peer.vtep, ...(one.peer.host?.addresses ?? [])] : [])),
+    ]);
+    return this.#hosts;
+  };
+
+  /** Whether the sandbox's calls are judged. */
+  isJudged(sandboxId: string): boolean {
+    return this.#subjectOf(sandboxId) !== undefined;
+  }
+
+  /** Whether a sandbox's query may go to other name servers. */
+  mayForward(sandboxId: string, name: string): boolean {
+    const subject = this.#subjectOf(sandboxId);
+    if (subject === undefined || mayLookUp(subject.policy, name)) return true;
+    const isAudited = subject.policy.mode === "audit";
+    this.#reporter.lookup(subject.identity, name, isAudited ? "audited" : "refused");
+    return isAudited;
+  }
+
+  /** Resolves when the sandbox may call the addresses that it is about to get for a name, if its rules allow that. */
+  async learn(sandboxId: string, name: string, addresses: readonly IpAddress[]): Promise<void> {
+    const subject = this.#subjectOf(sandboxId);
+    if (subject === undefined) return;
+    const { identity, policy } = subject;
+    if (mayLookUp(policy, name)) this.#reporter.lookup(identity, name, "allowed");
+    const isNew = this.#names.add(identity.id, name, addresses);
+    if (!policy.to.some(({ rules }) => rules.some(({ peer }) => matchesName(peer, name)))) return;
+    // Another task of the service may have learnt the address a moment ago, so this waits in any case.
+    const members = this.#members.ofOwner(identity.id).filter(({ kind }) => kind === "local");
+    const keys = [...new Set(members.flatMap((member) => this.#concerned(member)))];
+    if (isNew) this.#loop.mark(keys);
+    await Promise.all(keys.map((key) => this.#loop.ready(key)));
+  }
+
+  /** Resolves when every change so far is in the kernel. @throws the error of a namespace that has refused one. */
+  async inForce(): Promise<void> {
+    await Promise.all([...this.#namespaces.keys()].map((key) => this.#loop.ready(key)));
+  }
+
+  /** The kernel keeps everything, so the rules hold without weftd. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#loop.stop();
+    this.#ownAddresses[Symbol.dispose]();
+    for (const { flows } of this.#namespaces.values()) flows?.watch[Symbol.dispose]();
+    await this.#names[Symbol.asyncDispose]();
+  }
+
+  /** If the modes of a sandbox's networks differ, that of the network which leads outside counts. */
+  #subjectOf(sandboxId: string) {
+    const members = this.#members.ofSandbox(sandboxId);
+    const member = members.find(({ endpoint }) => endpoint.gateway !== undefined) ?? members[0];
+    const policy = member && this.#members.policyOf(member);
+    const workload = member && this.#members.workloadOf(member.endpoint.owner);
+    return policy && workload && { policy, identity: workload.identity };
+  }
+
+  #isPresent(ownerId: string): boolean {
+    return this.#members.ofOwner(ownerId).some(({ kind }) => kind === "local");
+  }
+
+  /** The namespaces whose plans depend on a member. */
+  #concerned(member: Member): readonly string[] {
+    const network = this.#deps.catalogue.network(member.networkId);
+    if (network === undefined) return [];
+    const key = network.spec.driver === "bridge" ? hostKey : network.id;
+    const namespace = this.#namespaces.get(key);
+    if (namespace === undefined) return [];
+    const isConcerned =
+      namespace.plan?.networkIds.has(network.id) === true ||
+      (namespace.plan?.isJudging === true && !namespace.seen.has(network.id)) ||
+      (member.kind === "local" && this.#members.policyOf(member) !== undefined) ||
+      this.#members.hasEnforcedRules(network);
+    if (isConcerned) return [key];
+    // A stack's own service hides others of its name, on whichever network it is.
+    const owner = ownerOf(member);
+    const mayHide = owner?.kind === "container" && owner.identity.service !== undefined;
+    if (mayHide) this.#markWhere(({ plan }) => plan?.isJudging === true);
+    return [];
+  }
+
+  async #ready(keys: readonly string[]): Promise<void> {
+    this.#loop.mark(keys);
+    await Promise.all(keys.map((key) => this.#loop.ready(key)));
+  }
+
+  #markWhere(isConcerned: (namespace: Namespace) => boolean): void {
+    this.#loop.mark([...this.#namespaces].filter(([, namespace]) => isConcerned(namespace)).map(([key]) => key));
+  }
+
+  #noteHosts(): void {
+    this.#hosts = undefined;
+    this.#markWhere(({ plan }) => plan?.isJudging === true);
+    this.hostsChanged.emit();
+  }
+
+  async #apply(key: string, signal: AbortSignal): Promise<void> {
+    const namespace = this.#namespaces.get(key);
+    if (namespace === undefined) return;
+    const state = this.#stateOf(key, namespace);
+    const plan = namespace.planner.plan(state);
+    namespace.seen = new Set(state.networks.map(({ network }) => network.id));
+    const isIdle =
+      plan.objects.length === 0 && (namespace.plan?.objects.length ?? 0) === 0 && !this.#loop.refused.has(key);
+    namespace.plan = plan;
+    if (isIdle) return;
+    if (this.problem !== undefined) {
+      // This host starts nothing that has rules. What already runs here must not keep all others from starting.
+      this.#deps.log.error("cannot enforce network policy", { namespace: key, reason: this.problem });
+      return;
+    }
+    if (plan.isJudging) {
+      await this.#loadBridgeModule(signal);
+      const directory = flowDirectory(state);
+      const current = () => namespace.flows?.directory ?? directory;
+      namespace.flows = { directory, watch: namespace.flows?.watch ?? this.#reporter.watch(namespace.ns, current) };
+    }
+    await this.#deps.kernel.reconcile(unitOf(key), plan.objects, signal);
+    if (plan.isJudging) return;
+    namespace.flows?.watch[Symbol.dispose]();
+    namespace.flows = undefined;
+  }
+
+  #stateOf(key: string, { bridges }: Namespace): NamespaceState {
+    const { catalogue, bridgeOf } = this.#deps;
+    const networks = (bridges === undefined ? this.#members.networkIds() : [key])
+      .flatMap((id) => catalogue.network(id) ?? [])
+      .flatMap((network) => {
+        if (bridges !== undefined) return [{ network, bridges, isOurs: true }];
+        return network.spec.driver === "bridge" ? [{ network, ...bridgeOf(network) }] : [];
+      });
+    return {
+      networks,
+      members: this.#members,
+      published: bridges === undefined ? publishedPorts(this.#members, networks, this.#meshPorts) : [],
+      hosts: this.hostAddresses,
+      namesOf: (id) => this.#names.of(id),
+    };
+  }
+
+  /** Loading the module switches filtering on for all bridges. Only those with rules shall pay for it. */
+  async #loadBridgeModule(signal: AbortSignal): Promise<void> {
+    const { bridgeModule, kernel } = this.#deps;
+    if (bridgeModule.isLoaded()) return;
+    await bridgeModule.load();
+    const settings = [...this.#namespaces.values()].flatMap(({ ns }) => unfilteredBridges(ns));
+    await kernel.reconcile("policy/module", settings, signal);
+    await kernel.reconcile("policy/module", [], signal);
+  }
+}
+
+function newNamespace(ns: Netns, bridges: readonly string[] | undefined): Namespace {
+  return { ns, bridges, planner: new NamespacePlanner(ns), plan: undefined, seen: new Set(), flows: undefined };
+}
+
+function localMember(endpoint: Endpoint): Member {
+  return { kind: "local", id: endpoint.id, networkId: endpoint.networkId, addresses: addressesOf(endpoint), endpoint };
+}
+
+function unitOf(key: string): string {
+  return `policy/${key}`;
+}

@@ -1,0 +1,29 @@
+import { execFile, spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { promisify } from "node:util";
+import type { Kernel } from "../../kernel/mod.ts";
+import { bridgeTable } from "./bridge-table.ts";
+import { judgeTable } from "./judge-table.ts";
+
+/** The module by which bridged packets pass the IP hooks. The kernel never loads it by itself. */
+export interface BridgeModule {
+  isLoaded(): boolean;
+  canLoad(): boolean;
+  load(): Promise<void>;
+}
+
+export const brNetfilter: BridgeModule = {
+  isLoaded: () => existsSync("/proc/sys/net/bridge"),
+  canLoad: () => spawnSync("modprobe", ["--dry-run", "br_netfilter"]).status === 0,
+  load: async () => void (await promisify(execFile)("modprobe", ["br_netfilter"])),
+};
+
+/** Why this host cannot enforce network policy, in words for users; undefined if it can. Changes nothing. */
+export function findPolicyProblem(kernel: Pick<Kernel, "tableError">, module: BridgeModule): string | undefined {
+  if (!module.isLoaded() && !module.canLoad()) return "the kernel module br_netfilter is missing";
+  if (kernel.tableError(bridgeTable("host")) !== undefined) {
+    return "the kernel does not filter bridges with nftables (CONFIG_NF_TABLES_BRIDGE)";
+  }
+  const error = kernel.tableError(judgeTable("host"));
+  return error === undefined ? undefined : `the kernel refuses the rules: ${error.split("\n")[0]}`;
+}

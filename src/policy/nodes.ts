@@ -1,0 +1,84 @@
+import { anySignal, withSignal } from "../base/async.ts";
+import type { Clock } from "../base/clock.ts";
+import { messageOf } from "../base/errors.ts";
+import { type HostPolicy, type Participant, policyDigest } from "../network/mod.ts";
+import { policyProblemOf, type Swarm, workloadOfService } from "../swarm/mod.ts";
+import type { Node } from "../wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
+import { foundSchema, type PolicyRequest } from "./node-queries.ts";
+
+export interface NodeStatus {
+  readonly node: string;
+  /** `unable`: the node cannot enforce policy, so it runs nothing that rules concern. */
+  readonly state: "enforcing" | "behind" | "unable";
+  readonly reason: string;
+}
+
+export interface NodesOptions {
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "queryNode" | "control" | "changes">;
+  readonly host: HostPolicy;
+  readonly clock: Clock;
+}
+
+/** A node needs some milliseconds. One that takes this long is in trouble. */
+const confirmTimeoutMs = 5000;
+
+/** Waits until every node has the rules that the manager has. @throws {EngineError} if this node is no manager. */
+export async function confirmOnNodes(options: NodesOptions, signal: AbortSignal): Promise<readonly NodeStatus[]> {
+  const { swarm, clock } = options;
+  const deadline = anySignal(signal, clock.timeout(confirmTimeoutMs));
+  const confirmed = new Map<string, NodeStatus>();
+  for (;;) {
+    // Nodes may skip the state that is waited for, so a further change starts another round.
+    const outdated = new AbortController();
+    using _listener = swarm.changes(({ kind }) => kind === "service" && outdated.abort());
+    const services = (await swarm.control().services()).filter(({ endpoint }) => endpoint !== undefined);
+    const digest = policyDigest(services.map((service) => workloadOfService(service, () => undefined)));
+    const statuses = await Promise.all(
+      (await swarm.nodes()).map(async (node) => {
+        const status =
+          confirmed.get(node.id) ?? (await confirm(options, { node, digest }, anySignal(deadline, outdated.signal)));
+        if (status.state === "enforcing") confirmed.set(node.id, status);
+        return status;
+      }),
+    );
+    signal.throwIfAborted();
+    const isDone = deadline.aborted || !outdated.signal.aborted || statuses.every(({ state }) => state !== "behind");
+    if (isDone) return statuses.toSorted((a, b) => a.node.localeCompare(b.node));
+  }
+}
+
+async function confirm(
+  { swarm }: NodesOptions,
+  { node, digest }: { readonly node: Node; readonly digest: string },
+  signal: AbortSignal,
+): Promise<NodeStatus> {
+  const name = node.description?.hostname ?? node.id;
+  const problem = policyProblemOf(node);
+  if (problem !== undefined) return { node: name, state: "unable", reason: problem };
+  if (node.status?.state === NodeStatus_State.DOWN) return { node: name, state: "behind", reason: "it is down" };
+  try {
+    await withSignal(query(swarm, node, { kind: "policy.wait", digest }), signal);
+    return { node: name, state: "enforcing", reason: "" };
+  } catch (error) {
+    const reason = signal.aborted ? `no confirmation within ${confirmTimeoutMs / 1000} s` : messageOf(error);
+    return { node: name, state: "behind", reason };
+  }
+}
+
+/** A running container on another node. Nodes that do not respond are left out. */
+export async function findOnNodes({ swarm }: NodesOptions, term: string): Promise<Participant | undefined> {
+  const { nodeId } = swarm.info();
+  const able = (await swarm.nodes()).filter(
+    (node) =>
+      node.id !== nodeId && node.status?.state === NodeStatus_State.READY && policyProblemOf(node) === undefined,
+  );
+  const found = await Promise.allSettled(
+    able.map(async (node) => foundSchema.parse(JSON.parse(await query(swarm, node, { kind: "policy.find", term })))),
+  );
+  return found.flatMap((result) => (result.status === "fulfilled" ? (result.value ?? []) : []))[0];
+}
+
+function query(swarm: NodesOptions["swarm"], { id }: Node, request: PolicyRequest): Promise<string> {
+  return swarm.queryNode(id, JSON.stringify(request));
+}

@@ -1,0 +1,71 @@
+// Network policy as the swarm's objects say it.
+
+import {
+  hasPolicy,
+  needsPolicy,
+  networkPolicyLabels,
+  type PolicyNetwork,
+  type ServicePort,
+  type ServiceWorkload,
+  serviceWorkload,
+} from "../../network/mod.ts";
+import type { Network, Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import type { PortConfig } from "../../wire/gen/swarm_types_pb.ts";
+import type { View } from "./objects.ts";
+import { isHostPort, servicePort } from "./ports.ts";
+
+/** Why the node cannot enforce network policy; undefined if it can. */
+export function policyProblemOf({ description }: Node): string | undefined {
+  const problem = description?.weftPolicyProblem ?? "it runs dockerd or an earlier release of Weft";
+  return problem === "" ? undefined : problem;
+}
+
+function networkIdsOf(spec: ServiceSpec | undefined): readonly string[] {
+  const configs = spec?.task?.networks ?? [];
+  return (configs.length > 0 ? configs : (spec?.networks ?? [])).map(({ target }) => target);
+}
+
+/** The networks that the user has attached the service to. */
+export function networksOf(view: Pick<View, "get">, spec: ServiceSpec | undefined): readonly Network[] {
+  return networkIdsOf(spec).flatMap((id) => view.get("network", id) ?? []);
+}
+
+/** @param specOf finds the name and labels of a network by its id. */
+export function workloadOfService(
+  { id, spec, endpoint }: Service,
+  specOf: (networkId: string) => PolicyNetwork | undefined,
+): ServiceWorkload {
+  const networks = networkIdsOf(spec).map((networkId) => {
+    const { name = "", labels = {} } = specOf(networkId) ?? {};
+    return { id: networkId, name, labels: networkPolicyLabels(labels) };
+  });
+  const { name = "", labels = {} } = spec?.annotations ?? {};
+  return { ...serviceWorkload(id, name, labels), networks, meshPorts: meshPortsIn(endpoint?.ports ?? []) };
+}
+
+export function meshPortsIn(ports: readonly PortConfig[]): readonly ServicePort[] {
+  return ports.filter((port) => !isHostPort(port) && port.publishedPort !== 0).map(servicePort);
+}
+
+/** Whether the task's service, or one of its networks, had a policy when the task was created. */
+export function taskHasPolicy({ serviceAnnotations, networks }: Task): boolean {
+  return needsPolicy({
+    labels: serviceAnnotations?.labels ?? {},
+    networks: networks.map(({ network }) => ({ labels: network?.spec?.annotations?.labels ?? {} })),
+  });
+}
+
+/**
+ * Whether the task needs a node that enforces policy. Callers of a service with rules do too, because their own node
+ * vouches for their addresses. Looks at all services.
+ */
+export function taskNeedsPolicy(view: Pick<View, "list"> | undefined, task: Task): boolean {
+  if (taskHasPolicy(task)) return true;
+  const own = new Set(task.networks.map(({ network }) => network?.id));
+  return (view?.list("service") ?? []).some(
+    ({ id, spec }) =>
+      hasPolicy(spec?.annotations?.labels ?? {}) &&
+      (id === task.serviceId || networkIdsOf(spec).some((network) => own.has(network))),
+  );
+}

@@ -1,0 +1,67 @@
+import { DecodeError } from "../../base/errors.ts";
+import { type IpAddress, ipFromBytes } from "../../base/ip.ts";
+import { headerSize, type Query, recordType, skipName } from "./codec.ts";
+
+const cnameType = 5;
+const addressBytes = new Map<number, number>([
+  [recordType.A, 4],
+  [recordType.AAAA, 16],
+]);
+/** A name has at most 127 labels (RFC 1035 s3.1), so more steps mean a loop of pointers. */
+const maxSteps = 255;
+
+/**
+ * The addresses that an answer gives for the query's name, at the end of its chain of aliases. Records of other names
+ * are left out, because a server can add any. Undefined if the answer has no records or is malformed.
+ */
+export function resolvedAddresses(query: Query, response: Uint8Array): readonly IpAddress[] | undefined {
+  try {
+    const records = answerRecords(query, response);
+    if (records.length === 0) return undefined;
+    const aliases = new Map(records.filter(({ type }) => type === cnameType).map(({ name, at }) => [name, at]));
+    let name = readName(response, headerSize);
+    for (let at = aliases.get(name); at !== undefined; at = aliases.get(name)) {
+      aliases.delete(name);
+      name = readName(response, at);
+    }
+    return records
+      .filter((record) => record.name === name && addressBytes.get(record.type) === record.length)
+      .map(({ at, length }) => ipFromBytes(response.subarray(at, at + length)));
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
+}
+
+/** A record is a name, then: 0 be16 type, 2 be16 class, 4 be32 time to live, 8 be16 length, 10 data (RFC 1035 s4.1.3). */
+function answerRecords(query: Query, response: Uint8Array) {
+  if (response.length < headerSize) throw new DecodeError("header", response.length, "cut off");
+  const view = new DataView(response.buffer, response.byteOffset, response.byteLength);
+  let offset = query.questionEnd;
+  return Array.from({ length: view.getUint16(6) }, () => {
+    const name = readName(response, offset);
+    const fixed = skipName(response, offset);
+    if (fixed + 10 > response.length) throw new DecodeError("record", fixed, "cut off");
+    const record = { name, type: view.getUint16(fixed), length: view.getUint16(fixed + 8), at: fixed + 10 };
+    offset = record.at + record.length;
+    if (offset > response.length) throw new DecodeError("record data", record.at, "cut off");
+    return record;
+  });
+}
+
+/** The name in a form for comparing: lower case, with the length before each label. */
+function readName(bytes: Uint8Array, start: number): string {
+  let name = "";
+  let at = start;
+  for (let step = 0; step < maxSteps; step++) {
+    const length = bytes[at];
+    if (length === undefined) throw new DecodeError("name", at, "cut off");
+    if (length === 0) return name.toLowerCase();
+    if (length >= 0xc0) at = ((length & 0x3f) << 8) | (bytes[at + 1] ?? 0);
+    else {
+      name += `${length}:${String.fromCharCode(...bytes.subarray(at + 1, at + 1 + length))}`;
+      at += 1 + length;
+    }
+  }
+  throw new DecodeError("name", start, "too long, or a loop");
+}
