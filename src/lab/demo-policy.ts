@@ -14,7 +14,7 @@ const startTimeoutMs = 120_000;
 
 /** A web server whose page consists of the pages at these addresses. */
 function relay(port: number, ...urls: readonly string[]): string {
-  const script = ["#!/bin/sh", "echo", ...urls.map((url) => `wget -qO- -T 5 ${url}`)].join("\\n");
+  const script = ["#!/bin/sh", "echo", ...urls.map((url) => `curl -s -m 5 ${url}`)].join("\\n");
   return `mkdir /tmp/cgi-bin; printf '${script}\\n' >/tmp/cgi-bin/index.cgi; chmod +x /tmp/cgi-bin/*; exec httpd -f -p ${port} -h /tmp`;
 }
 

@@ -103,8 +103,7 @@ export class PolicyControl {
         `cannot apply rules that may be incomplete: ${reason}. Leave out --apply to see them`,
       );
     }
-    const enforced = members.map((one) => ({ ...one, labels: { ...one.labels, [policyLabels.mode]: "enforce" } }));
-    return this.#setLabels(enforced, signal);
+    return this.#setLabels(members, signal);
   }
 
   async #setLabels(

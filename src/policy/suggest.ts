@@ -60,6 +60,8 @@ export function suggestLabels(members: readonly Participant[], report: FlowsRepo
       const rules = rulesOf(side);
       if (rules !== undefined) labels[policyLabels[side]] = formatRules(rules);
     }
+    // Without this, the labels would inherit the mode of an audited network.
+    labels[policyLabels.mode] = "enforce";
     const { kind, id, service } = member.identity;
     return { name: service ?? name, identity: { kind, id }, labels };
   });

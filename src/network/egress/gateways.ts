@@ -9,6 +9,7 @@ import type { ContainerNetworks } from "../containers.ts";
 import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import { bareSandbox, type Sandbox } from "../model.ts";
+import { policyLabels } from "../policy/mod.ts";
 import type { EndpointRecords } from "../services/endpoint-records.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
 import type { RemoteName } from "../swarm.ts";
@@ -127,8 +128,9 @@ export class EgressGateways implements AsyncDisposable {
 
   #open({ id, address, networkId }: EgressGateway, signal: AbortSignal): Promise<Sandbox> {
     const request = bareSandbox({ id, name: standbyGatewayName(address), networks: [networkId, gatewayBridgeName] });
-    // The source guard lets such a sandbox send the replies, which have outside addresses.
-    return this.#deps.containers.openSandbox({ ...request, controlsNetwork: true }, signal);
+    // The source guard and network policy let such a sandbox send the replies, which have outside addresses.
+    const labels = { [policyLabels.router]: "true" };
+    return this.#deps.containers.openSandbox({ ...request, controlsNetwork: true, labels }, signal);
   }
 
   async #remove(id: string, signal: AbortSignal): Promise<void> {

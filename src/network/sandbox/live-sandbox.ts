@@ -65,6 +65,9 @@ export function ownerOf({ kind, request }: LiveSandbox): Owner | undefined {
   if (kind !== "container") return undefined;
   const { service, containerId, containerName, labels = {} } = request;
   if (service !== undefined) return { kind: "service", ...service };
+  // The engine learns only later that a container which it has taken over is a task.
+  const task = request.endpoints.find((endpoint) => endpoint.task !== undefined)?.task;
+  if (task !== undefined) return { kind: "service", id: task.serviceId, hasRules: false };
   return { kind: "container", ...containerWorkload(containerId, containerName, labels) };
 }
 

@@ -5,11 +5,10 @@ import { command, takeTurn } from "../../support/lab.ts";
 
 const weft = ["env", "WEFT_LAB=wpoldemo", fileURLToPath(new URL("../../../weft", import.meta.url))];
 
-test("the demo locks a stack down from its traffic, and no request fails", { timeout: 600_000 }, async (t) => {
+test("the demo locks a stack down from its traffic, and no request fails", { timeout: 600_000 }, async () => {
   await using _turn = await takeTurn("wpoldemo");
   await using _down = { [Symbol.asyncDispose]: async () => void (await command([...weft, "lab", "down"])) };
   const { code, output } = await command([...weft, "demo", "policy"], { timeoutMs: 400_000 });
-  t.diagnostic(output);
   assert.equal(code, 0, output);
   const labelsOf = (name: string) =>
     new RegExp(`${name}:\\s+deploy:\\s+labels:\\s+(.*)\\s+(.*)`).exec(output)?.slice(1);

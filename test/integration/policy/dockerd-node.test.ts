@@ -1,10 +1,12 @@
 // Tests that a dockerd node, which cannot enforce rules, is no way round them.
+
 import assert from "node:assert/strict";
+import { dirname } from "node:path";
 import { test } from "node:test";
 import { plugIn, withDockerd } from "../../support/dockerd.ts";
 import { image, runs } from "../../support/dockerd-workers.ts";
 import { requestFrom, weft } from "../../support/http-routing.ts";
-import { eventually, withLab } from "../../support/lab.ts";
+import { command, eventually, withLab } from "../../support/lab.ts";
 
 test("tasks that rules concern stay away from a dockerd node, and its mesh does not reach them", {
   timeout: 600_000,
@@ -46,17 +48,20 @@ test("tasks that rules concern stay away from a dockerd node, and its mesh does 
       await create("db", "--constraint", "node.role==manager", "-p", "8080:80");
       await create("early", ...onWorker);
       await Promise.all([runs(manager, "db", 1), runs(manager, "early", 1)]);
-      const workerId = await manager("node", "ls", "-q", "--filter", "role=worker");
-      const workerAddress = await manager("node", "inspect", "-f", "{{.Status.Addr}}", workerId);
-      const answers = async (address: string) =>
-        (await requestFrom(lab, `http://${address}:8080/hostname`, "x", "-m", "2")).endsWith("200");
-      await eventually("the worker's mesh reaches db", 60_000, () => answers(workerAddress));
+      // The node's mesh needs IPVS, which a kernel may lack. So this calls the task from the mesh's namespace itself.
+      const task = await manager("ps", "-q", "--filter", "name=db");
+      const address = await manager("inspect", "-f", "{{.NetworkSettings.Networks.ingress.IPAddress}}", task);
+      const mesh = `--net=${dirname(worker.dataRoot)}/exec/netns/ingress_sbox`;
+      const workerReaches = async () =>
+        (await command(["nsenter", mesh, "curl", "-sf", "-m", "2", `http://${address}:8080/hostname`])).code === 0;
+      await eventually("the worker's mesh reaches db", 60_000, workerReaches);
 
       const close = ["service", "update", "-d", "--label-add", "weft.allow.from=none", "db"];
       assert.match((await lab.docker(1, ...close)).stderr, /task early.1.\w+ runs on node \S+, and it runs dockerd/);
       await manager("service", "rm", "early");
       await eventually("the rule is accepted", 60_000, async () => (await lab.docker(1, ...close)).code === 0);
-      assert.deepEqual([await answers(lab.host(1).address), await answers(workerAddress)], [true, false]);
+      assert.match(await requestFrom(lab, `http://${lab.host(1).address}:8080/hostname`, "x"), /200$/);
+      assert.equal(await workerReaches(), false);
       assert.match(await weft(lab, 1, "policy", "status"), /unable +it runs dockerd/);
 
       await create("late", ...onWorker);

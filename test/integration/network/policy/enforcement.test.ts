@@ -221,6 +221,18 @@ inOwnMachine(import.meta.filename, () => {
     });
   }
 
+  test("a task that the engine has not adopted yet has the rules of its service", async () => {
+    await using world = await openPolicyWorld();
+    await world.network("overlay", "net", 1);
+    await world.setServices({ api: {}, db: { "weft.allow.from": "api:80" } });
+    const [api, first] = [await world.task("api", "net"), await world.task("db", "net")];
+    const { service: _, ...request } = first.request;
+    await world.close(first);
+    const db = await world.open(request);
+    using _server = await serve(world.kernel, db, { ports: [80, 81] });
+    assert.deepEqual([await calls(world, api, db.ip, 80), await calls(world, api, db.ip, 81)], [true, false]);
+  });
+
   test("a task's start changes as many elements with 10,000 rules as with 10", async () => {
     await using world = await openPolicyWorld();
     await world.network("overlay", "net", 1);
