@@ -77,9 +77,9 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   const base = { store, seal: aesSeal(options.sealKey), clock, random };
   const context: ModuleContext = { options, base, log };
 
-  const socketKeeper = stack.use(await openSocketStore({ directory: execRoot, log: log("kernel") }, signal));
+  const socketStore = stack.use(await openSocketStore({ directory: execRoot, log: log("kernel") }, signal));
   const socketPaths = config().listeners.flatMap((listener) => (listener.kind === "unix" ? listener.path : []));
-  const socketFiles = stack.use(new SocketFiles(socketKeeper, socketPaths));
+  const socketFiles = stack.use(new SocketFiles(socketStore, socketPaths));
   const mountedSockets = stack.use(new MountedSockets(socketFiles));
   const volumes = await openVolumes({ ...base, dataRoot, log: log("volumes") }, signal);
   const images = stack.use(await openImageStore(context, containerd.client, signal));
@@ -107,7 +107,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     await openNetworks(
       {
         ...base,
-        ...{ kernel, socketKeeper, meter, execRoot, engineId, log: log("network") },
+        ...{ kernel, socketStore, meter, execRoot, engineId, log: log("network") },
         config: config().networks,
         swarm: () => cluster.networks,
         peerTable: cluster.peerTable,

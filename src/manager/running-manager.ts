@@ -7,7 +7,7 @@ import { addressOf, managersOf } from "../swarm/other-managers.ts";
 import type { ManagerPeer } from "../swarm/remotes.ts";
 import type { ServiceControl } from "../swarm/swarm.ts";
 import { Leader } from "../wire/gen/leader_pb.ts";
-import { type EpochQuestion, Managers } from "../wire/gen/managers_pb.ts";
+import { type EpochRequest, Managers } from "../wire/gen/managers_pb.ts";
 import type { Node } from "../wire/gen/swarm_objects_pb.ts";
 import { adoptKeys } from "./adopt-keys.ts";
 import { callerKey } from "./control/authorization.ts";
@@ -106,7 +106,7 @@ export async function openRunningManager(
         },
         checkNewManager: (etcd) => quorum.checkNewManager(etcd, ended.signal),
         routes: (router, lead) => {
-          const reportEpoch = (question: EpochQuestion, context: HandlerContext) => {
+          const reportEpoch = (question: EpochRequest, context: HandlerContext) => {
             return epochs.respond({ ...question, nodeId: context.values.get(callerKey).identity?.nodeId ?? "" });
           };
           router.service(Leader, leaderService({ handlers, lead, objects }));

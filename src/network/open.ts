@@ -182,7 +182,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     forwardIpv6: async (signal) => hasIpv6 && (await forwarding.ensureAsHost(signal)),
     linksChanged: bridgesChanged,
   });
-  const dnsDeps = { kernel, keeper: options.socketKeeper, clock, random, log, meter };
+  const dnsDeps = { kernel, keeper: options.socketStore, clock, random, log, meter };
   const egressTable = new EgressHostTable(kernel);
   const egressDeps = {
     kernel,
@@ -232,7 +232,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     ...{ kernel, catalogue, names, inherited, sandboxes, node, shared, predefined, remote, overlay },
     ...{ swarm, execRoot, clock, log },
     egressTable,
-    socketKeeper: options.socketKeeper,
+    socketStore: options.socketStore,
   });
   const networks = new HostNetworks({
     ...{ catalogue, known, local, services, peerTable, swarm, driver, events, mutex, config, log },

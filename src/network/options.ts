@@ -44,7 +44,7 @@ export interface NetworksOptions {
   /** Where network and IPAM plugins are looked for; undefined for Docker's directories. */
   readonly pluginDirectories?: PluginDirectories;
   /** Keeps the sockets of containers' name servers while no weftd runs. */
-  readonly socketKeeper?: SocketStore | undefined;
+  readonly socketStore?: SocketStore | undefined;
   /** Watches the host's resolv.conf. Tests may give their own. */
   readonly watchResolvConf?: (options: FileWatchOptions) => Disposable;
   /** Opens a name server. Tests may give their own; the real one is in `dns/`. */

@@ -31,7 +31,7 @@ interface NetworkRecoveryDeps {
   readonly remote: RemoteNetworks;
   readonly overlay: OverlayDriver;
   readonly egressTable: EgressHostTable;
-  readonly socketKeeper: SocketStore | undefined;
+  readonly socketStore: SocketStore | undefined;
   readonly swarm: () => SwarmNetworks;
   readonly execRoot: string;
   readonly clock: Clock;
@@ -61,7 +61,7 @@ export class NetworkRecovery implements Disposable {
 
   /** Called when all living containers have been taken over: removes what the others left. */
   async finish(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    const { inherited, kernel, log, node, overlay, predefined, remote, sandboxes, shared, socketKeeper, swarm } =
+    const { inherited, kernel, log, node, overlay, predefined, remote, sandboxes, shared, socketStore, swarm } =
       this.#deps;
     const isAlive = (id: string) => liveSandboxes.has(id) || sandboxes.has(id);
     if (swarm().role === "none") await node.leaveNetworks(signal);
@@ -76,7 +76,7 @@ export class NetworkRecovery implements Disposable {
     if (swept.length > 0) log.info("swept what dead processes left", { objects: swept.length });
     crashPoint("networks.recovered");
     this.#learningOwn?.[Symbol.dispose]();
-    socketKeeper?.recovered();
+    socketStore?.recovered();
     inherited.recovered();
   }
 

@@ -101,7 +101,7 @@ export class Stages {
   }
 
   async #build(stage: PlannedStage): Promise<BuiltStage> {
-    let { files, history } = await this.#told(stage.task, async () => {
+    let { files, history } = await this.#reporting(stage.task, async () => {
       const begun = await this.#begin(stage.base);
       return { ...begun, id: begun.files.base ?? "" };
     });
@@ -113,7 +113,7 @@ export class Stages {
       for (const source of sourcesOf(step.action)) {
         if (source.kind === "stage") await this.#stage(source.index);
       }
-      const done = await this.#told(step.task, async () => {
+      const done = await this.#reporting(step.task, async () => {
         const result = await this.#step(files, step, stage.platform);
         isCached &&= result.isCached;
         hasLayers ||= result.step !== undefined;
@@ -136,7 +136,7 @@ export class Stages {
   }
 
   /** Tells when a task begins and ends. */
-  async #told<T extends { readonly id: string; readonly isCached?: boolean }>(
+  async #reporting<T extends { readonly id: string; readonly isCached?: boolean }>(
     task: PlannedStep["task"],
     act: () => Promise<T>,
   ): Promise<T> {

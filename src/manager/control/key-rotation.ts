@@ -129,10 +129,10 @@ export class KeyRotation implements Disposable {
    */
   async #untilDelivered(waitMs: number): Promise<readonly string[]> {
     const { objects, keyDelivery, clock } = this.#options;
-    if (this.#untold().length === 0) return [];
+    if (this.#pendingNodes().length === 0) return [];
     const done = Promise.withResolvers<void>();
     const check = () => {
-      if (this.#untold().length === 0) done.resolve();
+      if (this.#pendingNodes().length === 0) done.resolve();
     };
     using _told = keyDelivery.changed.listen(check);
     using _nodes = objects.changes.listen(check);
@@ -145,10 +145,10 @@ export class KeyRotation implements Disposable {
       this.#closed.signal.removeEventListener("abort", onClose);
     }
     this.#lastSentAt = clock.now();
-    return this.#untold();
+    return this.#pendingNodes();
   }
 
-  #untold(): readonly string[] {
+  #pendingNodes(): readonly string[] {
     return this.#nodes()
       .filter(({ isUp, id }) => isUp && !this.#options.keyDelivery.hasCurrentKeys(id))
       .map(({ id }) => id);

@@ -5,7 +5,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
-import { type NodeAnswer, type NodeQuestion, NodeQuestionSchema } from "../../wire/gen/questions_pb.ts";
+import { type NodeQueryResponse, type NodeQuery, NodeQuerySchema } from "../../wire/gen/questions_pb.ts";
 
 /** How long a node may take to answer. Only nodes in trouble need more than a second. */
 const responseTimeoutMs = 6000;
@@ -21,7 +21,7 @@ export class NodeQueries implements Disposable {
   readonly #clock: Clock;
   readonly #waiting = new Map<string, Waiting>();
   /** The queues of each node, one for each of its listening streams; the newest is last. */
-  readonly #listeners = new Map<string, readonly AsyncQueue<NodeQuestion>[]>();
+  readonly #listeners = new Map<string, readonly AsyncQueue<NodeQuery>[]>();
 
   constructor({ random, clock }: { readonly random: Random; readonly clock: Clock }) {
     this.#random = random;
@@ -41,7 +41,7 @@ export class NodeQueries implements Disposable {
     const answered = Promise.withResolvers<string>();
     this.#waiting.set(id, { nodeId, answered });
     try {
-      listener.push(create(NodeQuestionSchema, { id, text }));
+      listener.push(create(NodeQuerySchema, { id, text }));
       return await withSignal(answered.promise, this.#clock.timeout(responseTimeoutMs)).catch((error: unknown) => {
         if (error instanceof EngineError) throw error;
         throw new EngineError("unavailable", `no answer within ${responseTimeoutMs / 1000} s`);
@@ -52,8 +52,8 @@ export class NodeQueries implements Disposable {
   }
 
   /** The questions for a node. The stream stays open as long as the node's session. */
-  async *listen(nodeId: string, signal: AbortSignal): AsyncGenerator<NodeQuestion> {
-    const queue = new AsyncQueue<NodeQuestion>();
+  async *listen(nodeId: string, signal: AbortSignal): AsyncGenerator<NodeQuery> {
+    const queue = new AsyncQueue<NodeQuery>();
     const close = () => queue.close();
     signal.addEventListener("abort", close, { once: true });
     this.#listeners.set(nodeId, [...(this.#listeners.get(nodeId) ?? []), queue]);
@@ -70,7 +70,7 @@ export class NodeQueries implements Disposable {
   /**
    * Takes a node's answer. @throws {ConnectError} NotFound if the node was not asked this, or nobody waits any more.
    */
-  resolve(nodeId: string, { id, text, error }: Pick<NodeAnswer, "id" | "text" | "error">): void {
+  resolve(nodeId: string, { id, text, error }: Pick<NodeQueryResponse, "id" | "text" | "error">): void {
     const waiting = this.#waiting.get(id);
     if (waiting?.nodeId !== nodeId) throw new ConnectError(`question ${id} not found`, Code.NotFound);
     if (error === "") waiting.answered.resolve(text);

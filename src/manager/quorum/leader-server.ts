@@ -4,7 +4,7 @@ import { Code, ConnectError, type HandlerContext, type ServiceImpl } from "@conn
 import { EngineError } from "../../base/errors.ts";
 import { isNotProcessed } from "../../swarm/rpc-errors.ts";
 import { Leader, RefusalSchema } from "../../wire/gen/leader_pb.ts";
-import type { AnswerSchema, Question } from "../../wire/gen/managers_pb.ts";
+import type { LegacyResponseSchema, LegacyRequest } from "../../wire/gen/managers_pb.ts";
 import { type LeaderRouter, notLeading } from "../control/leader-router.ts";
 import { indexHeader } from "./leader-transport.ts";
 import { decodeLegacyRequest, encodeLegacyResponse } from "./legacy-calls.ts";
@@ -44,9 +44,9 @@ export function leaderService(options: LeaderServerOptions): Partial<ServiceImpl
 /** Serves `Managers.Ask` for a manager of release 0.1.0. */
 export async function* serveLegacyCall(
   { handlers, objects }: Omit<LeaderServerOptions, "lead">,
-  call: Question,
+  call: LegacyRequest,
   context: HandlerContext,
-): AsyncGenerator<MessageInitShape<typeof AnswerSchema>> {
+): AsyncGenerator<MessageInitShape<typeof LegacyResponseSchema>> {
   try {
     const [method, request] = decodeLegacyRequest(call);
     for await (const response of handle(handlers(), { method, request }, context)) {

@@ -5,7 +5,7 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import { decodeNetwork, decodeNetworkSpec, encodeNetworkSpec } from "../../swarm/state/network-codec.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { CreateNetworkRequestSchema, Leader } from "../../wire/gen/leader_pb.ts";
-import type { Question } from "../../wire/gen/managers_pb.ts";
+import type { LegacyRequest } from "../../wire/gen/managers_pb.ts";
 import { NetworkSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { legacyNetworkSpec } from "./legacy-network.ts";
 import { tag, tagField, toMessage, untag } from "./legacy-values.ts";
@@ -29,7 +29,7 @@ function legacyName(called: DescMethod): string {
   return legacyNames.get(called) ?? `services.${called.localName}`;
 }
 
-export function encodeLegacyRequest(called: DescMethod, request: Message): Pick<Question, "name" | "arguments"> {
+export function encodeLegacyRequest(called: DescMethod, request: Message): Pick<LegacyRequest, "name" | "arguments"> {
   const values = isMessage(request, CreateNetworkRequestSchema)
     ? [tag(request.spec && decodeNetworkSpec(request.spec))]
     : called.input.fields.map((field) => tagField(field, request));
@@ -37,7 +37,7 @@ export function encodeLegacyRequest(called: DescMethod, request: Message): Pick<
 }
 
 /** @throws {EngineError} */
-export function decodeLegacyRequest(call: Pick<Question, "name" | "arguments">): [DescMethod, Message] {
+export function decodeLegacyRequest(call: Pick<LegacyRequest, "name" | "arguments">): [DescMethod, Message] {
   return decoding(`the request ${call.name}`, () => {
     const called = Leader.methods.find((one) => legacyName(one) === call.name);
     const values = untag(JSON.parse(call.arguments));

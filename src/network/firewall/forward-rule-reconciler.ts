@@ -11,7 +11,7 @@ import { ensureUserChain, ignoredRulesWarning, userChain } from "./user-chain.ts
 /** How long to wait after a change. Reloading a firewall makes many of them. */
 const settleMs = 200;
 
-interface ForwardRuleKeeperOptions {
+interface ForwardRuleReconcilerOptions {
   readonly chains: ForeignChains | undefined;
   /** The bridges of all networks. */
   readonly bridges: () => readonly string[];
@@ -24,7 +24,7 @@ interface ForwardRuleKeeperOptions {
  * again when one of their tables changes. Disposing it stops this and leaves the rule.
  */
 export class ForwardRuleReconciler implements AsyncDisposable {
-  readonly #options: ForwardRuleKeeperOptions;
+  readonly #options: ForwardRuleReconcilerOptions;
   readonly #stop = new AbortController();
   #watch: Disposable | undefined;
   #legacyWatch: Disposable | undefined;
@@ -34,7 +34,7 @@ export class ForwardRuleReconciler implements AsyncDisposable {
   /** Firewalls that the log already mentions as refusing, since they last let us pass. */
   #refusing: ReadonlySet<string> = new Set();
 
-  constructor(options: ForwardRuleKeeperOptions) {
+  constructor(options: ForwardRuleReconcilerOptions) {
     this.#options = options;
   }
 

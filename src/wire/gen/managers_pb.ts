@@ -12,12 +12,12 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file managers.proto.
  */
 export const file_managers: GenFile = /*@__PURE__*/
-  fileDesc("Cg5tYW5hZ2Vycy5wcm90bxIEd2VmdCIrCghRdWVzdGlvbhIMCgRuYW1lGAEgASgJEhEKCWFyZ3VtZW50cxgCIAEoCSJFCgZBbnN3ZXISDQoFdmFsdWUYASABKAkSDAoEY29kZRgCIAEoCRIPCgdtZXNzYWdlGAMgASgJEg0KBWluZGV4GAQgASgEIisKCkVubGlzdG1lbnQSDwoHYWRkcmVzcxgBIAEoCRIMCgRldGNkGAIgASgJIjcKCEVubGlzdGVkEgwKBHJpbmcYASABKAwSDQoFdG9rZW4YAiABKAkSDgoGbGVhZGVyGAMgASgJIiAKDUVwb2NoUXVlc3Rpb24SDwoHYWRkcmVzcxgBIAEoCSJfCgVFcG9jaBINCgVlcG9jaBgBIAEoBBIKCgJieRgCIAEoCRISCgppc19yZW1vdmVkGAMgASgIEhAKCGFsb25lX21zGAQgASgEEhUKDWRlbW90ZWRfaW5kZXgYBSABKAQiCQoHVW5oZWFyZDKMAQoITWFuYWdlcnMSJQoDQXNrEg4ud2VmdC5RdWVzdGlvbhoMLndlZnQuQW5zd2VyMAESKgoGRW5saXN0EhAud2VmdC5Fbmxpc3RtZW50Gg4ud2VmdC5Fbmxpc3RlZBItCglUZWxsRXBvY2gSEy53ZWZ0LkVwb2NoUXVlc3Rpb24aCy53ZWZ0LkVwb2NoYgZwcm90bzM");
+  fileDesc("Cg5tYW5hZ2Vycy5wcm90bxIEd2VmdCIwCg1MZWdhY3lSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJYXJndW1lbnRzGAIgASgJIk0KDkxlZ2FjeVJlc3BvbnNlEg0KBXZhbHVlGAEgASgJEgwKBGNvZGUYAiABKAkSDwoHbWVzc2FnZRgDIAEoCRINCgVpbmRleBgEIAEoBCIrCgpFbmxpc3RtZW50Eg8KB2FkZHJlc3MYASABKAkSDAoEZXRjZBgCIAEoCSI3CghFbmxpc3RlZBIMCgRyaW5nGAEgASgMEg0KBXRva2VuGAIgASgJEg4KBmxlYWRlchgDIAEoCSIfCgxFcG9jaFJlcXVlc3QSDwoHYWRkcmVzcxgBIAEoCSJfCgVFcG9jaBINCgVlcG9jaBgBIAEoBBIKCgJieRgCIAEoCRISCgppc19yZW1vdmVkGAMgASgIEhAKCGFsb25lX21zGAQgASgEEhUKDWRlbW90ZWRfaW5kZXgYBSABKAQiCQoHVW5oZWFyZDKYAQoITWFuYWdlcnMSMgoDQXNrEhMud2VmdC5MZWdhY3lSZXF1ZXN0GhQud2VmdC5MZWdhY3lSZXNwb25zZTABEioKBkVubGlzdBIQLndlZnQuRW5saXN0bWVudBoOLndlZnQuRW5saXN0ZWQSLAoJVGVsbEVwb2NoEhIud2VmdC5FcG9jaFJlcXVlc3QaCy53ZWZ0LkVwb2NoYgZwcm90bzM");
 
 /**
- * @generated from message weft.Question
+ * @generated from message weft.LegacyRequest
  */
-export type Question = Message<"weft.Question"> & {
+export type LegacyRequest = Message<"weft.LegacyRequest"> & {
   /**
    * @generated from field: string name = 1;
    */
@@ -32,16 +32,16 @@ export type Question = Message<"weft.Question"> & {
 };
 
 /**
- * Describes the message weft.Question.
- * Use `create(QuestionSchema)` to create a new message.
+ * Describes the message weft.LegacyRequest.
+ * Use `create(LegacyRequestSchema)` to create a new message.
  */
-export const QuestionSchema: GenMessage<Question> = /*@__PURE__*/
+export const LegacyRequestSchema: GenMessage<LegacyRequest> = /*@__PURE__*/
   messageDesc(file_managers, 0);
 
 /**
- * @generated from message weft.Answer
+ * @generated from message weft.LegacyResponse
  */
-export type Answer = Message<"weft.Answer"> & {
+export type LegacyResponse = Message<"weft.LegacyResponse"> & {
   /**
    * JSON, as above.
    *
@@ -70,10 +70,10 @@ export type Answer = Message<"weft.Answer"> & {
 };
 
 /**
- * Describes the message weft.Answer.
- * Use `create(AnswerSchema)` to create a new message.
+ * Describes the message weft.LegacyResponse.
+ * Use `create(LegacyResponseSchema)` to create a new message.
  */
-export const AnswerSchema: GenMessage<Answer> = /*@__PURE__*/
+export const LegacyResponseSchema: GenMessage<LegacyResponse> = /*@__PURE__*/
   messageDesc(file_managers, 1);
 
 /**
@@ -136,9 +136,9 @@ export const EnlistedSchema: GenMessage<Enlisted> = /*@__PURE__*/
   messageDesc(file_managers, 3);
 
 /**
- * @generated from message weft.EpochQuestion
+ * @generated from message weft.EpochRequest
  */
-export type EpochQuestion = Message<"weft.EpochQuestion"> & {
+export type EpochRequest = Message<"weft.EpochRequest"> & {
   /**
    * host:port of the asking manager, which wants to be asked too.
    *
@@ -148,10 +148,10 @@ export type EpochQuestion = Message<"weft.EpochQuestion"> & {
 };
 
 /**
- * Describes the message weft.EpochQuestion.
- * Use `create(EpochQuestionSchema)` to create a new message.
+ * Describes the message weft.EpochRequest.
+ * Use `create(EpochRequestSchema)` to create a new message.
  */
-export const EpochQuestionSchema: GenMessage<EpochQuestion> = /*@__PURE__*/
+export const EpochRequestSchema: GenMessage<EpochRequest> = /*@__PURE__*/
   messageDesc(file_managers, 4);
 
 /**
@@ -226,8 +226,8 @@ export const Managers: GenService<{
    */
   ask: {
     methodKind: "server_streaming";
-    input: typeof QuestionSchema;
-    output: typeof AnswerSchema;
+    input: typeof LegacyRequestSchema;
+    output: typeof LegacyResponseSchema;
   },
   /**
    * A node with a manager's certificate is ready to be one. Only the leader answers.
@@ -246,7 +246,7 @@ export const Managers: GenService<{
    */
   tellEpoch: {
     methodKind: "unary";
-    input: typeof EpochQuestionSchema;
+    input: typeof EpochRequestSchema;
     output: typeof EpochSchema;
   },
 }> = /*@__PURE__*/

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file questions.proto.
  */
 export const file_questions: GenFile = /*@__PURE__*/
-  fileDesc("Cg9xdWVzdGlvbnMucHJvdG8SBHdlZnQiCwoJTGlzdGVuaW5nIigKDE5vZGVRdWVzdGlvbhIKCgJpZBgBIAEoCRIMCgR0ZXh0GAIgASgJIjUKCk5vZGVBbnN3ZXISCgoCaWQYASABKAkSDAoEdGV4dBgCIAEoCRINCgVlcnJvchgDIAEoCSIKCghBbnN3ZXJlZDJoCglRdWVzdGlvbnMSLwoGTGlzdGVuEg8ud2VmdC5MaXN0ZW5pbmcaEi53ZWZ0Lk5vZGVRdWVzdGlvbjABEioKBkFuc3dlchIQLndlZnQuTm9kZUFuc3dlchoOLndlZnQuQW5zd2VyZWRiBnByb3RvMw");
+  fileDesc("Cg9xdWVzdGlvbnMucHJvdG8SBHdlZnQiCwoJTGlzdGVuaW5nIiUKCU5vZGVRdWVyeRIKCgJpZBgBIAEoCRIMCgR0ZXh0GAIgASgJIjwKEU5vZGVRdWVyeVJlc3BvbnNlEgoKAmlkGAEgASgJEgwKBHRleHQYAiABKAkSDQoFZXJyb3IYAyABKAkiCgoIQW5zd2VyZWQybAoJUXVlc3Rpb25zEiwKBkxpc3RlbhIPLndlZnQuTGlzdGVuaW5nGg8ud2VmdC5Ob2RlUXVlcnkwARIxCgZBbnN3ZXISFy53ZWZ0Lk5vZGVRdWVyeVJlc3BvbnNlGg4ud2VmdC5BbnN3ZXJlZGIGcHJvdG8z");
 
 /**
  * @generated from message weft.Listening
@@ -28,9 +28,9 @@ export const ListeningSchema: GenMessage<Listening> = /*@__PURE__*/
   messageDesc(file_questions, 0);
 
 /**
- * @generated from message weft.NodeQuestion
+ * @generated from message weft.NodeQuery
  */
-export type NodeQuestion = Message<"weft.NodeQuestion"> & {
+export type NodeQuery = Message<"weft.NodeQuery"> & {
   /**
    * @generated from field: string id = 1;
    */
@@ -45,16 +45,16 @@ export type NodeQuestion = Message<"weft.NodeQuestion"> & {
 };
 
 /**
- * Describes the message weft.NodeQuestion.
- * Use `create(NodeQuestionSchema)` to create a new message.
+ * Describes the message weft.NodeQuery.
+ * Use `create(NodeQuerySchema)` to create a new message.
  */
-export const NodeQuestionSchema: GenMessage<NodeQuestion> = /*@__PURE__*/
+export const NodeQuerySchema: GenMessage<NodeQuery> = /*@__PURE__*/
   messageDesc(file_questions, 1);
 
 /**
- * @generated from message weft.NodeAnswer
+ * @generated from message weft.NodeQueryResponse
  */
-export type NodeAnswer = Message<"weft.NodeAnswer"> & {
+export type NodeQueryResponse = Message<"weft.NodeQueryResponse"> & {
   /**
    * @generated from field: string id = 1;
    */
@@ -76,10 +76,10 @@ export type NodeAnswer = Message<"weft.NodeAnswer"> & {
 };
 
 /**
- * Describes the message weft.NodeAnswer.
- * Use `create(NodeAnswerSchema)` to create a new message.
+ * Describes the message weft.NodeQueryResponse.
+ * Use `create(NodeQueryResponseSchema)` to create a new message.
  */
-export const NodeAnswerSchema: GenMessage<NodeAnswer> = /*@__PURE__*/
+export const NodeQueryResponseSchema: GenMessage<NodeQueryResponse> = /*@__PURE__*/
   messageDesc(file_questions, 2);
 
 /**
@@ -107,7 +107,7 @@ export const Questions: GenService<{
   listen: {
     methodKind: "server_streaming";
     input: typeof ListeningSchema;
-    output: typeof NodeQuestionSchema;
+    output: typeof NodeQuerySchema;
   },
   /**
    * The answer to one of them.
@@ -116,7 +116,7 @@ export const Questions: GenService<{
    */
   answer: {
     methodKind: "unary";
-    input: typeof NodeAnswerSchema;
+    input: typeof NodeQueryResponseSchema;
     output: typeof AnsweredSchema;
   },
 }> = /*@__PURE__*/
