@@ -20,6 +20,7 @@ test("a fresh Debian 13 runs, builds and composes after the README's commands", 
   // A mirror on the host itself stands in for Docker Hub.
   host.write("/etc/docker/daemon.json", JSON.stringify({ "registry-mirrors": ["http://127.0.0.1:5000"] }));
   assert.match(await host.apt(installs.replace(/^apt-get /, "")), /^Use it with: {2}docker ps$/m);
+  assert.match(await host.ok("weft version"), /^weft [\d.]+ \(commit [0-9a-f]{8,}\)$/);
 
   await t.test("docker run pulls and runs an image, with crun", async () => {
     const registry = host.copyIn(`${home}/.weft/tools/registry/usr/bin/docker-registry`);

@@ -48,7 +48,7 @@ test("npm installs the same two commands, from an archive and from a git address
   ] as const) {
     const prefix = join(output, kind);
     await run("npm", "install", "--global", "--prefix", prefix, source);
-    assert.match(await run(join(prefix, "bin/weft"), "version"), /^weft [\d.]+ \(commit [0-9a-f]{8,}\)/);
+    assert.match(await run(join(prefix, "bin/weft"), "version"), /^weft \d/);
     assert.match(await run(join(prefix, "bin/weftd"), "--version"), /^Weft version \d/);
   }
 });
