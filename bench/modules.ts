@@ -1,4 +1,5 @@
-// Measures what single rooms take, without weftd and clients around them: `node bench/modules.ts` as root. Medians, least and most in milliseconds.
+// Measures what single modules take, without weftd and clients around them: `node bench/modules.ts` as root. Medians,
+// least and most in milliseconds.
 import { test } from "node:test";
 import { parseIp, parseMac } from "../src/base/ip.ts";
 import type { KernelObject } from "../src/kernel/mod.ts";
@@ -65,7 +66,7 @@ async function elements({ kernel, outside: ns }: World): Promise<void> {
 }
 
 inOwnMachine(import.meta.filename, () => {
-  test("what rooms take", async () => {
+  test("what modules take", async () => {
     await using world = await openWorld();
     await endpoints(world);
     await announcements(world);

@@ -29,7 +29,7 @@ async function dockerRuns(engines: readonly Engine[]): Promise<Row[]> {
       engines,
       runs,
       async (engine) => {
-        // Engines go on for a moment after their answer, and the next run must not pay for it.
+        // Engines go on for a moment after their response, and the next run must not pay for it.
         await sleep(500);
         return await timed(() => runOnce(engine, network));
       },

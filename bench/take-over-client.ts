@@ -1,5 +1,5 @@
-// Asks some addresses over and over, and prints the name and the machine's uptime for each answer, until its input ends.
-// take-over-client.ts NAME=URL...; a URL that begins with a slash is the socket of a Docker API.
+// Asks some addresses over and over, and prints the name and the machine's uptime for each response, until its input
+// ends. take-over-client.ts NAME=URL...; a URL that begins with a slash is the socket of a Docker API.
 import { get } from "node:http";
 import { uptime } from "node:os";
 

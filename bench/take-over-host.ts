@@ -6,7 +6,7 @@ export const image = "localhost:1/toolbox:latest";
 
 const serves = "trap exit TERM; mkdir -p /www; hostname >/www/index.html; httpd -f -p 80 -h /www & wait";
 
-/** A container's command that asks a URL all the time, and notes the machine's uptime for each answer. */
+/** A container's command that asks a URL all the time, and notes the machine's uptime for each response. */
 export const asks = (url: string) =>
   `trap exit TERM; while :; do curl -sf -m 1 -o /dev/null ${url} && read t _ </proc/uptime && echo $t >>/answers; sleep 0.1; done`;
 

@@ -3,8 +3,8 @@
 
 /**
  * The first tier: the files that `./weft test` runs besides checks, unit tests and simulation. It needs no QEMU and no
- * program that setup_first_tests (tools/setup.sh) does not install. If you add a file here, look at the time of the
- * whole tier. The longest files come first.
+ * program that setup_first_tests (tools/setup.sh) does not install. If you add a file here, check the time of the whole
+ * tier. The longest files come first.
  */
 export const firstTier: readonly string[] = [
   "installed/first-install",

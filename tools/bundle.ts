@@ -1,7 +1,7 @@
 // Bundles each program into one file, because most of a start is needed to find, open and link a thousand modules, and
-// until weftd has started, nobody answers containers that ask for names. The path of each source stands above its
+// until weftd has started, nobody answers containers that request names. The path of each source stands above its
 // lines. (There is no source map, because it would cost a quarter of a second at every start: the library for the log
-// asks for its callers.)
+// requests its callers.)
 //   bundle.ts OUTFILE MADE_OF       weftd for a checkout; the first line of the file is MADE_OF
 //   bundle.ts --programs DIRECTORY  all programs and the dashboard's page, for a package that may be installed anywhere
 import { mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promises";

@@ -21,7 +21,7 @@ const env = {
 
 interface Check {
   readonly name: string;
-  /** Makes the check and returns a line for each fault. If there are none, the check has passed. */
+  /** Makes the check and returns a line for each problem. If there are none, the check has passed. */
   readonly run: () => readonly string[];
 }
 

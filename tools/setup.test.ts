@@ -152,7 +152,7 @@ test("what is installed and held is there", { skip }, () => {
   assert.equal(simulated(record("containerd", "hold"), "containerd"), "");
 });
 
-test("no package is removed to make room for one of ours", { skip }, () => {
+test("no package is removed to make space for one of ours", { skip }, () => {
   assert.match(simulated(record("other", "install"), "containerd"), /installing Debian packages: containerd\n$/);
   const said = simulated(record("containerd.io", "install"), "containerd");
   assert.match(said, /Packages need to be removed but remove is disabled/);

@@ -33,7 +33,7 @@ type Message = Readonly<Record<string, unknown>>;
 /**
  * Runs `handle` if all authorization plugins allow the request, and gives its reply if they allow that too.
  *
- * compat: they hear of a stream or a hijacked connection again when it has ended, so they cannot hold it back then.
+ * compat: they learn of a stream or a hijacked connection again when it has ended, so they cannot hold it back then.
  *
  * @throws {EngineError} `forbidden` if one denies, `internal` if one cannot be asked.
  */
@@ -55,7 +55,7 @@ export async function authorized(
     try {
       return await act();
     } catch (error) {
-      // compat: the plugins hear of a failure without a status, and the client hears the failure whatever they say.
+      // compat: the plugins learn of a failure without a status, and the client gets the failure whatever they say.
       await requestAuthorization(undefined).catch(() => {});
       throw error;
     }
@@ -136,7 +136,7 @@ function shownBody({ path }: Route, bytes: Buffer): string | undefined {
   return bytes.length === 0 || logins.has(path) ? undefined : bytes.toString("base64");
 }
 
-/** Who the client is, if it has shown a certificate. Only a listener that verifies certificates asks for one. */
+/** Who the client is, if it has shown a certificate. Only a listener that verifies certificates requests one. */
 function userOf({ socket }: IncomingMessage): Message {
   if (!(socket instanceof TLSSocket)) return {};
   const own = socket.getPeerX509Certificate();

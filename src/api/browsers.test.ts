@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { browserRefusal } from "./browsers.ts";
 
-test("what web pages ask for is refused, what proxies pass on is not", () => {
+test("what web pages request is refused, what proxies pass on is not", () => {
   const host = "127.0.0.1:2375";
   const forwarded = { "x-forwarded-for": "10.0.0.9" };
   assert.equal(browserRefusal({ host }), undefined, "the docker CLI");

@@ -1,6 +1,6 @@
 import { type BuildListener, ClassicText, type Progress } from "../engine/mod.ts";
 
-/** Tells a build's events in the words of the classic builder. The build waits if `progress` returns a promise. */
+/** Prints a build's events in the words of the classic builder. The build waits if `progress` returns a promise. */
 export function inClassicText(progress: (step: Progress) => unknown): BuildListener {
   const text = new ClassicText();
   return async (event) => {

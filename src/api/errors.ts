@@ -18,7 +18,7 @@ const statuses: Readonly<Record<ErrorCode, number>> = {
 interface ErrorResponse {
   readonly status: number;
   readonly message: string;
-  /** Whether this is a fault of weftd and not of the client, so that it is logged. */
+  /** Whether this is a problem of weftd and not of the client, so that it is logged. */
   readonly isInternal: boolean;
 }
 

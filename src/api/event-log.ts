@@ -21,7 +21,7 @@ export class EventLog {
   }
 
   /**
-   * Adds microseconds to `nowMs`, so that the time differs from those of all events before. Whoever asks for the events
+   * Adds microseconds to `nowMs`, so that the time differs from those of all events before. Whoever requests the events
    * since then gets exactly those that follow.
    */
   moment(nowMs: number): number {

@@ -12,7 +12,7 @@ import { FakeNetworks } from "./fake-networks.ts";
 import { FakeSwarm } from "./fake-swarm.ts";
 import type { ApiModules, ApiSettings } from "./modules.ts";
 
-/** The rooms for tests of the API. They only keep in memory what they are told, and run nothing. */
+/** The modules for tests of the API. They only keep in memory what they are sent, and run nothing. */
 export interface FakeModules extends ApiModules {
   readonly containers: FakeContainers;
   readonly images: FakeImages;

@@ -7,7 +7,7 @@ import { type FakeModules, fakeModules } from "./fake.ts";
 import type { ApiSettings } from "./modules.ts";
 import { type ApiOptions, openApi } from "./server.ts";
 
-/** An API server with fake rooms on its own socket, for tests. */
+/** An API server with fake modules on its own socket, for tests. */
 export interface ApiFixture extends AsyncDisposable {
   readonly modules: FakeModules;
   readonly socketPath: string;

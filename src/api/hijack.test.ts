@@ -199,7 +199,7 @@ test("the start of an exec says how its output is framed, whatever its process h
   }
 });
 
-test("a second start of an exec tells in the stream that there was one, as docker compose watch needs it", async () => {
+test("a second start of an exec says in the stream that there was one, as docker compose watch needs it", async () => {
   await using api = await openFixture();
   const id = await container(api);
   await api.request("POST", `/containers/${id}/start`);

@@ -68,7 +68,7 @@ test("files of TLS that cannot be used are named, with the reason and without th
   }
 });
 
-test("a private key that everybody may read is told of, and only that", async (t) => {
+test("a private key that everybody may read is reported, and only that", async (t) => {
   const at = await files(t);
   for (const [mode, isReported] of [
     [0o600, false],

@@ -1,6 +1,6 @@
 /**
- * The Docker Engine API over HTTP. This room parses requests into the rooms' models and shows their records in Docker's
- * JSON and words. It decides nothing about containers, networks or the swarm.
+ * The Docker Engine API over HTTP. This module parses requests into the modules' models and shows their records in
+ * Docker's JSON and words. It decides nothing about containers, networks or the swarm.
  */
 
 /** The answers of `/weft/backup` and `/weft/restore`. */
@@ -18,7 +18,7 @@ export type {
 } from "../edge/mod.ts";
 /** The answer of `GET /weft/flows`. */
 export type { Flow, FlowsReport, Peer } from "../flows/mod.ts";
-/** The answer of `GET /weft/firewall`. */
+/** The response of `GET /weft/firewall`. */
 export type { FirewallReport, PortReport, Reach } from "../network/mod.ts";
 /** The answers of `/weft/policy/…`. */
 export type { CheckReport, ModeReport, NodeStatus as PolicyNodeStatus, Suggestion } from "../policy/mod.ts";
@@ -44,7 +44,7 @@ export type { Listener, TlsFiles } from "./listener.ts";
 export type { ApiModules, ApiSettings, HostFacts } from "./modules.ts";
 export { parseContainer } from "./parse/container.ts";
 export { type Api, type ApiOptions, openApi } from "./server.ts";
-/** The answer of `GET /weft/encryption`. */
+/** The response of `GET /weft/encryption`. */
 export type { EncryptionResponse, EncryptionResponsePeer } from "./shapes/encryption.ts";
 export { serviceSpecJson } from "./shapes/service.ts";
 export { currentVersion, dockerVersion, formatVersion, minimumVersion } from "./version.ts";

@@ -11,7 +11,7 @@ import type { Swarm } from "../swarm/mod.ts";
 import type { BuildClients } from "./buildkit/clients.ts";
 import type { EventLog } from "./event-log.ts";
 
-/** The rooms that the routes use. `daemon/` provides them. */
+/** The modules that the routes use. `daemon/` provides them. */
 export interface ApiModules {
   readonly containers: Containers;
   readonly images: Images;

@@ -19,7 +19,7 @@ test("splitVersion() serves 1.24 to 1.55 and says so in Docker's words", () => {
   });
 });
 
-test("Router.find() prefers earlier routes, takes slashes only where told", () => {
+test("Router.find() prefers earlier routes, takes slashes only where allowed", () => {
   const router = new Router(allRoutes);
   const at = (method: string, path: string) => router.find(method, path);
   assert.equal(at("GET", "/containers/json")?.route.path, "/containers/json");

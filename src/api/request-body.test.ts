@@ -8,7 +8,7 @@ import { openApi } from "./server.ts";
 
 const mebibyte = Buffer.alloc(1024 * 1024, "x");
 
-/** Sends the whole body even if an answer comes meanwhile, as some clients do that read the answer afterwards. */
+/** Sends the whole body even if a response comes meanwhile, as some clients do that read the answer afterwards. */
 async function send(socket: NodeJS.WritableStream, mebibytes: number): Promise<void> {
   for (let i = 0; i < mebibytes; i++) {
     await new Promise<void>((resolve, reject) => {

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 
-/** How much a client may still send after its answer, which is enough for a build context or an image archive. */
+/** How much a client may still send after its response, which is enough for a build context or an image archive. */
 export const maxDiscardedBytes = 1024 ** 3;
 const drainTimeoutMs = 30_000;
 
@@ -12,8 +12,8 @@ const drainTimeoutMs = 30_000;
 type Drained = "done" | "idle" | "cut";
 
 /**
- * The body of a request, for routes. If a route destroys it early, the connection stays open for the answer. Nothing is
- * read from the client before the first read.
+ * The body of a request, for routes. If a route destroys it early, the connection stays open for the response. Nothing
+ * is read from the client before the first read.
  */
 export function bodyOf(request: IncomingMessage): Readable {
   let isAttached = false;

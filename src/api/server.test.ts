@@ -90,7 +90,7 @@ test("a body that is too large is refused, and the daemon goes on", async () => 
   await isAlive(api);
 });
 
-test("a half-closed client still gets its answer", async () => {
+test("a half-closed client still gets its response", async () => {
   await using api = await openFixture();
   const client = api.open("");
   client.socket.end("GET /version HTTP/1.1\r\nHost: docker\r\n\r\n");
@@ -185,7 +185,7 @@ test("pull: a failure before any progress is a status, later it is the last line
   assert.match(late.text, /\{"errorDetail":\{"message":"the registry went away"\},"error":"the registry went away"\}/);
 });
 
-test("import: with the platform that is asked for", async () => {
+test("import: with the platform that is requested", async () => {
   await using api = await openFixture();
   const response = await api.request("POST", "/images/create?fromSrc=-&platform=linux/arm64", "tar");
   assert.match(response.text, /"status":"sha256:/);
@@ -231,7 +231,7 @@ test("info does not name crun while runc starts the containers instead", async (
   assert.deepEqual(Warnings, ['WARNING: runc started the last container, because crun could not: "no such rule"']);
 });
 
-test("events since the time that info tells are those that follow, however close", async (t) => {
+test("events since the time that info reports are those that follow, however close", async (t) => {
   await using api = await openFixture();
   const timeMs = api.modules.clock.wall().getTime();
   const publish = (action: string) =>
@@ -247,7 +247,7 @@ test("events since the time that info tells are those that follow, however close
   assert.deepEqual(response.text.match(/(?<="Action":")\w+/g), ["after", "later"]);
 });
 
-test("what is no JSON is told before anything is looked for, and no body is one without fields", async () => {
+test("what is no JSON is reported before anything is looked for, and no body is one without fields", async () => {
   await using api = await openFixture();
   const refuse = async (path: string, body: string | undefined, message: RegExp, headers = {}) => {
     const response = await api.request("POST", path, body, headers);
@@ -266,7 +266,7 @@ test("what is no JSON is told before anything is looked for, and no body is one 
   assert.equal((await api.request("POST", "/volumes/create")).status, 201);
 });
 
-test("numbers out of range are told as such, and signals have all of their names", async () => {
+test("numbers out of range are reported as such, and signals have all of their names", async () => {
   await using api = await openFixture();
   await api.request("POST", "/containers/create?name=box", { Image: "toolbox" });
   const output = async (path: string) => {

@@ -301,12 +301,12 @@ class ApiServer {
   async #fail(request: IncomingMessage, response: ServerResponse, error: unknown): Promise<void> {
     const answer = errorResponse(error);
     if (response.headersSent) {
-      // The status was already sent. The client can only be told by ending the chunked body early.
+      // The status was already sent. The client can only be reported by ending the chunked body early.
       if (!response.writableEnded) response.destroy();
       return;
     }
     if (answer.isInternal && request.destroyed && response.destroyed) {
-      // The client went away during a transfer and reads no answer.
+      // The client went away during a transfer and reads no response.
       this.#log.debug("a client went away early", { url: request.url, error: messageOf(error) });
       return;
     }
@@ -320,7 +320,7 @@ class ApiServer {
 
   /**
    * Answers a refused request when the client has sent all of it, or pauses. The docker CLI reports a closed pipe if
-   * the answer comes earlier, and other clients miss an answer that comes with the end of the connection.
+   * the response comes earlier, and other clients miss a response that comes with the end of the connection.
    */
   async #refuse(
     request: IncomingMessage,

@@ -97,7 +97,7 @@ test("services: created, listed by filters, inspected with defaults, updated, ro
   assert.deepEqual([gone.status, gone.json()["message"]], [404, "service web not found"]);
 });
 
-test("tasks are found by what the CLI asks for", async () => {
+test("tasks are found by what the CLI requests", async () => {
   await using api = await manager();
   const { services } = api.modules.swarm;
   await api.request("POST", "/services/create", spec("web"));
@@ -202,7 +202,7 @@ test("secrets and configs: created, listed, inspected without and with data, upd
   }
 });
 
-test("a swarm network shows the services on it to those who ask for more", async () => {
+test("a swarm network shows the services on it to those who request more", async () => {
   await using api = await manager();
   const { networks } = api.modules;
   const record = {

@@ -96,7 +96,7 @@ test("NetworkDisabled is shown where it is true", async () => {
   }
 });
 
-test("container prune tells how much the removed ones had written", async () => {
+test("container prune reports how much the removed ones had written", async () => {
   await using api = await openFixture();
   for (const name of ["one", "two"]) await api.request("POST", `/containers/create?name=${name}`, { Image: "toolbox" });
   const pruned = (await api.request("POST", "/containers/prune")).json<Json>();
@@ -163,7 +163,7 @@ test("a health check without a test of its own shows none", async () => {
   assert.deepEqual(await shown("whole", { Test: ["NONE"] }), { Test: ["NONE"] });
 });
 
-test("the list of containers looks at their images only, however many there are", async () => {
+test("the list of containers checks their images only, however many there are", async () => {
   await using api = await openFixture();
   await runningContainer(api);
   const { images } = api.modules;
@@ -291,7 +291,7 @@ test("inspect lists the commands that were made and have not ended", async () =>
   assert.deepEqual(await shown(), [id]);
 });
 
-test("since API 1.52 an answer has no fields that only old clients read", async () => {
+test("since API 1.52 a response has no fields that only old clients read", async () => {
   await using api = await openFixture();
   await runningContainer(api);
   const container = async (version: string) =>
@@ -305,7 +305,7 @@ test("since API 1.52 an answer has no fields that only old clients read", async 
   assert.ok(!("Parent" in (await image("v1.52"))) && "Parent" in (await image("v1.51")));
 });
 
-test("system df tells sums since API 1.52, and each object where the client asks for all", async () => {
+test("system df reports sums since API 1.52, and each object where the client requests all", async () => {
   await using api = await openFixture();
   await runningContainer(api);
   await api.request("POST", "/containers/create?name=c2", { Image: "toolbox" });

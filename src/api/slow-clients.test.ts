@@ -89,7 +89,7 @@ test("a client that is far behind gets the events that wait for it, and then the
   assert.equal(modules.events.listeners, 0);
 });
 
-test("of a layer's progress only the last amount waits for the client; other lines all do, and tell the work to wait", async () => {
+test("of a layer's progress only the last amount waits for the client; other lines all do, and make the work wait", async () => {
   const reported: unknown[] = [];
   const amount = (id: string, currentBytes: number): Progress => ({ id, status: "Downloading", currentBytes });
   const work = async (progress: (step: Progress) => unknown) => {

@@ -31,7 +31,7 @@ export function splitVersion(
   const [major, minor] = [Number(match[1]), Number(match[2])];
   const requested = `${major}.${minor}`;
   const isNewer = major > 1 || (major === 1 && minor > currentVersion);
-  // Clients that ask for our API version by `/_ping` may do so in a newer version, and then use ours.
+  // Clients that request our API version by `/_ping` may do so in a newer version, and then use ours.
   if (isNewer && match[3] === "/_ping") return { version: currentVersion, rest: "/_ping" };
   if (isNewer) {
     // compat: some clients read the supported version from this text.

@@ -192,7 +192,7 @@ test("a root certificate alone names no authority", async () => {
   assert.deepEqual([response.status, api.modules.swarm.services.list], [400, []]);
 });
 
-test("the status and the answer to docker service create say why a router of Traefik's is not served", async () => {
+test("the status and the response to docker service create say why a router of Traefik's is not served", async () => {
   await using api = await manager();
   const network = await api.request("POST", "/networks/create", { Name: "front", Driver: "overlay" });
   const create = (name: string, entryPoint: string) => {

@@ -15,7 +15,7 @@ import { createBackup, planBackup } from "./create.ts";
 import { existingObjectsOf, readBackup, restoreBackup } from "./restore.ts";
 
 /**
- * The number of backups whose contents are remembered, because clients ask for them after they have read the backup.
+ * The number of backups whose contents are remembered, because clients request them after they have read the backup.
  */
 const rememberedContents = 8;
 

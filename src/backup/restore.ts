@@ -84,7 +84,7 @@ export async function restoreBackup(
   const occupants = await existingObjectsOf(deps);
   if (occupants.length > 0) {
     const text = `nothing was restored, because this host is not empty: it has ${occupants.join(", ")}`;
-    // A client that has missed the answer to its restore must learn that it has worked.
+    // A client that has missed the response to its restore must learn that it has worked.
     const earlier = await readFile(join(deps.dataRoot, restoredNote), "utf8").catch(() => undefined);
     throw new EngineError("conflict", earlier === undefined ? text : `${text}; ${earlier}`);
   }

@@ -26,7 +26,7 @@ for (const [text, reason, at] of [
   test(`the fault in ${JSON.stringify(text)}`, () => assert.deepEqual(findJsonSyntaxError(text), { why: reason, at }));
 }
 
-test("a fault is found where JSON.parse() finds one, and nowhere else", () => {
+test("a problem is found where JSON.parse() finds one, and nowhere else", () => {
   const isJson = (text: string) => {
     try {
       JSON.parse(text);

@@ -14,7 +14,7 @@ const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const string = /"(?:[ !#-[\]-\uffff]|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*"/y;
 const words = ["true", "false", "null"];
 
-/** Finds the first fault; undefined if the text is valid. */
+/** Finds the first problem; undefined if the text is valid. */
 export function findJsonSyntaxError(text: string): JsonSyntaxError | undefined {
   const open: ("{" | "[")[] = [];
   let wanted: Wanted = "value";

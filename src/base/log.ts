@@ -7,7 +7,7 @@ export type LogLevel = "debug" | "info" | "warn" | "error" | "fatal";
 export type LogFields = Readonly<Record<string, unknown>>;
 
 /**
- * A structured log: each line has a short fixed message, and the facts are fields. Rooms get their log as a parameter
+ * A structured log: each line has a short fixed message, and the facts are fields. Modules get their log as a parameter
  * and never import one.
  */
 export interface Log {
@@ -63,7 +63,7 @@ function writeAsText(line: string): void {
   writeSync(2, `${textOf(parseJsonObject(line))}\n`);
 }
 
-/** Writes a line in the format of dockerd: `time="…" level=info msg="ready" room=api`. Pure. */
+/** Writes a line in the format of dockerd: `time="…" level=info msg="ready" module=api`. Pure. */
 export function textOf({ level, time, msg, ...fields }: LogFields): string {
   const pairs = Object.entries({ time, level, msg, ...fields }).filter(([, value]) => value !== undefined);
   return visible(pairs.map(([name, value]) => `${name}=${textValue(name, value)}`).join(" "));

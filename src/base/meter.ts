@@ -14,7 +14,7 @@ export type Occurrence =
   | { readonly kind: "health"; readonly isFailure: boolean }
   /** An object was put back that somebody had removed from the kernel. `object` is its kind. */
   | { readonly kind: "repair"; readonly object: string }
-  /** A container has asked for a name. `rcode` is the code of the answer (RFC 1035 s4.1.1). */
+  /** A container has requested a name. `rcode` is the code of the answer (RFC 1035 s4.1.1). */
   | { readonly kind: "dns"; readonly source: "internal" | "external"; readonly rcode: number }
   /** The flow log has recorded connections. `service` is the one whose label has judged them. */
   | {
@@ -26,7 +26,7 @@ export type Occurrence =
     }
   | { readonly kind: "flows-dropped" };
 
-/** The interface by which rooms report events for the metrics. They get it as a parameter, like their log. */
+/** The interface by which modules report events for the metrics. They get it as a parameter, like their log. */
 export interface Meter {
   took(activity: Activity, ms: number): void;
   count(occurrence: Occurrence): void;

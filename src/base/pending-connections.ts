@@ -37,7 +37,7 @@ export class PendingConnections {
     oldest[1].destroy();
   }
 
-  /** Removes a client from the newcomers: its connection may stay as long as it likes. */
+  /** Removes a client from the pending connections: its connection may stay as long as it likes. */
   admit(socket: Client): void {
     this.#open.delete(idOf(socket));
   }

@@ -4,7 +4,7 @@ import { deferred } from "./async.ts";
 import { systemClock } from "./clock.ts";
 import { KeyedLoop } from "./reconcile.ts";
 
-/** Opens a loop that refuses the keys in `faults`, and only tries again when it is told to. */
+/** Opens a loop that refuses the keys in `problems`, and only tries again on demand. */
 function open(apply: (key: string) => Promise<void> = async () => {}) {
   const looked: string[] = [];
   const refusals: string[] = [];
@@ -43,7 +43,7 @@ test("a key that is marked often before its turn is looked at once, one marked m
   assert.deepEqual(looked, ["slow", "a", "slow", "b"]);
 });
 
-test("what is refused is told once for each reason, tried again, and waited for by nobody but who asks", async () => {
+test("what is refused is reported once for each reason, tried again, and waited for by nobody but who asks", async () => {
   const { loop, looked, refusals, faults: problems, retries } = open();
   problems.set("bad", "full");
   loop.mark(["bad", "good"]);
@@ -75,7 +75,7 @@ test("a key that is forgotten is not tried again", async () => {
   await loop.ready("bad");
 });
 
-test("stop() ends after the key in work; who waits for the others is told", async () => {
+test("stop() ends after the key in work; who waits for the others is reported", async () => {
   const gate = deferred<void>();
   const { loop, looked } = open(() => gate.promise);
   loop.mark(["a", "b"]);

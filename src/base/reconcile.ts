@@ -16,8 +16,8 @@ export interface KeyedLoopOptions<Key> {
 }
 
 /**
- * Handles marked keys one at a time. A mark only means "look again", so a key that changes ten times before its turn is
- * handled once. Keys are compared as in a Map.
+ * Handles marked keys one at a time. A mark only means "check again", so a key that changes ten times before its turn
+ * is handled once. Keys are compared as in a Map.
  */
 export class KeyedLoop<Key> {
   readonly #options: KeyedLoopOptions<Key>;

@@ -15,7 +15,7 @@ function open() {
 const untilAborted = (signal: AbortSignal) =>
   new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve(), { once: true }));
 
-test("a fault is logged and ends nothing else", async () => {
+test("a problem is logged and ends nothing else", async () => {
   const { scope, errors } = open();
   const ended: string[] = [];
   scope.run("other", async (signal) => {
@@ -48,7 +48,7 @@ test("a loop that fails is begun again until the scope closes", async () => {
   assert.equal(errors.length, 2);
 });
 
-test("what fails because the scope closes is no fault", async () => {
+test("what fails because the scope closes is no problem", async () => {
   const { scope, errors } = open();
   const fail = async (signal: AbortSignal) => {
     await untilAborted(signal);

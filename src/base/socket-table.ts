@@ -47,7 +47,7 @@ function parseAddress(hex: string): IpAddress {
   return ipFromBytes(Buffer.from(hex, "hex").swap32());
 }
 
-/** Finds another process that has one of the sockets. This is slow, because it looks at the files of every process. */
+/** Finds another process that has one of the sockets. This is slow, because it reads the files of every process. */
 export async function findHolder(sockets: readonly SocketRow[]): Promise<number | undefined> {
   const links = new Set(sockets.map(({ inode }) => `socket:[${inode}]`));
   if (links.size === 0) return undefined;

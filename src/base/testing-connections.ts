@@ -24,8 +24,8 @@ const more = () => {
 more();`;
 
 /**
- * Counts the connections from `sources` for which the server on `port` has a descriptor. The clients can't tell that:
- * to them a connection is also open while it waits to be accepted.
+ * Counts the connections from `sources` for which the server on `port` has a descriptor. The clients can't see that: to
+ * them a connection is also open while it waits to be accepted.
  */
 async function countHeld(port: number, sources: ReadonlySet<number>): Promise<number> {
   const sockets = (await readSockets("tcp")).filter(

@@ -156,7 +156,7 @@ async function tryOut(given: ParsedArguments, signal: AbortSignal): Promise<void
 async function restore({ words: [file = ""], value }: ParsedArguments, signal: AbortSignal): Promise<void> {
   const key = await keyOf(value("passphrase-file"));
   const reply = await upload({ path: "/weft/restore", file, key }, signal);
-  // The socket is kept in a variable, because the answer has none any more when it was read.
+  // The socket is kept in a variable, because the response has none any more when it was read.
   const { socket } = reply;
   const report = (await responseOf(reply)) as RestoreReport;
   process.stdout.write(formatContents(report.contents));

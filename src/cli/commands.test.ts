@@ -54,7 +54,7 @@ for (const command of commands) {
   });
 }
 
-test("a command that is not there is told from one that is half said", () => {
+test("a command that is not there is distinguished from one that is half said", () => {
   assert.throws(
     () => findCommand(["dmeo"]),
     /^Error: unknown command "dmeo"; did you mean "demo"\? '.\/weft help' lists them$/,

@@ -104,8 +104,8 @@ function reasonOf(error: unknown): string {
 }
 
 /**
- * Parses a JSON response. Control characters are made visible, because others may have written parts of the answer, and
- * a terminal would obey them.
+ * Parses a JSON response. Control characters are made visible, because others may have written parts of the response,
+ * and a terminal would obey them.
  */
 export async function responseOf(reply: IncomingMessage): Promise<unknown> {
   return allVisible<unknown>(JSON.parse(await textOf(reply)));

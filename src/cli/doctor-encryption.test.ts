@@ -32,7 +32,7 @@ const withNetwork = (extra: Partial<EncryptionResponse["networks"][number]>): En
 });
 
 describe("formatEncryption()", () => {
-  it("tells of every peer, and of frames that were stopped", () => {
+  it("reports every peer, and of frames that were stopped", () => {
     assert.equal(
       formatEncryption(healthy, []),
       `kernel: can encrypt

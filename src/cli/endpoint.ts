@@ -12,7 +12,7 @@ import { contextIn, currentContext, type DaemonAddress, type Environment } from 
 /** The sockets of `./weft up` and of dockerd. */
 const sockets = ["/run/weft/docker.sock", "/var/run/docker.sock"];
 
-/** The place where a daemon listens, and the way to talk to it. */
+/** The address of a daemon, and how to connect to it. */
 export interface Endpoint {
   /** The address as people write it. */
   readonly name: string;

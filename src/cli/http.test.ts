@@ -16,7 +16,7 @@ const status: HttpStatus = {
   ],
 };
 
-test("weft http status tells what is served, and why something is not", () => {
+test("weft http status reports what is served, and why something is not", () => {
   assert.equal(
     formatStatus(status),
     `ROUTE       SERVICE  TASKS  CERTIFICATE  STATUS

@@ -18,7 +18,7 @@ export const takeOverCommand: Command = {
   },
   example: "weft take-over --check",
   run: async (given, signal) => {
-    // This room is large, and other commands do not need it.
+    // This module is large, and other commands do not need it.
     const room = await import("../take-over/mod.ts");
     const key = await keyOf(given.value("unlock-key-file"), "unlock key");
     const options = { leave: given.has("leave"), unlockKey: key === undefined ? undefined : new Secret(key) };

@@ -65,7 +65,7 @@ test("what a dead host left half done is put in order, and nothing that somebody
   assert.deepEqual({ ...left, [pools]: "" }, { ...whole, [pools]: "" });
 });
 
-test("a fault that goes by itself begins anew when it comes again", async () => {
+test("a problem that goes by itself begins anew when it comes again", async () => {
   const kv = new FakeKv();
   await using host = await openTestHost(kv, 1);
   await host.store.networks.create(overlaySpec("cloth"), signal);

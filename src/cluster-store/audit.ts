@@ -15,8 +15,8 @@ import { decodeNetwork } from "./records/network.ts";
 
 const maxRetryDelayMs = 300_000;
 /**
- * How long a fault must last before it is repaired. Hosts that create or remove a container or a network are done long
- * before.
+ * How long a problem must last before it is repaired. Hosts that create or remove a container or a network are done
+ * long before.
  */
 const certainAfterMs = 60_000;
 
@@ -55,7 +55,7 @@ interface Seen {
  */
 export class Audit {
   readonly #deps: AuditDeps;
-  /** When each fault was first seen, by its description. */
+  /** When each problem was first seen, by its description. */
   #firstSeen: ReadonlyMap<string, Instant> = new Map();
 
   constructor(deps: AuditDeps) {

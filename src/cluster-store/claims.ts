@@ -163,7 +163,8 @@ export class Claims implements AsyncDisposable {
   }
 
   /**
-   * Takes an address and tells all hosts. @throws {EngineError} in Docker's words; nothing is left of the claim then.
+   * Takes an address and notifies all hosts. @throws {EngineError} in Docker's words; nothing is left of the claim
+   * then.
    */
   async make(wanted: WantedClaim, signal: AbortSignal): Promise<Claim> {
     const { addresses, random, host } = this.#deps;

@@ -180,7 +180,7 @@ test("a host that is gone for good gives its addresses back, one that answers ke
   await until("the address is taken again", async () => (await addressesIn(kv)).includes(2));
 });
 
-test("without the store containers start again, and it hears of everything later", async () => {
+test("without the store containers start again, and it learns of everything later", async () => {
   const kv = new FakeKv();
   await using one = await openTestHost(kv, 1);
   const network = await one.store.networks.create(overlaySpec("cloth"), signal);

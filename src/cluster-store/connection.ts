@@ -17,8 +17,8 @@ export interface ConnectionDeps {
 }
 
 /**
- * Knows whether the store answers. One call that fails tells all others, so that nobody waits for the same time limit
- * again. While the store is away, one question every half second finds out when it is back.
+ * Knows whether the store answers. One call that fails notifies all others, so that nobody waits for the same time
+ * limit again. While the store is away, one request every half second finds out when it is back.
  */
 export class Connection {
   readonly #deps: ConnectionDeps;
@@ -58,7 +58,7 @@ export class Connection {
     }
   }
 
-  /** Runs `act`, and ends it when the store goes away. If `act` fails because of the store, all others are told. */
+  /** Runs `act`, and ends it when the store goes away. If `act` fails because of the store, all others are notified. */
   async use<T>(act: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
     const here = this.#here;
     here.signal.throwIfAborted();

@@ -14,7 +14,7 @@ const port = 7946;
  * only one of them.
  */
 const settleMs = 2000;
-/** How long to wait before a new member is told everything again. It first reads earlier events, and ignores them. */
+/** How long to wait before a new member is sent everything again. It first reads earlier events, and ignores them. */
 const retellMs = 1000;
 
 export interface DockerdHostsDeps {
@@ -28,8 +28,8 @@ export interface DockerdHostsDeps {
 }
 
 /**
- * Tells hosts with dockerd where endpoints are. dockerd reads names and addresses from the store, but learns only by
- * serf on which host an endpoint is. So this host takes part in serf as long as such hosts share the store.
+ * Announces to hosts with dockerd where endpoints are. dockerd reads names and addresses from the store, but learns
+ * only by serf on which host an endpoint is. So this host takes part in serf as long as such hosts share the store.
  */
 export class DockerdHosts implements AsyncDisposable {
   readonly #deps: DockerdHostsDeps;

@@ -35,7 +35,7 @@ export class Endpoints {
   }
 
   /**
-   * Changes the number of endpoints. dockerd looks at a network's endpoints whenever this value is written, even if it
+   * Changes the number of endpoints. dockerd checks a network's endpoints whenever this value is written, even if it
    * stays the same.
    */
   count(networkId: string, by: number, signal: AbortSignal): Promise<void> {

@@ -6,7 +6,7 @@ import { gossipPort } from "../gossip/mod.ts";
 
 const probeEveryMs = 5000;
 const responseTimeoutMs = 2000;
-/** The port at which Docker's hosts on one overlay talk to each other. */
+/** The port at which Docker's hosts on one overlay gossip. */
 /** Errors that only a living host causes, by refusing a connection. */
 const signsOfLife: ReadonlySet<unknown> = new Set(["ECONNREFUSED", "ECONNRESET"]);
 

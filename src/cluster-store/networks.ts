@@ -30,7 +30,7 @@ export interface StoreNetworksDeps {
   readonly vnis: Vnis;
   readonly claims: Claims;
   readonly connection: Connection;
-  /** This host's networks. The network room opens them after this. */
+  /** This host's networks. The network module opens them after this. */
   readonly node: () => NodeNetworks;
   readonly host: IpAddress | undefined;
   readonly clock: Clock;

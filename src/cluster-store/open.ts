@@ -40,7 +40,7 @@ export interface ClusterStoreOptions {
   readonly isAnswering?: (address: IpAddress, port: number, signal: AbortSignal) => Promise<boolean>;
 }
 
-/** A cluster store, which takes the place of a swarm for the network room. */
+/** A cluster store, which takes the place of a swarm for the network module. */
 export interface ClusterStore extends AsyncDisposable {
   readonly networks: SwarmNetworks & {
     /** Called after a restart, when all living containers are back: releases claims that none of them has. */

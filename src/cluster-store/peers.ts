@@ -25,7 +25,7 @@ export interface PeersDeps {
   readonly hosts: Pick<Hosts, "isLost" | "setNeeded">;
   /** Follows a network's endpoints in the store. */
   readonly follow: (networkId: string, onChange: () => void) => WatchedFolder;
-  /** Is told of this host's endpoints, for hosts with dockerd. */
+  /** Is notified of this host's endpoints, for hosts with dockerd. */
   readonly announcer: Pick<DockerdHosts, "joined" | "left"> | undefined;
   readonly host: IpAddress | undefined;
   /** Whether the store does not answer. */
@@ -81,7 +81,7 @@ export class StorePeers implements PeerTable, Disposable {
     const { clock, isAway, scope } = this.#deps;
     known.leaving?.[Symbol.dispose]();
     known.leaving = clock.after(lingerMs, () => {
-      // The network stays followed while the store is away: it could not tell a container that comes back where the
+      // The network stays followed while the store is away: it could not show a container that comes back where the
       // others are.
       if (isAway()) return this.leave(networkId);
       this.#known.delete(networkId);
@@ -91,7 +91,7 @@ export class StorePeers implements PeerTable, Disposable {
     });
   }
 
-  /** This only tells hosts with dockerd. The claim has already told the store. */
+  /** This only notifies hosts with dockerd. The claim has already updated the store. */
   publishPeer(networkId: string, peer: OverlayPeer): void {
     this.#deps.announcer?.joined(networkId, peer);
   }
@@ -121,7 +121,7 @@ export class StorePeers implements PeerTable, Disposable {
     }));
   }
 
-  /** Tells the store of a new name. This is only necessary if a container was renamed. */
+  /** Writes a new name to the store. This is only necessary if a container was renamed. */
   publishName(networkId: string, { name, taskAliases, address }: RemoteName): void {
     const claim = this.#deps.claims.heldOn(networkId).find(({ endpoint }) => endpoint.address.address === address);
     if (claim === undefined) return;

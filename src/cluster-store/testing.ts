@@ -31,7 +31,7 @@ export async function openTestHost(
   more: {
     readonly options?: Readonly<Record<string, string>>;
     readonly log?: Log;
-    /** The real network room. Without it, the test only has a list of installed networks. */
+    /** The real network module. Without it, the test only has a list of installed networks. */
     readonly networks?: () => NodeNetworks;
   } = {},
 ): Promise<TestHost> {

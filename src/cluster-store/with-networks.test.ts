@@ -10,7 +10,7 @@ import { openTestHost, overlaySpec, until } from "./testing.ts";
 
 const signal = AbortSignal.timeout(600_000);
 
-/** Opens a host with the real network room on a kernel in memory. */
+/** Opens a host with the real network module on a kernel in memory. */
 async function openFullHost(kv: FakeKv, number: number) {
   const stack = new AsyncDisposableStack();
   const directory = await mkdtemp(join(tmpdir(), "wn-store-"));
@@ -35,7 +35,7 @@ async function openFullHost(kv: FakeKv, number: number) {
   return { ...room, kernel, request, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
 
-test("the network room makes networks of scope global, and finds the other host's containers", async () => {
+test("the network module makes networks of scope global, and finds the other host's containers", async () => {
   const kv = new FakeKv();
   await using one = await openFullHost(kv, 1);
   await using two = await openFullHost(kv, 2);

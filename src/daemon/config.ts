@@ -24,7 +24,7 @@ import { fileOnlyKeys, options, strayKeys } from "./options.ts";
 import { featureWarnings, parseRuntime, type RuntimeConfig } from "./runtime-config.ts";
 import { fallbackOf, type Given, type Value } from "./values.ts";
 
-/** The complete and checked configuration. Each room gets its part. */
+/** The complete and checked configuration. Each module gets its part. */
 export interface DaemonConfig {
   readonly listeners: readonly Listener[];
   /** The group whose members may use the API by its unix socket; empty: only root may. */

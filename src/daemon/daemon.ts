@@ -17,7 +17,7 @@ import { reloadAttributes } from "./reload-event.ts";
 import { stopContainers } from "./stop-containers.ts";
 
 /**
- * The running daemon. Closing it stops the API, then the containers unless live restore is on, and then the rooms in
+ * The running daemon. Closing it stops the API, then the containers unless live restore is on, and then the modules in
  * reverse order.
  */
 export interface Daemon extends AsyncDisposable {
@@ -27,7 +27,7 @@ export interface Daemon extends AsyncDisposable {
 }
 
 /**
- * Locks the data root, opens every room and recovers running containers. It only listens after that, so that all
+ * Locks the data root, opens every module and recovers running containers. It only listens after that, so that all
  * answers are correct.
  */
 export async function openDaemon(options: DaemonOptions, signal: AbortSignal): Promise<Daemon> {
@@ -47,7 +47,7 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   const events = new EventLog();
   const [key, id] = await Promise.all([sealKey(join(weftRoot, "seal.key")), engineId(join(weftRoot, "engine-id"))]);
   const { metricsAddress } = config();
-  // This room is only loaded if metrics are served.
+  // This module is only loaded if metrics are served.
   const metrics = metricsAddress && (await import("../metrics/mod.ts")).openMetrics({ log });
   const meter = metrics?.meter ?? noMeter;
   const { promise: listening, resolve: listens } = Promise.withResolvers<void>();
@@ -93,7 +93,7 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
 function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, options: DaemonOptions) {
   const { config, clock, log, recentLines } = options;
   const { containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor } = modules;
-  // Each request asks for the settings several times. A configuration is frozen, and SIGHUP brings another one.
+  // Each request requests the settings several times. A configuration is frozen, and SIGHUP brings another one.
   const settingsOf = new WeakMap<DaemonConfig, ReturnType<typeof apiSettings>>();
   return {
     ...{ containers, images, builds, volumes, networks, swarm, backups, doctor, events, host, clock, recentLines },

@@ -5,7 +5,7 @@ import { findHostGroup } from "../base/host-group.ts";
 
 /**
  * Creates a directory and checks that it can be written.
- * @throws {EngineError} with its name and the fault, so that a full or read-only disk is noticed at the start.
+ * @throws {EngineError} with its name and the problem, so that a full or read-only disk is noticed at the start.
  */
 export async function ensureWritable(path: string, what: string, mode: number): Promise<void> {
   const probe = join(path, ".weftd-probe");

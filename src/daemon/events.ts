@@ -5,7 +5,7 @@ import type { NetworkEvent } from "../network/mod.ts";
 import type { SwarmChange } from "../swarm/mod.ts";
 import type { OpenedModules } from "./modules.ts";
 
-/** Publishes the events of all rooms for `docker events`. */
+/** Publishes the events of all modules for `docker events`. */
 export function publishEvents(modules: OpenedModules, events: EventLog, clock: Clock): Disposable {
   const publish = (event: EngineEvent) => events.publish(event);
   const stack = new DisposableStack();

@@ -199,7 +199,7 @@ function onDumpRequest(execRoot: string, log: Log): void {
 /** Ends the process after an unexpected error. Containers continue, and the next start recovers. */
 function onFatalErrors(log: Log): void {
   const fail = (error: unknown) => {
-    log.error("a fault that nobody handled", { error });
+    log.error("an error that nobody handled", { error });
     process.exit(1);
   };
   process.on("uncaughtException", fail);

@@ -58,8 +58,8 @@ export interface OpenedModules extends AsyncDisposable {
 }
 
 /**
- * Opens the rooms in order: store, kernel and containerd in parallel, then images and volumes, networks, the swarm, and
- * last the containers, because their recovery needs all others.
+ * Opens the modules in order: store, kernel and containerd in parallel, then images and volumes, networks, the swarm,
+ * and last the containers, because their recovery needs all others.
  */
 export async function openModules(options: ModulesOptions, signal: AbortSignal): Promise<OpenedModules> {
   const { config, clock, random, meter, engineId } = options;
@@ -87,7 +87,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   const flowsDirectory = join(options.weftRoot, "flows");
   const hostFlows = stack.use(new HostFlows({ directory: flowsDirectory, clock, random, meter, log: log("flows") }));
 
-  // The node needs rooms that are opened after it, and gets them by these.
+  // The node needs modules that are opened after it, and gets them by these.
   const engine = Promise.withResolvers<TaskEngine>();
   const opened = Promise.withResolvers<{ readonly doctor: Doctor; readonly edge: Edge }>();
   const routes = new ReceivedRoutes(log("http"));

@@ -47,7 +47,7 @@ export class MountedSockets implements Disposable {
     }
   }
 
-  /** Forgets the containers whose start has failed, of which no event tells. */
+  /** Forgets the containers whose start has failed, for which there is no event. */
   [Symbol.dispose](): void {
     if (this.#followed === undefined) return;
     this.#followed.events[Symbol.dispose]();

@@ -121,7 +121,7 @@ test("daemon.json is read in the encoding that its byte-order mark names, or ref
   );
 });
 
-test("broken JSON is told with its line", () => {
+test("broken JSON is reported with its line", () => {
   assert.throws(() => parseConfigFile("/d.json", '{\n  "debug": true,\n}', new Map()), {
     message:
       "unable to configure the Docker daemon with file /d.json: invalid JSON: invalid character '}' looking for beginning of object key string (line 3, column 1)",
@@ -134,7 +134,7 @@ test("--graph is the old name of --data-root", () => {
   assert.throws(() => config("--graph", "/a", "--data-root", "/b"), /cannot specify both "--graph" and "--data-root"/);
 });
 
-test("what would be unsafe or is not what was asked for is refused by flag and by key", () => {
+test("what would be unsafe or is not what was requested is refused by flag and by key", () => {
   for (const [args, file] of [
     [["--userns-remap", "default"], { "userns-remap": "default" }],
     [["--selinux-enabled"], { "selinux-enabled": true }],

@@ -5,7 +5,7 @@ import { findProgram } from "../base/programs.ts";
 import type { Runtime } from "../doctor/mod.ts";
 import type { Containerd } from "../engine/mod.ts";
 
-/** The time limit for containerd's answer. It normally answers in a millisecond. */
+/** The time limit for containerd's response. It normally answers in a millisecond. */
 const responseTimeoutMs = 2000;
 
 /**

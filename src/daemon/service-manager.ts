@@ -16,7 +16,7 @@ export function sendServiceStatus(
   try {
     notifyServiceManager(path, message);
   } catch (error) {
-    log.warn("cannot tell the service manager", { state, reason: messageOf(error) });
+    log.warn("cannot notify the service manager", { state, reason: messageOf(error) });
   }
 }
 

@@ -16,7 +16,7 @@ import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
 import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
 import { QueryHandler, type QueryHandlerOptions } from "./path/query-handler.ts";
 
-/** The time between two looks. A counter that grows meanwhile shows a current problem. */
+/** The time between two checks. A counter that grows meanwhile shows a current problem. */
 const sampleIntervalMs = 1000;
 /**
  * For callers that look regularly, the chains of other firewalls are only read again after this time, because that is
@@ -39,7 +39,7 @@ export interface Doctor extends AsyncDisposable {
    * @throws {EngineError} `not-found`
    */
   examinePath(request: PathRequest, signal: AbortSignal): Promise<PathReport>;
-  /** Answers a manager's question about this host. Question and answer are JSON. */
+  /** Answers a manager's query about this host. Query and answer are JSON. */
   handleQuery(query: string, signal: AbortSignal): Promise<string>;
   /**
    * The same as `examineHost` for callers that look regularly. It does not wait, because it compares with the previous
@@ -112,7 +112,7 @@ export function openDoctor(options: DoctorOptions): Doctor {
 }
 
 /**
- * Whether a second look is needed: a counter of dropped packets may be growing, or a problem may be over in a moment.
+ * Whether a second check is needed: a counter of dropped packets may be growing, or a problem may be over in a moment.
  */
 function needsSecondSample(now: Samples[0]): boolean {
   const { counters, encryption } = now;

@@ -1,6 +1,6 @@
 import type { CauseCode } from "./causes.ts";
 
-/** The answer of `GET /weft/doctor`: what is wrong on this host. */
+/** The response of `GET /weft/doctor`: what is wrong on this host. */
 export interface DoctorReport {
   /** The name of the host that was examined. */
   readonly node: string;
@@ -13,7 +13,7 @@ export interface DoctorReport {
   readonly checks: readonly Check[];
 }
 
-/** The answer of `GET /weft/doctor/path?from=A&to=B`: why one container does not reach another. */
+/** The response of `GET /weft/doctor/path?from=A&to=B`: why one container does not reach another. */
 export interface PathReport {
   readonly from: PathEnd;
   readonly to: PathEnd;
@@ -33,7 +33,7 @@ export interface PathEnd {
   readonly node: string;
 }
 
-/** One cause of trouble. */
+/** One cause of problems. */
 export interface Finding {
   /** The code stays the same in all releases; `docs/troubleshooting.md` explains it. */
   readonly code: CauseCode;
@@ -54,6 +54,6 @@ export interface Finding {
 export interface Check {
   readonly name: string;
   readonly outcome: "ok" | "problem" | "untested";
-  /** Tells what the check saw, or why it could test nothing. */
+  /** Reports what the check saw, or why it could test nothing. */
   readonly detail: string;
 }

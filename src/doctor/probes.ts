@@ -118,7 +118,7 @@ export async function tryConnection(
 /** A UDP socket for addresses only, which need no look-up of names. */
 function datagramSocket(): DatagramSocket {
   const socket = createSocket({ type: "udp4", lookup: (host, _options, done) => done(null, host, 4) });
-  // The socket reports an ICMP error. It can be ignored, because the other probes tell more.
+  // The socket reports an ICMP error. It can be ignored, because the other probes show more.
   socket.on("error", () => {});
   return socket;
 }

@@ -59,11 +59,11 @@ export async function reserveFreeSpace<T>(
  */
 export function checkFreeSpace(directory: string, fileBytes: number): void {
   const disk = statfsSync(directory);
-  // Some file systems do not tell their size.
+  // Some file systems do not report their size.
   if (disk.blocks > 0 && freeOf(disk) - fileBytes < spareOf(disk)) throw noSpaceError(directory);
 }
 
-/** Tells whether a host's disk has no room for more containers. It is asked now and then, so it must be cheap. */
+/** Reports whether a host's disk has no space for more containers. It is asked now and then, so it must be cheap. */
 export class FullDisk {
   readonly #path: string;
   readonly #readDisk: (path: string) => Disk;
@@ -76,7 +76,7 @@ export class FullDisk {
 
   get isFull(): boolean {
     const disk = this.#readDisk(this.#path);
-    // A disk that was full needs twice the room, so that the answer does not change with every log line.
+    // A disk that was full needs twice the space, so that the response does not change with every log line.
     const wanted = (this.#isFull ? 2 : 1) * Math.min(spareBytes, disk.blocks * disk.bsize * spareShare);
     this.#isFull = freeOf(disk) < wanted;
     return this.#isFull;

@@ -1,6 +1,6 @@
 /**
  * Containers, images, volumes, exec and logs on this host. containerd runs the processes, so they survive weftd. This
- * room decides how they run and follows them. `network/` does the networking.
+ * module decides how they run and follows them. `network/` does the networking.
  */
 export {
   type BuildCache,

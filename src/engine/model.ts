@@ -180,7 +180,7 @@ export interface MountSpec {
  */
 type ReadonlyDepth = "as-possible" | "top" | "all";
 
-/** Stored as `container/<id>`: what was asked for, what was assigned, and the last known state. */
+/** Stored as `container/<id>`: what was requested, what was assigned, and the last known state. */
 export interface ContainerRecord {
   readonly id: string;
   readonly name: string;
@@ -245,7 +245,7 @@ export interface MountPoint {
    */
   readonly anonymous?: true;
   /**
-   * Set if the volume existed already, with other driver options than this mount asks for. The volume keeps its own.
+   * Set if the volume existed already, with other driver options than this mount requests. The volume keeps its own.
    */
   readonly isOtherwiseMade?: true;
 }

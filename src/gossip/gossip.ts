@@ -74,6 +74,6 @@ export interface Gossip extends AsyncDisposable {
   problems(): GossipProblems;
   /** The nodes on a network, including this one, as for `Peers` in network inspect. */
   networkPeers(networkId: string): readonly { readonly name: string; readonly address: IpAddress }[];
-  /** Tells the cluster that we leave (NodeEvent LEAVE, memberlist leave), then closes. */
+  /** Announces that we leave (NodeEvent LEAVE, memberlist leave), then closes. */
   leave(): Promise<void>;
 }

@@ -18,8 +18,8 @@ const udpBudgetBytes = 1232;
 /** NetworkDB's part of a packet. The rest is for our alive message and the outer layers. */
 const dbBudgetBytes = udpBudgetBytes - 100;
 /**
- * How long after the start our alive message is sent before our news, because peers drop news of nodes that they do not
- * know yet.
+ * How long after the start our alive message is sent before our updates, because peers drop updates from nodes that
+ * they do not know yet.
  */
 const introduceMs = 10_000;
 
@@ -65,7 +65,7 @@ export type NodeInput =
 export type NodeOutput =
   | Extract<SwimOutput, { kind: "packet" | "stream-ping" | "push-pull" | "note" }>
   | Extract<DbOutput, { kind: "user-stream" | "change" | "synced" }>
-  /** The answer to the `stream` input of this step. */
+  /** The response to the `stream` input of this step. */
   | { readonly kind: "stream-reply"; readonly message: StreamMessage };
 
 export function createNode(config: NodeConfig, now: Instant): GossipNode {

@@ -1,6 +1,6 @@
 /**
  * Which nodes exist and what they say about their endpoints: memberlist's failure detector and NetworkDB, compatible
- * with dockerd. This room decides membership and table contents; it knows nothing about VXLAN, names or tasks.
+ * with dockerd. This module decides membership and table contents; it knows nothing about VXLAN, names or tasks.
  */
 export type * from "./gossip.ts";
 export { type GossipDeps, gossipPort, type OpenGossipOptions, openGossip } from "./open.ts";

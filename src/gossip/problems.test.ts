@@ -6,7 +6,7 @@ import { ProblemLog } from "./problems.ts";
 
 const [one, two] = [parseIp("192.0.2.1"), parseIp("192.0.2.2")];
 
-test("what happens again and again is a trouble, until it is over", () => {
+test("what happens again and again is a problem, until it is over", () => {
   let nowMs = 0;
   const book = new ProblemLog({ ...systemClock, now: () => nowMs });
   const none = { withoutTcp: [], unreadable: [], late: { times: 0, worstMs: 0 } };
@@ -24,7 +24,7 @@ test("what happens again and again is a trouble, until it is over", () => {
   assert.deepEqual(book.report(), none);
 });
 
-test("strangers cannot fill the memory", () => {
+test("unknown senders cannot fill the memory", () => {
   const book = new ProblemLog(systemClock);
   for (let i = 0; i < 500; i++)
     for (let packet = 0; packet < 3; packet++) book.unreadable(parseIp(`10.1.${i >> 8}.${i & 255}`));

@@ -26,7 +26,7 @@ const packetsThatCount = 3;
 const memoryMs = 60_000;
 const maxUnknownSenders = 64;
 const maxLate = 100;
-/** A delay counts from here on: others wait this long for an answer (swim/machine.ts). */
+/** A delay counts from here on: others wait this long for a response (swim/machine.ts). */
 const lateMs = 500;
 
 /** Remembers problems that the transport and the timer notice. */
@@ -52,7 +52,7 @@ export class ProblemLog {
 
   unreadable(address: IpAddress): void {
     const packets = (this.#unreadable.get(address)?.packets ?? 0) + 1;
-    // The address that was heard last is moved to the end of the map.
+    // The address that was seen last is moved to the end of the map.
     this.#unreadable.delete(address);
     this.#unreadable.set(address, { packets, atMs: this.#clock.now() });
     const [oldest] = this.#unreadable.keys();

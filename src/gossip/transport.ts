@@ -164,7 +164,7 @@ class SocketTransport implements Transport {
 
   /**
    * Serves a client: one request, at most one reply, within a time limit. Silent and half-open clients are
-   * disconnected. Clients without our keys get no answer.
+   * disconnected. Clients without our keys get no response.
    */
   #serve(socket: Socket): void {
     if (this.#isClosed) {

@@ -40,7 +40,7 @@ const whereLogIs = () => (isService() ? "by 'journalctl -u weftd'" : hostPaths.l
 
 /**
  * Starts weftd in the background and creates the docker context `weft`.
- * @throws `conflict` that names the obstacle.
+ * @throws `conflict` that names the blocker.
  */
 export async function hostUp(extraArguments: readonly string[], print: Print, signal: AbortSignal): Promise<void> {
   if (isService() && extraArguments.length > 0) {

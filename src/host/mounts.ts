@@ -3,7 +3,7 @@ import { messageOf } from "../base/errors.ts";
 import { run } from "./process.ts";
 
 /**
- * Unmounts everything below a directory. Mounts may be stacked or repeated, so this looks again until nothing changes.
+ * Unmounts everything below a directory. Mounts may be stacked or repeated, so this checks again until nothing changes.
  */
 export async function unmountBelow(directory: string): Promise<void> {
   let before = Number.POSITIVE_INFINITY;

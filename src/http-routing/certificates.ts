@@ -38,7 +38,7 @@ export function readCertificate(id: string, data: Uint8Array): ProxyCertificate 
   };
 }
 
-/** Whether a client that asks for the name accepts the certificate. */
+/** Whether a client that requests the name accepts the certificate. */
 export function covers({ names }: Pick<ProxyCertificate, "names">, host: string): boolean {
   return names.includes(host) || names.includes(host.replace(/^[^.]+/, "*"));
 }

@@ -1,7 +1,7 @@
 /**
- * HTTP routing: many services behind two ports of every node. This room decides what services' labels mean, and makes
- * HAProxy on this node follow the labels and the tasks. Managers tell the nodes which services there are, and the swarm
- * runs the proxies as a service of its own.
+ * HTTP routing: many services behind two ports of every node. This module decides what services' labels mean, and makes
+ * HAProxy on this node follow the labels and the tasks. Managers send the services to the nodes, and the swarm runs the
+ * proxies as a service of its own.
  */
 export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/settings.ts";
 export { KnownCertificates } from "./known-certificates.ts";

@@ -73,10 +73,10 @@ export function routesOf(host: string, { path, isPartial }: Pick<Entry, "path" |
 export interface EntryOptions {
   /** Tasks get the path without the entry's own path. */
   readonly stripsPath?: true;
-  /** Tasks see their own address as host name, not the name that the client asked for. */
+  /** Tasks see their own address as host name, not the name that the client requested. */
   readonly hidesHost?: true;
   readonly sticky?: Stickiness;
-  /** No certificate is ordered, and a certificate authority's questions go to the tasks. */
+  /** No certificate is ordered, and a certificate authority's requests go to the tasks. */
   readonly hasNoTls?: true;
   /** Requests without TLS are served, although there is a certificate. */
   readonly isPlain?: true;
@@ -99,7 +99,7 @@ export type Stickiness =
   | { readonly kind: "header"; readonly name: string }
   | { readonly kind: "address" };
 
-/** Something that a service's labels ask for but do not get. */
+/** Something that a service's labels request but do not get. */
 export interface LabelProblem {
   /** The route that is not served, such as `shop.example.com/api`, or the label if it names no route. */
   readonly route: string;

@@ -49,7 +49,10 @@ const redirect = messageOf<Redirect>({
   hasNoTls: yes,
 });
 
-/** The message by which managers tell the nodes of proxies about a service. Nodes and managers may run different releases. */
+/**
+ * The message by which managers describe a service to the nodes of proxies. Nodes and managers may run different
+ * releases.
+ */
 const serviceMessage = messageOf<RoutedService & { readonly limitedEntries?: readonly Entry[] }>({
   id: z.string(),
   name: z.string(),

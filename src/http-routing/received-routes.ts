@@ -6,13 +6,13 @@ import type { Refusal } from "./haproxy/refusal.ts";
 import type { RoutedService } from "./model.ts";
 import { decodeService } from "./node-messages.ts";
 
-/** The services with routes and the certificates, as a manager has told this node. */
+/** The services with routes and the certificates, as a manager has sent them to this node. */
 export class ReceivedRoutes {
   readonly changes = new Hub<void>();
   readonly #log: Log;
   readonly #services = new Map<string, RoutedService>();
   readonly #certificates = new Map<string, ProxyCertificate>();
-  /** Services (as they were told) and ids of certificates that HAProxy has refused. */
+  /** Services (as they were sent) and ids of certificates that HAProxy has refused. */
   readonly #refused = new Set<string>();
   #isComplete = false;
 
@@ -27,7 +27,7 @@ export class ReceivedRoutes {
     this.changes.emit();
   }
 
-  /** Called when a manager has told everything. Until then, certificates from before a restart of weftd count. */
+  /** Called when a manager has sent everything. Until then, certificates from before a restart of weftd count. */
   markComplete(): void {
     if (this.#isComplete) return;
     this.#isComplete = true;
@@ -51,7 +51,7 @@ export class ReceivedRoutes {
     return [...this.#certificates.values()].sort(byEnd);
   }
 
-  /** Leaves out what HAProxy has refused. A service is tried again when a manager tells of a change to it. */
+  /** Leaves out what HAProxy has refused. A service is tried again when a manager reports a change to it. */
   leaveOut({ services, certificates }: Refusal): void {
     for (const [id, reason] of services) {
       const service = this.#services.get(id);

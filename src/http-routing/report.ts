@@ -37,7 +37,7 @@ export interface CountedService {
   readonly wanted: number;
 }
 
-/** Every route that services ask for, sorted by name. Pure. */
+/** Every route that services request, sorted by name. Pure. */
 export function reportRoutes(
   services: readonly CountedService[],
   swarm: SwarmFacts,

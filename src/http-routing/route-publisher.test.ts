@@ -58,7 +58,7 @@ function shown({ kind, id, data }: RouteChange): string {
   return `${data === undefined ? "-" : "+"}${kind} ${id}${text.replace(/\s+/g, " ").trimEnd()}`;
 }
 
-test("a certificate is told while somebody wants it, and a service again when its secrets change", () => {
+test("a certificate is sent while somebody wants it, and a service again when its secrets change", () => {
   const { report, putSecret, putService, setSecret } = setUp();
   assert.deepEqual(report(), []);
   putSecret("open", "open", { "weft.http.cert": "" });
@@ -74,14 +74,14 @@ test("a certificate is told while somebody wants it, and a service again when it
   assert.deepEqual(report(), ["-certificate open", "-service s"]);
 });
 
-test("a service that only leads elsewhere is told too", () => {
+test("a service that only leads elsewhere is sent too", () => {
   const { report, putService } = setUp();
   report();
   putService("s", { "com.docker.ucp.mesh.http": "external_route=http://a.example,redirect=http://b.example" });
   assert.deepEqual(report(), ["+service s"]);
 });
 
-test("a service is told again when another one changes what both name", () => {
+test("a service is sent again when another one changes what both name", () => {
   const { report, putService, setService } = setUp();
   report();
   const router = "traefik.http.routers.web";

@@ -24,7 +24,7 @@ export type SwarmObjectChange =
     }
   | { readonly kind: "secret" | "config" | "network" | "task" | "node" | "cluster"; readonly id: string };
 
-/** A service or secret that has changed, so that proxies may have to hear about it. */
+/** A service or secret that has changed, so that proxies may have to be updated. */
 export interface Touched {
   readonly kind: "service" | "secret";
   readonly id: string;
@@ -40,8 +40,8 @@ export interface RouteChange {
 }
 
 /**
- * The things that a manager has told a node with HTTP proxies besides its tasks: every service with routes, and the certificates.
- * This is made when it is sent, so nothing is stored.
+ * The things that a manager has sent a node with HTTP proxies besides its tasks: every service with routes, and the
+ * certificates. This is made when it is sent, so nothing is stored.
  */
 export class RoutePublisher {
   /** The message that was sent about each service. */
@@ -52,7 +52,7 @@ export class RoutePublisher {
   readonly #consumers = new Map<string, readonly string[]>();
   /** Who wants each certificate served: services that name it, or the certificate's own label. */
   readonly #wanting = new Map<string, Set<string>>();
-  /** The settings of the node's proxies when the node was last told. */
+  /** The settings of the node's proxies when the node was last updated. */
   #settings = "";
 
   /** @param proxies the tasks of proxies on the node. */
@@ -149,7 +149,7 @@ function idOf({ id }: { readonly id: string }): string {
   return id;
 }
 
-/** The service or secret that proxies may have to hear about after the change. */
+/** The service or secret that may have to be sent to proxies after the change. */
 export function touchedBy(change: SwarmObjectChange): Touched | undefined {
   const { kind, id } = change;
   if (kind === "service") {

@@ -45,8 +45,8 @@ const divertMs = 2000;
 const nameLength = 16;
 
 /**
- * One proxy: joins the networks of the services that have routes, and tells HAProxy which tasks there are. The manager
- * decides which services have routes.
+ * One proxy: joins the networks of the services that have routes, and gives HAProxy the tasks. The manager decides
+ * which services have routes.
  */
 export class RunningProxy implements AsyncDisposable {
   readonly #options: HttpProxyOptions;
@@ -117,7 +117,7 @@ export class RunningProxy implements AsyncDisposable {
     this.#joined.clear();
   }
 
-  /** Called when a manager has told this node of a change. */
+  /** Called when a manager has sent this node a change. */
   routesChanged(): void {
     this.#table = undefined;
     this.#reconcile();
@@ -231,7 +231,7 @@ function tasksOf({ targets, options }: Backend, joined: ReadonlyMap<string, Join
     const service = joined.get(target.network)?.services.get(target.serviceId);
     const living = (service?.backends ?? []).filter(({ isDraining }) => !isDraining);
     const serverOf = (id: string, address: string): ProxyServer => {
-      // HAProxy sends these tasks the server's name in place of the host name that the client asked for.
+      // HAProxy sends these tasks the server's name in place of the host name that the client requested.
       return { name: options.hidesHost === true ? `${address}:${port}` : `${id}-${port}`, address, port };
     };
     if (options.isByVirtualIp === true && service?.virtualIp !== undefined) {

@@ -41,7 +41,7 @@ export interface NamedSecret {
 }
 
 /**
- * Whether the service's labels ask for a route. Cheap.
+ * Whether the service's labels request a route. Cheap.
  * @param proxies the settings of all sets of proxies. Without them, labels that only some sets read count as well.
  */
 export function isRouted(service: Service, proxies?: readonly ProxySettings[]): boolean {
@@ -69,7 +69,7 @@ export function namesProvided(before: Service | undefined, after: Service | unde
 }
 
 /**
- * The facts about a service that the proxies need; undefined if its labels ask for no route. Pure.
+ * The facts about a service that the proxies need; undefined if its labels request no route. Pure.
  * @param proxies the settings of all sets of proxies.
  */
 export function readService(

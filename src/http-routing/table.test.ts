@@ -18,7 +18,7 @@ test("routeTable() gives each name and path its tasks", () => {
   assert.equal(backends.size, 2);
 });
 
-test("services with one route share it, and the oldest one's options count, in whatever order they are heard", () => {
+test("services with one route share it, and the oldest one's options count, in whatever order they arrive", () => {
   const old = service("z", 1, { options: { sticky: { kind: "cookie" } } });
   const young = service("a", 2, { options: { sticky: { kind: "address" } } });
   for (const order of [

@@ -24,7 +24,7 @@ export interface Claim extends Held {
 
 /**
  * All objects that units have. They can be found by unit, by key, and by what they depend on, so that a change never
- * looks at all of them.
+ * checks all of them.
  */
 export class Claims {
   /** Called for objects that no unit has any more. */

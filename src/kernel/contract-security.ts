@@ -182,7 +182,7 @@ export function securityContract(name: string, open: () => Promise<SecuritySubje
       assert.ok(isNotFound(refused), String(refused));
     });
 
-    test("associations are told with what they have carried, those with the asked reqid alone", async () => {
+    test("associations are listed with what they have carried, those with the requested reqid alone", async () => {
       assert.equal(kernel.securityProblem(ns), undefined);
       assert.equal(kernel.securityProblem(ns, 6), undefined);
       has();

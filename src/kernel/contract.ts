@@ -136,7 +136,7 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
       assert.ok(linkOf(host, "vx0")?.addresses.some((one) => one.address === "10.9.0.1"));
     });
 
-    test("a stranger's link is refused by name and left alone", async () => {
+    test("another program's link is refused by name and left alone", async () => {
       const host = at("h");
       await kernel.reconcile("net", [netns(host)], signal);
       subject.addForeignLink(host, "br0");
@@ -147,7 +147,7 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
       assert.ok(linkOf(host, "br0"));
     });
 
-    test("a stranger's link is moved into a namespace and given back", async () => {
+    test("another program's link is moved into a namespace and given back", async () => {
       const inside = at("c");
       const outer = `sx${process.pid % 100000}`;
       subject.addForeignLink("host", outer);
@@ -249,7 +249,7 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
       assert.deepEqual(await elements(ns, "m"), []);
     });
 
-    test("a table of what others tell stays after a restart until it is claimed, and then has what its owner says alone", async () => {
+    test("a table of what others send stays after a restart until it is claimed, and then has what its owner says alone", async () => {
       const ns = at("h");
       const late = (body = "map m { type inet_service : ipv4_addr; }"): KernelObject => ({
         kind: "nft-table",
@@ -296,7 +296,7 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
       assert.deepEqual(await kernel.sweep(subject.directory, signal), []);
     });
 
-    test("the sweep removes a dead process's namespaces, links and tables, and nothing of a stranger's", async () => {
+    test("the sweep removes a dead process's namespaces, links and tables, and nothing of another program's", async () => {
       const [host, inside] = [at("h"), at("c")];
       await kernel.reconcile("net", [netns(host), bridge(host)], signal);
       await kernel.reconcile("c", [netns(inside), veth(host, inside, { master: "br0" }), table(host)], signal);
@@ -364,7 +364,7 @@ export function kernelContract(name: string, open: () => Promise<ContractSubject
       assert.equal(subject.sysctl(host, "net.ipv4.ip_forward"), "1");
     });
 
-    test("listeners hear of addresses on a later tick, and not after they left", async () => {
+    test("listeners learn of addresses on a later tick, and not after they left", async () => {
       const host = at("h");
       await kernel.reconcile("u", [netns(host)], signal);
       let received = 0;

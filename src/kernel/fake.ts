@@ -46,7 +46,7 @@ export interface FakeKernel extends Kernel, AsyncDisposable {
   /** Adds a state or policy, as somebody else might. */
   putSecurity(object: Extract<KernelObject, { readonly kind: "xfrm-state" | "xfrm-policy" }>): void;
   flushSecurity(ns: Netns): void;
-  /** Sets the answer of `securityProblem`, and makes states fail with it. */
+  /** Sets the response of `securityProblem`, and makes states fail with it. */
   setSecurityProblem(problem: string | undefined): void;
   /** All announcements in order: `link ip mac`. */
   readonly announced: readonly string[];

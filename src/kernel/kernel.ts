@@ -14,9 +14,9 @@ export interface Kernel {
 
   /**
    * At start, after every living unit was reconciled once: removes what a dead process left, which is everything with
-   * our mark that no unit claims. That is links with their addresses and routes, namespaces in the given directory,
-   * and nftables tables and elements. Keeps sets that packets fill (dynamic, timeout), peers behind tunnels and
-   * learnt sets, because their owners may still have to hear of them. Returns what it removed.
+   * our mark that no unit claims. That is links with their addresses and routes, namespaces in the given directory, and
+   * nftables tables and elements. Keeps sets that packets fill (dynamic, timeout), peers behind tunnels and learnt
+   * sets, because their owners may still have to learn of them. Returns what it removed.
    */
   sweep(namespaceDirectory: string, signal: AbortSignal): Promise<readonly KernelObject[]>;
   /**
@@ -67,7 +67,7 @@ export interface Kernel {
   tcpConnections(ns: Netns): readonly TcpConnection[];
   /**
    * Calls `listener` on a later tick when an address of the namespace that other hosts can reach, or the way to them,
-   * may have changed. The listener has to look again by itself.
+   * may have changed. The listener has to check again by itself.
    */
   watchAddresses(ns: Netns, listener: () => void): Disposable;
   /** Calls `listener` on a later tick when a link whose index is wanted may have changed, for example its carrier. */
@@ -103,7 +103,7 @@ export interface Kernel {
       readonly isOriginalAddress?: (ip: IpAddress) => boolean;
       readonly replySource?: IpAddress;
       readonly isReplySource?: (ip: IpAddress) => boolean;
-      /** Whether to delete only UDP flows, and TCP connections without an answer. */
+      /** Whether to delete only UDP flows, and TCP connections without a response. */
       readonly isHalfOpen?: boolean;
       /** Whether to abort the TCP sockets of the deleted entries too, if they are in this namespace. */
       readonly abortsSockets?: boolean;

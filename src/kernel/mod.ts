@@ -1,6 +1,6 @@
 /**
  * The host's networking as data: namespaces, links, addresses, routes, neighbours, forwarding entries, sysctls,
- * nftables, IPsec. Callers say what a unit must contain; this room plans the difference and applies it. It knows
+ * nftables, IPsec. Callers say what a unit must contain; this module plans the difference and applies it. It knows
  * nothing of networks, containers or swarms, and only touches objects with our mark.
  */
 

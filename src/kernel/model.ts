@@ -6,7 +6,7 @@ export type Netns = "host" | { readonly path: string };
 
 /**
  * Everything that we put into the kernel. Each object belongs to one unit (a network, an endpoint, a sandbox) and
- * carries our mark if the kernel has room for one (links: ifalias `weft:<unit>`; nftables: our own tables).
+ * carries our mark if the kernel has space for one (links: ifalias `weft:<unit>`; nftables: our own tables).
  */
 export type KernelObject =
   /**

@@ -3,8 +3,8 @@ import { closeFd, openSocketFd, SOCK, sendBytesTo } from "./ffi/libc.ts";
 const AF_UNIX = 1;
 
 /**
- * Tells the service manager our state (`READY=1`, `STOPPING=1`): one datagram to the socket in NOTIFY_SOCKET. A
- * leading `@` stands for the zero of an abstract name.
+ * Sends the service manager our state (`READY=1`, `STOPPING=1`): one datagram to the socket in NOTIFY_SOCKET. A leading
+ * `@` stands for the zero of an abstract name.
  *
  * @throws {KernelError} if nobody listens there.
  */

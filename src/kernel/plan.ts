@@ -280,7 +280,7 @@ function changeOf(
 /** Whether the object must be created again because it cannot be changed in place. */
 export function mustBeRecreated(object: KernelObject, next: KernelObject): boolean {
   if (object.kind === "nft-element" && next.kind === "nft-element") return object.element.value !== next.element.value;
-  // The reqid tells who owns a state. States with another reqid are not touched.
+  // The reqid reports who owns a state. States with another reqid are not touched.
   if (object.kind === "xfrm-state" && next.kind === "xfrm-state") return object.state.reqid !== next.state.reqid;
   if (object.kind !== "link" || next.kind !== "link") return false;
   const [a, b] = [object.link, next.link];

@@ -23,6 +23,6 @@ test("a company that routes all private addresses leaves a range", () => {
   assert.equal(best("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"), "198.18.10.0/24");
 });
 
-test("a VPN that takes all traffic in two halves is no obstacle", () => {
+test("a VPN that takes all traffic in two halves is no blocker", () => {
   assert.equal(best("0.0.0.0/1", "128.0.0.0/1"), "10.30.10.0/24");
 });

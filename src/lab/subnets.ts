@@ -19,7 +19,7 @@ const labSubnets = ranges.flatMap((range) =>
 /**
  * Those of the subnets that this machine does not use. Pure.
  *
- * @param used the destinations of the machine's routes, and addresses that it talks to
+ * @param used the destinations of the machine's routes, and addresses that it has connections with
  */
 export function freeSubnets(used: readonly Cidr[], among: readonly Cidr[] = labSubnets): readonly Cidr[] {
   const conflicting = used.filter(({ prefix }) => prefix > widest).map(networkOf);

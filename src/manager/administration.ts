@@ -132,7 +132,7 @@ export class Administration
 
   /**
    * Like `updateNode`, for this node's users. If they have demoted the leader, it resolves when the next manager leads,
-   * because `docker node demote host1 host2` asks for the second change at once.
+   * because `docker node demote host1 host2` requests the second change at once.
    */
   async updateNodeForUser(...change: Parameters<Swarm["updateNode"]>): Promise<void> {
     const [id, , { desiredRole }] = change;

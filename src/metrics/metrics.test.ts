@@ -77,7 +77,7 @@ describe("metrics", () => {
     );
   });
 
-  it("count what rooms report", async () => {
+  it("count what modules report", async () => {
     const metrics = openMetrics({ log: silentLog });
     metrics.meter.took("container.start", 300);
     metrics.meter.took("swarm.write", 2);

@@ -33,7 +33,7 @@ export interface SwarmView {
   /** The certificates of HTTP routing. */
   readonly hostCertificates: readonly HostCertificate[];
   /**
-   * How long tasks took from their creation to RUNNING, in seconds. Only tasks that have started since the last look
+   * How long tasks took from their creation to RUNNING, in seconds. Only tasks that have started since the last check
    * are included.
    */
   readonly startDelaysS: readonly number[];

@@ -16,13 +16,13 @@ export type EndpointCounts = ReadonlyMap<string, LinkCounts & { readonly network
 
 /**
  * Adds up the traffic of networks from the counters of containers. A network's counter must only grow, although
- * containers disappear with their counters. So each look adds what is new since the last one. The traffic of a
- * container between the last look and its end is missing.
+ * containers disappear with their counters. So each check adds what is new since the last one. The traffic of a
+ * container between the last check and its end is missing.
  */
 export class TrafficSampler {
   #last: EndpointCounts = new Map();
 
-  /** The traffic of networks since the last look, by name. */
+  /** The traffic of networks since the last check, by name. */
   take(now: EndpointCounts): ReadonlyMap<string, LinkCounts> {
     const grown = new Map<string, LinkCounts>();
     for (const [endpoint, counts] of now) {

@@ -2,7 +2,7 @@ import type { Cidr, IpAddress } from "../base/ip.ts";
 import type { DefaultPool } from "./ipam/ipam.ts";
 import type { DnsOptions } from "./model.ts";
 
-/** The part of the daemon's configuration that this room needs. */
+/** The part of the daemon's configuration that this module needs. */
 export interface NetworksConfig {
   /** Device of the default bridge, `docker0` unless given. */
   readonly bridgeName: string | undefined;

@@ -14,7 +14,7 @@ import { withVisibleScope } from "./scope.ts";
 import type { SharedNetworks } from "./shared/shared-networks.ts";
 import type { SwarmNetworks } from "./swarm.ts";
 
-/** Containers' networking, from creation to removal: the door for the engine. */
+/** Containers' networking, from creation to removal: the interface for the engine. */
 export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
   /**
    * Refuses what could not start, before a container is created: unknown network, invalid address, alias on the

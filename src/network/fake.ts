@@ -12,7 +12,7 @@ import { type NetworkModule, openNetworks } from "./open.ts";
 import type { PeerTable, SwarmNetworks } from "./swarm.ts";
 
 export interface FakeNetworksOptions {
-  /** The store and kernel of an earlier room, to test the host after a restart. */
+  /** The store and kernel of an earlier module, to test the host after a restart. */
   readonly store?: Store;
   readonly kernel?: Kernel;
   readonly config?: Partial<NetworksConfig>;

@@ -23,7 +23,7 @@ export interface NetworkInspector {
     networkId: string,
     address: IpAddress,
   ): { readonly mac: MacAddress | undefined; readonly vtep: IpAddress | undefined } | undefined;
-  /** Who has which address on a network: endpoints of this host, and those that other hosts told of. */
+  /** Who has which address on a network: endpoints of this host, and those that other hosts announced. */
   claims(networkId: string): readonly Claim[];
   /**
    * Tunnels can be tried without a container from here: this node's own place on ingress, with an address behind each

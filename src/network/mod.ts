@@ -1,6 +1,6 @@
 /**
- * This host's networks: drivers, addresses, names, published ports, sandboxes. This room decides what the kernel must
- * contain and answers DNS; `kernel/` applies it. It hears about the cluster through `SwarmNetworks` and `PeerTable`.
+ * This host's networks: drivers, addresses, names, published ports, sandboxes. This module decides what the kernel must
+ * contain and answers DNS; `kernel/` applies it. It learns about the cluster through `SwarmNetworks` and `PeerTable`.
  */
 
 export { usualBalancing } from "./balancing.ts";

@@ -116,7 +116,7 @@ export interface TaskEndpoint extends Balancing {
   readonly aliases: readonly string[];
   /** Published ports; only set on ingress. */
   readonly ingressPorts: readonly ServicePort[];
-  /** The answers to SRV questions, on all networks except ingress. */
+  /** The answers to SRV queries, on all networks except ingress. */
   readonly ports?: readonly ServicePort[];
   /** Whether this node's clients prefer the task to those on other nodes (service label `weft.affinity=node`). */
   readonly nodeAffinity?: true;
@@ -189,7 +189,7 @@ export interface SandboxRequest {
   /** Links to other containers on the default bridge. The engine has already resolved their addresses. */
   readonly linkedHosts: readonly LinkedHost[];
   readonly publish: readonly PortPublish[];
-  /** Ports that the container serves, published or not. Driver plugins are told them. */
+  /** Ports that the container serves, published or not. Driver plugins get them. */
   readonly exposed?: readonly ExposedPort[];
   readonly sysctls: Readonly<Record<string, string>>;
   /**

@@ -33,7 +33,7 @@ import {
 import type { ServiceTable } from "./services/service-table.ts";
 import type { PeerTable, RemoteName, SwarmNetworks } from "./swarm.ts";
 
-/** The networks that users create, remove and look at. The API uses this interface. */
+/** The networks that users create, remove and check. The API uses this interface. */
 export interface Networks {
   /**
    * All networks that `docker network ls` shows here: local ones, swarm ones in use here, and on a manager every swarm

@@ -57,7 +57,7 @@ function fakeSwarm(module: () => NetworkModule) {
   return { overlay, swarm, peers, detached, published };
 }
 
-test("a container on an attachable overlay: attachment, second interface on docker_gwbridge, names told", async () => {
+test("a container on an attachable overlay: attachment, second interface on docker_gwbridge, names published", async () => {
   const holder: { module?: NetworkModule } = {};
   const fake = fakeSwarm(() => holder.module as NetworkModule);
   const options = { swarm: () => fake.swarm, peerTable: fake.peers };
@@ -88,7 +88,7 @@ test("a container on an attachable overlay: attachment, second interface on dock
   }, options);
 });
 
-test("a network that the manager has taken back goes after its last container, unless it is asked for again", async () => {
+test("a network that the manager has taken back goes after its last container, unless it is requested again", async () => {
   const holder: { module?: NetworkModule } = {};
   const fake = fakeSwarm(() => holder.module as NetworkModule);
   await withNetworks(
@@ -99,7 +99,7 @@ test("a network that the manager has taken back goes after its last container, u
       await module.node.removeSwarmNetwork(fake.overlay.id, signal);
       assert.ok(isHere(), "a container uses it");
       await module.containers.closeSandbox(first.id, signal);
-      // A container asks for the network again while it is being removed.
+      // A container requests the network again while it is being removed.
       const second = await module.containers.openSandbox(request("two", "ov"), signal);
       assert.ok(second.endpoints.some(({ networkName }) => networkName === "ov"));
       await module.node.removeSwarmNetwork(fake.overlay.id, signal);
@@ -111,7 +111,7 @@ test("a network that the manager has taken back goes after its last container, u
   );
 });
 
-test("a network that is taken back while the disk is full goes when there is room", async (t) => {
+test("a network that is taken back while the disk is full goes when there is space", async (t) => {
   const store = new MemoryStore();
   const fake = fakeSwarm(() => assert.fail("nobody attaches"));
   const key = `network/${fake.overlay.id}`;
@@ -137,7 +137,7 @@ test("a network that is taken back while the disk is full goes when there is roo
   );
 });
 
-test("after a start others hear that a draining task gets nothing new once no table of before is kept", async () => {
+test("after a start others learn that a draining task gets nothing new once no table of before is kept", async () => {
   const store = new MemoryStore();
   const directory = await mkdtemp(join(tmpdir(), "wn-networks-"));
   const holder: { module?: NetworkModule } = {};
@@ -201,7 +201,7 @@ test("after a start others hear that a draining task gets nothing new once no ta
   await rm(directory, { recursive: true });
 });
 
-test("a service's task: addresses as given, on ingress as well, told of when it serves and when it drains", async (t) => {
+test("a service's task: addresses as given, on ingress as well, reported when it serves and when it drains", async (t) => {
   const fake = fakeSwarm(() => assert.fail("nobody attaches"));
   const reported = new Map<string, RemoteName>();
   const peers: PeerTable = {
@@ -291,7 +291,7 @@ test("a swarm network that this node cannot join leaves nothing, and does not ke
   }, options);
 });
 
-test("setIngress() brings ingress-sbox and its way out; leaveSwarm() takes every swarm network", async () => {
+test("setIngress() brings ingress-sbox and its egress route; leaveSwarm() takes every swarm network", async () => {
   const fake = fakeSwarm(() => assert.fail("nobody attaches"));
   await withNetworks(
     async ({ module }) => {
@@ -330,7 +330,7 @@ test("after a restart the manager's word may come before the containers are take
       const before = module.networks.endpoints(ingress.id);
       assert.equal(before.length, 1);
       const reconcile = kernel.reconcile.bind(kernel);
-      // This is a passing fault, as on a host that is too busy.
+      // This is a passing problem, as on a host that is too busy.
       kernel.reconcile = (unit, desired, until) =>
         unit.includes("ingress-sbox") ? Promise.reject(new Error("refused")) : reconcile(unit, desired, until);
       await module.containers.recovered(new Set(), signal);

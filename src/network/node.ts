@@ -45,7 +45,7 @@ export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
   updateServiceSettings(update: SettingsUpdate): void;
   /** Why this host cannot enforce network policy; undefined if it can. */
   policyProblem(): string | undefined;
-  /** Sets all keys of encrypted networks, as the manager told them last. They are only kept in memory. */
+  /** Sets all keys of encrypted networks, as the manager sent them last. They are only kept in memory. */
   setEncryptionKeys(keys: readonly EncryptionKey[]): void;
   /** Called when a task runs but is not healthy yet: only tasks of the same service can find it. Idempotent. */
   introduce(sandboxId: string): Promise<void>;

@@ -14,7 +14,7 @@ import type { PluginDirectories } from "./plugins/mod.ts";
 import type { BridgeModule } from "./policy/support.ts";
 import type { PeerTable, SwarmNetworks } from "./swarm.ts";
 
-/** The options that `daemon/` passes to this room. */
+/** The options that `daemon/` passes to this module. */
 export interface NetworksOptions {
   readonly kernel: Kernel & Partial<Pick<HostKernel, "foreignChains">>;
   readonly store: Store;

@@ -40,8 +40,7 @@ interface NetworkRecoveryDeps {
 
 /**
  * Takes over after a restart: state from before is kept until it is known what still uses it. Names are incomplete
- * until this host's containers have been taken over and other nodes have told theirs, so questions for unknown names
- * wait.
+ * until this host's containers have been recovered and other nodes have sent theirs, so queries for unknown names wait.
  */
 export class NetworkRecovery implements Disposable {
   readonly #deps: NetworkRecoveryDeps;

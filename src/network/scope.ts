@@ -17,8 +17,8 @@ export function isMadeBySwarm(spec: NetworkSpec, { role, scope }: Pick<SwarmNetw
 }
 
 /**
- * Whether the network connects hosts. Then a manager chooses subnets and addresses and gossip tells of endpoints; with
- * a cluster store (scope `global`) the store does both.
+ * Whether the network connects hosts. Then a manager chooses subnets and addresses and gossip reports endpoints; with a
+ * cluster store (scope `global`) the store does both.
  */
 export function connectsHosts({ scope }: Pick<Network, "scope">): boolean {
   return scope !== "local";

@@ -4,8 +4,8 @@ import type { Network, NetworkSpec, ServicePort } from "./model.ts";
 import type { Owner } from "./owner.ts";
 
 /**
- * The interface that this room needs from whoever makes networks for several hosts: a swarm (`node/`), or a cluster store
- * (`cluster-store/`). `daemon/` passes it in.
+ * The interface that this module needs from whoever makes networks for several hosts: a swarm (`node/`), or a cluster
+ * store (`cluster-store/`). `daemon/` passes it in.
  */
 export interface SwarmNetworks {
   /** Set if a cluster store makes networks of this scope, on any host. */
@@ -29,7 +29,7 @@ export interface SwarmNetworks {
       readonly target: string;
       readonly addresses: readonly IpAddress[];
       readonly containerId: string;
-      /** The endpoint, for a cluster store, which tells the other hosts at once. */
+      /** The endpoint, for a cluster store, which notifies the other hosts at once. */
       readonly endpoint?: AttachedEndpoint;
     },
     signal: AbortSignal,
@@ -110,7 +110,7 @@ export interface PeerTable {
   watchNames(networkId: string, listener: (endpointId: string, name: RemoteName | undefined) => void): Disposable;
   /**
    * Calls `listener` once, after the first exchange with the network's other nodes since this process started.
-   * Everything they told has then been reported.
+   * Everything they sent has then been reported.
    */
   whenSynced(networkId: string, listener: () => void): Disposable;
   /** Whether that includes the records of nodes that were away, from the previous process. */

@@ -9,7 +9,7 @@ import { testRequest } from "./testing.ts";
 
 const signal = new AbortController().signal;
 
-/** A room over a kernel in memory, for this room's tests. */
+/** A module over a kernel in memory, for this module's tests. */
 export async function withNetworks(
   body: (world: { module: NetworkModule; kernel: FakeKernel; request: Requests }) => Promise<void>,
   options: Parameters<typeof openFakeNetworks>[0] & { readonly kernel?: FakeKernel } = {},

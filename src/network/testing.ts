@@ -5,7 +5,7 @@ import { type Endpoint, type EndpointRequest, type Network, type NetworkSpec, pl
 /** For tests that open a driver alone. */
 export const noSourceGuard: Pick<SourceGuard, "ensure" | "remove"> = { ensure: async () => {}, remove: async () => {} };
 
-/** Builders for this room's tests. */
+/** Builders for this module's tests. */
 export function testSpec(name: string, change: Partial<NetworkSpec> = {}): NetworkSpec {
   return {
     name,

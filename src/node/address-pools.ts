@@ -4,7 +4,7 @@ import { familyOf, formatCidr, networkOf, tryParseCidr } from "../base/ip.ts";
 
 const defaultPool = "10.0.0.0/8";
 const defaultSubnetSize = 24;
-/** The longest prefix of a subnet. Longer ones leave no room for a gateway, a virtual IP and addresses of nodes. */
+/** The longest prefix of a subnet. Longer ones leave no space for a gateway, a virtual IP and addresses of nodes. */
 const largestSubnetMask = 29;
 
 export interface AddressPools {

@@ -14,7 +14,7 @@ import type { SwarmOptions } from "./swarm-options.ts";
  */
 const settleMs = 1000;
 
-/** The addresses that a node tells other nodes. */
+/** The addresses that a node advertises to other nodes. */
 export interface AdvertisedAddresses {
   readonly advertiseAddress: IpAddress;
   readonly dataPathAddress: IpAddress;
@@ -54,7 +54,7 @@ export function watchHost(
 }
 
 /**
- * The addresses with which a running node goes on; undefined if what it tells others is still right, or if there are no
+ * The addresses with which a running node goes on; undefined if what it advertises is still right, or if there are no
  * better ones.
  */
 export async function newAddresses(
@@ -72,7 +72,7 @@ export async function newAddresses(
 
 /**
  * A member's addresses, as its host has them now. An address that came from an interface follows the interface. If a
- * manager's host has got another address, for example by DHCP, the manager moves there and tells the other managers.
+ * manager's host has got another address, for example by DHCP, the manager moves there and notifies the other managers.
  */
 export async function currentAddresses(
   member: Member,
@@ -93,7 +93,7 @@ export async function currentAddresses(
     log.warn("this host has lost the address by which the swarm knows it", { address: advertise.address });
     return before;
   }
-  log.warn("this host has a new address, and tells the swarm", { from: advertise.address, to: now });
+  log.warn("this host has a new address, and announces it to the swarm", { from: advertise.address, to: now });
   const next = resolveNewAddresses({ listenAddress: "", advertiseAddress: now, dataPathAddress: "" }, followed, links);
   const isDataGiven = objects === undefined || followed.dataPathLink !== undefined;
   const dataPath = isDataGiven ? followed.dataPath : next.dataPath;

@@ -69,7 +69,7 @@ describe("a swarm with nodes that cannot encrypt", () => {
     await manager.swarm.networks.detach(attachmentId);
   });
 
-  it("what is found out with an attachment is told in a session of its own, at once", async () => {
+  it("what is found out with an attachment is reported in a session of its own, at once", async () => {
     worker.encryptionProblem = undefined;
     const { attachmentId } = await worker.swarm.networks.attach(
       { target: "sealed", addresses: [], containerId: "c2" },
@@ -85,7 +85,7 @@ describe("a swarm with nodes that cannot encrypt", () => {
     await eventually("the label is back", reported);
   });
 
-  it("a Windows node gets no task of an encrypted network and no attachment to it, and is told why", async () => {
+  it("a Windows node gets no task of an encrypted network and no attachment to it, and the reason is given", async () => {
     const { tokens } = await manager.swarm.inspect();
     const surroundings = { clock: systemClock, log: silentLog, random: systemRandom };
     const { credentials, identity } = await enrol(

@@ -165,7 +165,7 @@ describe("certificates that are not valid when a node starts", () => {
     assert.equal(worker.swarm.info().error, "");
   });
 
-  it("a root that is over is told by its day", async () => {
+  it("a root that is over is reported by its day", async () => {
     const clock = { ...systemClock, wall: () => new Date("2001-02-03T12:00:00Z") };
     const { certificatePem } = await createAuthority({ clock, random: systemRandom });
     assert.match(

@@ -21,7 +21,7 @@ export interface ImportedMember {
     readonly advertiseAddress: string;
     readonly dataPathAddress: string;
   };
-  /** The port of tunnels, if it is known. Managers tell it. */
+  /** The port of tunnels, if it is known. Managers send it. */
   readonly dataPathPort?: number;
   /** The managers to ask. A manager asks itself. */
   readonly managers: readonly ManagerPeer[];

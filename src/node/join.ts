@@ -31,7 +31,7 @@ export async function runJoin(
   try {
     const enrolled = await enrolAgain(joiner, { ...options, certificates, tries, ability }, signal);
     const { identity, credentials } = enrolled;
-    // This comes first, because a node that finds its certificate after a kill does not ask for anything again.
+    // This comes first, because a node that finds its certificate after a kill does not request anything again.
     await underlay.join(joiner, enrolled, signal);
     const { hiddenAddress } = underlay;
     const addresses = hiddenAddress === undefined ? joiner.addresses : atTunnel(joiner.addresses, hiddenAddress);

@@ -119,7 +119,9 @@ export class LocalMembership {
     }
   }
 
-  /** Tells the leader that this manager's tasks run while it is locked. Ends when the node's work begins or stops. */
+  /**
+   * Notifies the leader that this manager's tasks run while it is locked. Ends when the node's work begins or stops.
+   */
   awaitUnlock(member: Member): void {
     const { engine, log } = this.options;
     log.warn("the swarm is locked: it needs its unlock key");

@@ -1,6 +1,6 @@
 /**
  * This host as a node of a swarm: its membership and certificate, its session with a manager, the tasks that it is
- * given, and what it tells other nodes. On a manager it also opens the manager.
+ * given, and what it publishes to other nodes. On a manager it also opens the manager.
  */
 
 export { type ImportedMember, storeImportedMember } from "./imported-member.ts";
@@ -15,7 +15,7 @@ import type { Swarm } from "../swarm/swarm.ts";
 import { SwarmNode } from "./swarm-node.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
-/** A swarm as the daemon uses it: for the API, and for the questions of the network room. */
+/** A swarm as the daemon uses it: for the API, and for the requests of the network module. */
 export interface OpenSwarm extends Swarm {
   readonly networks: SwarmNetworks & {
     /**

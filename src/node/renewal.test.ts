@@ -208,7 +208,7 @@ describe("Renewal", () => {
     assert.equal(node.asked, 0);
   });
 
-  it("comes within the hour after a clock was set ahead, or the host slept; an expired one is told", async () => {
+  it("comes within the hour after a clock was set ahead, or the host slept; an expired one is reported", async () => {
     await using node = await RenewingNode.open(directory, 1000 * hourMs);
     await node.settle();
     const { credentials } = node.renewal;

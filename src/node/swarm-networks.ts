@@ -29,7 +29,7 @@ export interface SwarmNetworksOptions {
   readonly log: Log;
 }
 
-/** The cluster's networks, as this host's network room sees them. */
+/** The cluster's networks, as this host's network module sees them. */
 export class ClusterNetworks implements SwarmNetworks {
   readonly #options: SwarmNetworksOptions;
   /** Attachments in use, remembered while the manager was locked. */
@@ -121,7 +121,7 @@ export class ClusterNetworks implements SwarmNetworks {
     }
   }
 
-  /** Releases an attachment. Waits only briefly for the manager, and tells it later if it does not answer. */
+  /** Releases an attachment. Waits only briefly for the manager, and notifies it later if it does not answer. */
   async detach(attachmentId: string): Promise<void> {
     const node = this.#options.node();
     if (node === undefined) {
@@ -152,7 +152,7 @@ export class ClusterNetworks implements SwarmNetworks {
     if (kept !== undefined) await this.keepOnly(kept);
   }
 
-  /** Asks for an attachment, and repeats the request if the manager is just restarting. Its refusal is final. */
+  /** Requests an attachment, and repeats the request if the manager is just restarting. Its refusal is final. */
   async #attachWithRetry(
     node: ActiveNode,
     request: Parameters<SwarmNetworks["attach"]>[0],

@@ -8,9 +8,9 @@ import type { RouteListener, TaskEngine } from "./tasks/mod.ts";
 export interface SwarmOptions extends HostOptions {
   /** The engine that runs services' tasks. Resolves when containers from before a restart are back. */
   readonly engine: () => Promise<TaskEngine>;
-  /** Answers managers' questions about this node. */
+  /** Answers managers' requests about this node. */
   readonly handleQuery?: QueryHandler;
-  /** Is told what a manager sends for the HTTP proxies on this node. */
+  /** Receives what a manager sends for the HTTP proxies on this node. */
   readonly routeListener?: RouteListener;
   readonly openGossip: (options: GossipOptions) => Promise<Gossip>;
   /** Without it, this node has no part in a swarm's WireGuard tunnels. */

@@ -18,7 +18,7 @@ import { type OpenSwarm, openSwarm, type TaskEngine } from "./mod.ts";
 const forever = new AbortController().signal;
 export const realEtcd = fileURLToPath(new URL("../../.weft/tools/etcd/usr/bin/etcd", import.meta.url));
 
-/** A daemon's swarm on a loopback address. Its network room and gossip only record calls. */
+/** A daemon's swarm on a loopback address. Its network module and gossip only record calls. */
 export interface TestNode extends AsyncDisposable {
   readonly ip: string;
   readonly dataRoot: string;
@@ -108,7 +108,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
           securityProblem: () => node.encryptionProblem,
           watchAddresses: (_, listener) => moves.listen(listener),
         },
-        // These are only the methods that the swarm calls. The network room has its own tests.
+        // These are only the methods that the swarm calls. The network module has its own tests.
         networks: () => networks as unknown as NodeNetworks,
         engine: () => (options.engine === undefined ? new Promise(() => {}) : Promise.resolve(options.engine)),
         openGossip: async (options) => {
@@ -144,7 +144,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
     dataRoot,
     seal,
     store: () => opened.store,
-    swarm: undefined as unknown as OpenSwarm, // opened below, with this node to tell
+    swarm: undefined as unknown as OpenSwarm, // opened below, when this node exists
     installed,
     ingress: undefined,
     unreachable: [],

@@ -1,5 +1,5 @@
 /**
- * Storage for the desired state: ordered keys, compare-and-swap, watches, encrypted values. Each room defines its own
+ * Storage for the desired state: ordered keys, compare-and-swap, watches, encrypted values. Each module defines its own
  * records and prefixes.
  */
 

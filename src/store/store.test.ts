@@ -123,7 +123,7 @@ test("what was acknowledged is there after kill -9", () =>
     assert.ok(kept >= acknowledged, `${acknowledged} acknowledged, ${kept} kept`);
   }));
 
-test("a full disk is told as one, and with room again the store goes on", { skip: skipWithoutRoot }, () =>
+test("a full disk is reported as one, and with space again the store goes on", { skip: skipWithoutRoot }, () =>
   inDirectory(async (path) => {
     const place = `${path}-disk`;
     await mkdir(place);

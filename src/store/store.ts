@@ -16,8 +16,8 @@ export type StoreEvent =
   | { readonly kind: "delete"; readonly key: string; readonly revision: number };
 
 /**
- * Ordered keys (`room/kind/id`), transactions with compare-and-swap, and watches. There are two implementations: SQLite
- * (sqlite.ts) and memory (fake.ts). When a commit resolves, it is on disk.
+ * Ordered keys (`module/kind/id`), transactions with compare-and-swap, and watches. There are two implementations:
+ * SQLite (sqlite.ts) and memory (fake.ts). When a commit resolves, it is on disk.
  */
 export interface Store {
   get(key: string): Promise<Entry | undefined>;

@@ -115,7 +115,7 @@ describe("a manager that is dialled", () => {
     }
   });
 
-  it("is refused when it is of another root, before it is told anything", async () => {
+  it("is refused when it is of another root, before it is sent anything", async () => {
     const error = await refusal(await issue(unknownClient, "manager"), trusting(older));
     assert.match(error?.message ?? "", /is not signed by its issuer/);
     assert.ok(isForeignCertificate(error));

@@ -110,7 +110,7 @@ function onlyWhenVerified(socket: TLSSocket, verify: () => void): void {
  * by the old one. Both are called `swarm-ca`, and Go then leaves out which key signed, so OpenSSL takes it for an
  * unknown self-signed root.
  *
- * @throws {EngineError} `invalid` with the certificate's fault.
+ * @throws {EngineError} `invalid` with the certificate's problem.
  */
 function verifyManager(socket: TLSSocket, trust: Extract<Trust, { kind: "root" }>): void {
   const { rootPem, serverName, own, onIdentity } = trust;

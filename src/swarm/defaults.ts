@@ -1,4 +1,4 @@
-/** Docker's defaults for what a new swarm is not told (reference: swarm-control-plane 13.2). */
+/** Docker's defaults for what a new swarm is not given (reference: swarm-control-plane 13.2). */
 export const swarmDefaults = {
   /** The number of old tasks that are kept for each slot. */
   taskHistory: 5n,

@@ -18,7 +18,7 @@ export interface HostOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** Tells the host's addresses and subnets, and whether it can encrypt. */
+  /** Reports the host's addresses and subnets, and whether it can encrypt. */
   readonly kernel: Pick<Kernel, "links" | "routes" | "securityProblem" | "watchAddresses">;
   /** The host's networks. Only called from `resume` on, because opening them needs the result of `openSwarm`. */
   readonly networks: () => NodeNetworks;

@@ -4,7 +4,7 @@ import { afterRunningFor } from "../base/running-time.ts";
 import { gossipPort } from "../gossip/mod.ts";
 
 /**
- * The time for one probe. It is longer than an answer takes and shorter than the kernel's retry, so that each probe is
+ * The time for one probe. It is longer than a response takes and shorter than the kernel's retry, so that each probe is
  * separate.
  */
 const timeoutMs = 500;

@@ -17,7 +17,7 @@ export function announceLock(options: {
     socket.on("error", () => {}); // the client has gone
     socket.end(options.hasTasks() ? notice : "", () => socket.destroy());
   });
-  server.on("error", (error) => options.log.warn("cannot tell the leader that this manager is locked", { error }));
+  server.on("error", (error) => options.log.warn("cannot notify the leader that this manager is locked", { error }));
   const closed = new AbortController();
   server.listen({ host: options.address, port: gossipPort, signal: closed.signal });
   return { [Symbol.dispose]: () => closed.abort() };

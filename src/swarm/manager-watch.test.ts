@@ -89,7 +89,7 @@ describe("the watch over managers' hosts", () => {
     assert.deepEqual(log, []);
   });
 
-  it("tells of one that is a manager no more as of one that is back", async () => {
+  it("reports one that is a manager no more as of one that is back", async () => {
     const { watch, advance, state, log, timers } = watched();
     watch.markAlive(host, 500);
     state.answers = false;

@@ -24,7 +24,7 @@ interface Watched {
  * Finds out whether managers' hosts run. Managers report other silent hosts, but nobody reports theirs, and a
  * connection to a host without power stays open for minutes.
  *
- * A host is asked when no heartbeat has come for 1.8 periods. After two probes without an answer it counts as gone.
+ * A host is asked when no heartbeat has come for 1.8 periods. After two probes without a response it counts as gone.
  * Whether it answered or is gone, it is asked again every second until the next heartbeat.
  */
 export class ManagerWatch implements Disposable {
@@ -41,7 +41,7 @@ export class ManagerWatch implements Disposable {
     return [...this.#hosts].filter(([, { isGone }]) => isGone).map(([host]) => host);
   }
 
-  /** Notes that a manager's host was heard. @param periodMs the time until its next heartbeat. */
+  /** Notes that a manager's host has responded. @param periodMs the time until its next heartbeat. */
   markAlive(host: string, periodMs: number): void {
     if (this.#closed.signal.aborted) return;
     const watched = this.#hosts.get(host) ?? { misses: 0, isGone: false, timer: undefined };
@@ -71,7 +71,7 @@ export class ManagerWatch implements Disposable {
     const timer = this.#options.clock.after(delayMs, () => {
       // Errors need no handling here, because probes never reject.
       void this.#options.probe(host, this.#closed.signal).then((answers) => {
-        // The host was heard, forgotten or closed in the meantime.
+        // The host has responded, or was forgotten or closed in the meantime.
         if (watched.timer !== timer || this.#hosts.get(host) !== watched) return;
         if (answers) this.#answered(host, watched);
         else this.#missed(host, watched);

@@ -1,6 +1,6 @@
 /**
  * Nodes and managers share this: the swarm's objects, certificates and join tokens, and connections between the two. It
- * also contains the interfaces by which other rooms see a swarm.
+ * also contains the interfaces by which other modules see a swarm.
  */
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
 export { type HostProbe, probeHost } from "./host-probe.ts";

@@ -39,7 +39,7 @@ describe("Remotes", () => {
     named("b:1");
     assert.equal(remotes.former, "a:1");
     assert.equal(remotes.list().length, 2);
-    // The session that told of the new address ends: the new address is tried first, then both in turn.
+    // The session that reported the new address ends: the new address is tried first, then both in turn.
     remotes.observe(a, "bad");
     assert.equal(next(), "b:1");
     remotes.observe(b, "bad");

@@ -48,7 +48,7 @@ export class Remotes {
   }
 
   /**
-   * Notes how a manager answered. Managers that were forgotten are ignored. Addresses that the managers told stay as
+   * Notes how a manager answered. Managers that were forgotten are ignored. Addresses that the managers sent stay as
    * they are.
    */
   observe(peer: ManagerPeer, verdict: "good" | "bad"): void {

@@ -28,7 +28,7 @@ const refusing = (error: unknown) => {
   return connectNodeAdapter({ routes: (router) => router.service(Managers, { enlist }) });
 };
 
-test("managers tell each other that nobody has heard a request, also over a third one", async () => {
+test("managers report to each other that nobody has received a request, also over a third one", async () => {
   const error = await callTo(refusing(notProcessed("not me")));
   assert.ok(isNotProcessed(error));
   assert.ok(isNotProcessed(fromRpc(error)), "users' errors keep it");
@@ -42,13 +42,13 @@ test("the texts of earlier releases' managers are understood", () => {
   assert.ok(!isNotProcessed(new ConnectError(texts[0] ?? "", Code.NotFound)));
 });
 
-test("a call whose connection ends may have been heard", async () => {
+test("a call whose connection ends may have been received", async () => {
   const error = await callTo((_request, { stream }) => stream.close(2));
   assert.ok(isReset(error));
   assert.ok(!isNotProcessed(error));
 });
 
-test("a leader that cannot be reached has not heard a call, but etcd's silence says nothing", () => {
+test("a leader that cannot be reached has not received a call, but etcd's silence says nothing", () => {
   const refused = (text: string) => {
     const cause = Object.assign(new Error(text), { syscall: "connect" });
     return new ConnectError(text, Code.Unavailable, undefined, undefined, cause);

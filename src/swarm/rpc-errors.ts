@@ -51,7 +51,7 @@ function isUnheardByText({ code, rawMessage }: ConnectError): boolean {
   return code === Code.Unavailable && /ECONNREFUSED \S+:\d+$|does not lead the swarm/.test(rawMessage);
 }
 
-/** The error of a call to the leader. Without a connection nobody has heard the call. */
+/** The error of a call to the leader. Without a connection nobody has received the call. */
 export function fromLeader(error: unknown): unknown {
   if (!(error instanceof ConnectError)) return error;
   const isUnconnected = (error.cause as NodeJS.ErrnoException | undefined)?.syscall === "connect";

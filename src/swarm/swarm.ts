@@ -47,8 +47,8 @@ export interface Swarm extends AsyncDisposable {
   rotateNetworkKeys(): Promise<KeyRotationReport>;
   /**
    * Asks a node about itself, for `weft doctor`.
-   * @throws {EngineError} `unsupported` for nodes that are not Weft's or have no session, `unavailable` without an
-   * answer in time, or the node's own error.
+   * @throws {EngineError} `unsupported` for nodes that are not Weft's or have no session, `unavailable` without a
+   * response in time, or the node's own error.
    */
   queryNode(nodeId: string, query: string): Promise<string>;
   /**
@@ -93,7 +93,7 @@ export interface UnderlayControl {
   disable(): Promise<void>;
   /** This host's tunnels; undefined if it has none. */
   here(): HostTunnels | undefined;
-  /** A manager asks all nodes. A worker only tells of itself. */
+  /** A manager asks all nodes. A worker only reports itself. */
   status(): Promise<UnderlayStatus>;
 }
 
@@ -115,7 +115,7 @@ export interface NodeTunnels {
   readonly nodeId: string;
   readonly name: string;
   readonly tunnels: HostTunnels | null;
-  /** Why the node has not told of them; empty if it has. */
+  /** Why the node has not reported them; empty if it has. */
   readonly unknown: string;
 }
 
@@ -303,7 +303,7 @@ export interface TrafficFlow {
   readonly port: number;
   /** Whether the owner is the side that serves. */
   readonly isServed: boolean;
-  /** The numbers of connections that are open, that ended within the last minute, and that get no answer. */
+  /** The numbers of connections that are open, that ended within the last minute, and that get no response. */
   readonly open: number;
   readonly ended: number;
   readonly silent: number;

@@ -32,7 +32,7 @@ export interface ContainerContext {
 type File = DockerContainer["file"];
 
 /**
- * The record of a container, with its id. Docker's file has what the user asked for, completed by the image, so it is
+ * The record of a container, with its id. Docker's file has what the user requested, completed by the image, so it is
  * parsed like the request of a client. Pure.
  * @throws {EngineError} in the words for that client if the container uses what weftd does not support.
  */

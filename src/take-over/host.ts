@@ -36,7 +36,7 @@ const { dataRoot } = hostPaths;
 export const remappedUsers =
   "Docker runs with userns-remap, which weftd does not support: move by hand, and run containers with --user";
 
-/** `unlockKey` opens a locked swarm if dockerd does not run. A running one tells it. */
+/** `unlockKey` opens a locked swarm if dockerd does not run. A running one reports it. */
 export async function gatherFacts(unlockKey: Secret<string> | undefined, signal: AbortSignal): Promise<Facts> {
   const journal = readJournal(dataRoot);
   refuseRepeat(journal);

@@ -44,7 +44,7 @@ export interface NewState {
   readonly log: Log;
 }
 
-/** A part of Docker's state that has a folder of its own in this room. */
+/** A part of Docker's state that has a folder of its own in this module. */
 export interface Part {
   /** Changes nothing. dockerd may run meanwhile. */
   check(docker: DockerHost, signal: AbortSignal): Promise<readonly Finding[]>;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { containerView, networkView, nodeView, serviceView, taskView } from "./docker.ts";
 
-test("a container's status tells no time", () => {
+test("a container's status has no time", () => {
   const status = (State: string, Status: string) => containerView({ Id: "a", State, Status }).status;
   assert.equal(status("running", "Up 3 minutes (unhealthy)"), "running (unhealthy)");
   assert.equal(status("running", "Up 2 hours"), "running");

@@ -62,7 +62,7 @@ test("a daemon that was away is asked for everything again", async () => {
   await page.until(() => page.world().lost === undefined && page.world().tasks.size === 0);
 });
 
-test("a connection that breaks off is told in words", async () => {
+test("a connection that breaks off is explained", async () => {
   const daemon = new FakeDaemon();
   daemon.lines = async () => {
     throw Object.assign(new Error("aborted"), { code: "ECONNRESET" });
@@ -80,7 +80,7 @@ test("a dockerd tells nothing of tasks and is asked for them", async () => {
   await page.until(() => page.world().tasks.size === 0);
 });
 
-test("what the doctor finds is told where there is one", async () => {
+test("what the doctor finds is shown where there is one", async () => {
   const daemon = new FakeDaemon();
   const finding = { code: "x", severity: "error", what: "UDP 4789 is blocked", evidence: [], remedy: "", node: "loom" };
   daemon.answers["/weft/doctor"] = { findings: [finding] };
@@ -89,7 +89,7 @@ test("what the doctor finds is told where there is one", async () => {
   assert.deepEqual(page.world().findings, [finding]);
 });
 
-test("a worker tells what it knows", async () => {
+test("a worker reports what it knows", async () => {
   const daemon = new FakeDaemon();
   daemon.answers["/info"] = { Name: "loom", ServerVersion: "28", Swarm: { LocalNodeState: "active" } };
   await using page = openPage(daemon);

@@ -23,11 +23,11 @@ import type { HostView, Kind, Lists, Message } from "./model.ts";
 export interface Daemon {
   /** @throws {EngineError} with the daemon's message. */
   get(path: string, signal: AbortSignal): Promise<unknown>;
-  /** The lines of an answer, each as JSON, until the daemon ends it. Resolves when the daemon has begun to answer. */
+  /** The lines of a response, each as JSON, until the daemon ends it. Resolves when the daemon has begun to answer. */
   lines(path: string, signal: AbortSignal): Promise<AsyncIterable<unknown>>;
 }
 
-/** Changes that arrive within this time are asked for together. */
+/** Changes that arrive within this time are requested together. */
 const pollIntervalMs = 100;
 /** How often dockerd's tasks are read, because it has no events for them. */
 const dockerTasksMs = 2000;
@@ -82,7 +82,7 @@ const eventTypes: Readonly<Record<string, Kind>> = {
 const silentActions = /^(exec_|top|attach|detach|resize|archive-path|extract-to-dir|copy|export)/;
 
 /**
- * Tells a page the current state, and then each change, until the signal aborts. If the daemon goes away, this
+ * Sends a page the current state, and then each change, until the signal aborts. If the daemon goes away, this
  * continues when it is back.
  */
 export async function follow(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {

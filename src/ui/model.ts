@@ -91,7 +91,7 @@ export interface TaskView {
   /** The reason why the task has failed or waits. */
   readonly error: string;
   readonly container: string;
-  /** The name of a plain container, if its node has told it. */
+  /** The name of a plain container, if its node has reported it. */
   readonly containerName: string;
   readonly networks: readonly Attachment[];
 }

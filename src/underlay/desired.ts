@@ -56,7 +56,7 @@ export function isClosed({
   return own.kept.length === 0 || !(isChangingOver || directory.hasPlainNodes);
 }
 
-/** The addresses and routes on the device. VXLAN tells containers the MTU of the route to each host by itself. */
+/** The addresses and routes on the device. VXLAN reports to containers the MTU of the route to each host by itself. */
 export function deviceObjects({ directory, own, peers, borrowed, isChangingOver }: HostState): readonly KernelObject[] {
   const { subnet, members } = directory;
   const [ns, link] = ["host", underlayDevice] as const;
@@ -140,7 +140,7 @@ function tableBody(state: HostState): string {
       `udp dport ${dataPathPort} iifname != { ${device}, "lo" } drop`,
     ),
     "passing { type filter hook forward priority filter - 15": [
-      // Clients of the routing mesh may be behind firewalls that drop ICMP, so they are told the size at the start.
+      // Clients of the routing mesh may be behind firewalls that drop ICMP, so they learn the size at the start.
       `iifname "${gatewayBridgeName}" ct status dnat tcp flags & (syn | ack) == syn | ack tcp option maxseg size set ${minMss}`,
       `iifname != ${device} accept`,
       ...when(

@@ -2,7 +2,7 @@ import { type Cidr, familyOf, type IpAddress, parseCidr, tryParseIp } from "../b
 import type { UnderlayDirectory } from "../wire/gen/underlay_pb.ts";
 import { isHostAddress, tunnelAddress } from "./addresses.ts";
 
-/** The swarm's tunnels, as the managers have told them. */
+/** The swarm's tunnels, as the managers have sent them. */
 export interface Directory {
   readonly subnet: Cidr;
   readonly port: number;

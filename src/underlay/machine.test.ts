@@ -163,7 +163,7 @@ test("the MTU follows a path that shrinks within ten seconds, and one that grows
   assert.equal(world.path(2, 3), "direct 1390");
 });
 
-test("probes that are changed, or sent back to their sender, get no answer", () => {
+test("probes that are changed, or sent back to their sender, get no response", () => {
   const world = new World();
   world.run(1000);
   const { bytes } = world.sent.find(({ to }) => to.address === "203.0.113.2") ?? assert.fail();

@@ -55,7 +55,7 @@ const maxEndpoints = 16;
 /** Keeps a path to each other member, and says what the device and the routes must be. Pure. */
 export class UnderlayMachine {
   readonly #privateKey: Secret<Uint8Array>;
-  /** Tells this process's probes from recorded ones of an earlier process, whose clock was another. */
+  /** Distinguishes this process's probes from recorded ones of an earlier process, whose clock was another. */
   readonly #run: Buffer;
   #around: LocalHost;
   /** The peers, by their numbers. */
@@ -130,7 +130,7 @@ export class UnderlayMachine {
     return { datagrams, peers };
   }
 
-  /** Takes a datagram from anybody. `isNews` asks for a tick at once. */
+  /** Takes a datagram from anybody. `isNews` requests a tick at once. */
   receive(
     bytes: Uint8Array,
     from: HostPort,

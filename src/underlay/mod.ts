@@ -1,7 +1,7 @@
 /**
- * Encrypted tunnels between a swarm's hosts, wherever they are. This room finds a path to each other host: direct,
- * through a relay, or over TCP. It measures the path's MTU, and leads gossip and VXLAN into the tunnels. Managers decide
- * who is a member; this room gets their directory.
+ * Encrypted tunnels between a swarm's hosts, wherever they are. This module finds a path to each other host: direct,
+ * through a relay, or over TCP. It measures the path's MTU, and leads gossip and VXLAN into the tunnels. Managers
+ * decide who is a member; this module gets their directory.
  */
 export { isHostAddress, isPrivate, isSpecial, maxNumber, maxRelays, subnetPrefix, tunnelAddress } from "./addresses.ts";
 export { type Directory, decodeDirectory, type Member } from "./directory.ts";

@@ -11,7 +11,7 @@ export const usualMtu = 1408;
 
 /**
  * The MTUs that are tried: those of the clouds' jumbo frames, and each one around Ethernet's. The largest goes first,
- * so that the first answer is the result.
+ * so that the first response is the result.
  */
 const steps = Array.from({ length: 20 }, (_, step) => 1440 - step * paddingBytes);
 const sizes = [largestMtu, 8832, 8816, 8432, 8416, ...steps, 1008, 512];
@@ -44,7 +44,7 @@ export class PathMtu {
     return this.#round !== undefined;
   }
 
-  /** The sizes to ask for. Only call it while the path answers small probes. */
+  /** The sizes to request. Only call it while the path answers small probes. */
   tick(
     now: Instant,
     { timeoutMs, isBusy }: { readonly timeoutMs: number; readonly isBusy: boolean },

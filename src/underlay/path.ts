@@ -7,7 +7,7 @@ const kinds = ["direct", "fallback", "tcp", "relayed"] as const;
 export type PathKind = (typeof kinds)[number];
 
 const minTimeoutMs = 500;
-/** A path is dead after so many probes in a row without an answer. */
+/** A path is dead after so many probes in a row without a response. */
 const missesOfDead = 3;
 const freshMs = 2000;
 
@@ -25,7 +25,7 @@ export class Path {
   answeredAt: Instant | undefined;
   roundTripMs = 0;
   misses = 0;
-  /** For relayed paths: the MTU between the peer and the relay, as the peer has told it. */
+  /** For relayed paths: the MTU between the peer and the relay, as the peer has reported it. */
   legMtu: number | undefined;
   #waitingSince: Instant | undefined;
 

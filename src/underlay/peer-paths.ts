@@ -23,15 +23,16 @@ export interface RelayPath {
 }
 
 const probeEveryMs = { busy: 1000, idle: 10_000 } as const;
-/** The time between probes for a troubled peer, by the time since the trouble began. */
+/** The time between probes for a troubled peer, by the time since the problems began. */
 const troubledEvery = [
   { untilMs: 3000, everyMs: 200 },
   { untilMs: 30_000, everyMs: 1000 },
 ] as const;
 const lostEveryMs = 2000;
 /**
- * The steps of a burst. The first one only knocks: if a probe reached the other router before that router's own host
- * has sent, some would keep it as a connection of their own, and give their host another port.
+ * The steps of a burst. The first one has a low TTL and only opens our own NAT: if a probe reached the other router
+ * before that router's own host has sent, some would keep it as a connection of their own, and give their host another
+ * port.
  */
 const burstStepsMs = [0, 100, 400, 1000, 2000] as const;
 /** The pauses between bursts. The last one is repeated. It lets routers forget a burst that has failed (Linux: 30 s). */
@@ -131,7 +132,7 @@ export class PeerPaths {
     return undefined;
   }
 
-  /** Called when the peer asks for a burst. */
+  /** Called when the peer requests a burst. */
   called(now: Instant): void {
     if (now - this.#burst.at > burstStepsMs[4] + 1000) this.#beginBurst(now);
   }
@@ -215,7 +216,7 @@ export class PeerPaths {
     if (isDetour && isOver && now - this.#burst.at >= pauseMs) this.#beginBurst(now);
     const burst = this.#burst;
     const stepMs = burstStepsMs[burst.step];
-    // The call takes its time to the peer, which must knock before our first real probe arrives.
+    // The call takes its time to the peer, which must open its NAT before our first real probe arrives.
     if (stepMs === undefined || now - burst.at < stepMs + (burst.step === 0 ? 0 : (current?.roundTripMs ?? 0)))
       return [];
     const as = burst.step++ === 0 ? "knock" : "probe";

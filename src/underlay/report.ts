@@ -31,7 +31,7 @@ export interface PeerReport {
   readonly latencyMs: number | null;
   /** The largest packet of a container, after VXLAN has taken its part; null without a path. */
   readonly mtuBytes: number | null;
-  /** The time since the last answer; null if this process has had none. */
+  /** The time since the last response; null if this process has had none. */
   readonly lastContactMs: number | null;
   /** The endpoints and the names of the relays that are tried. */
   readonly tried: readonly string[];

@@ -4,7 +4,7 @@ import type { PeerState } from "../kernel/mod.ts";
 // WireGuard repeats a lost handshake only after 5 s, and two that cross are both lost. So a peer gets its addresses,
 // and with them traffic and handshakes, only when a path has answered, and one of the two nodes goes first.
 //
-//   absent ──► bare ── a path answers ──► waiting ── leads, sees a handshake, or loses patience ──► open
+//   absent ──► bare ── a path answers ──► waiting ── leads, sees a handshake, or times out ──► open
 //     ▲                                                                                              │
 //     └──────────────── a path answers again, and the keys of the last handshake have expired ───────┘
 
@@ -19,7 +19,7 @@ const expiredMs = 150_000;
 /** The time in which the other node, which may go second, has opened its side too. */
 const settleMs = 500;
 
-/** Decides when the device may talk to one peer. Pure. */
+/** Decides when the device may send to one peer. Pure. */
 export class Session {
   readonly #leads: boolean;
   #stage: Stage = { kind: "bare" };

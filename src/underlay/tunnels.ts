@@ -65,7 +65,7 @@ export async function openTunnels(options: TunnelsOptions, start: TunnelsStart):
 
 /** This host's tunnels. Disposing them leaves the kernel as it is, so that traffic goes on while weftd is replaced. */
 export class Tunnels implements AsyncDisposable {
-  /** Emitted after each look at the device. */
+  /** Emitted after each check of the device. */
   readonly looked = new Hub<void>();
   readonly #options: TunnelsOptions;
   readonly #start: TunnelsStart;

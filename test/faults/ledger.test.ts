@@ -15,7 +15,7 @@ test("what was acknowledged must be there, and nothing else", () => {
   assert.equal(ledger.differences(found(["volume/a", "there"])).length, 1);
 });
 
-test("a request without an answer may have done its work or not", () => {
+test("a request without a response may have done its work or not", () => {
   const ledger = new Ledger();
   ledger.note("container/a", "running", { status: 204 });
   ledger.note("container/a", "exited", { status: 0 });

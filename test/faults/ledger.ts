@@ -10,8 +10,8 @@ interface Outcome {
 export const gone = "gone";
 
 /**
- * Notes for each thing the states that it may be in. After an acknowledged change there is one; a request without an
- * answer adds the state that it asked for.
+ * Notes for each thing the states that it may be in. After an acknowledged change there is one; a request without a
+ * response adds the state that it requested.
  */
 export class Ledger {
   readonly #possible = new Map<string, ReadonlySet<string>>();
@@ -51,7 +51,7 @@ export class Ledger {
     }
   }
 
-  /** Compares with what was found. @returns a line for each thing that is in a state that nobody asked for. */
+  /** Compares with what was found. @returns a line for each thing that is in a state that nobody requested. */
   differences(found: ReadonlyMap<string, string>): readonly string[] {
     const missed = [...this.#possible].flatMap(([thing, possible]) => {
       const state = found.get(thing) ?? gone;

@@ -29,8 +29,8 @@ export class LongFlows implements Disposable {
   }
 
   /**
-   * Waits until each flow gets an answer. Clients whose container was replaced are started again, the others go on.
-   * @returns a line for each flow without an answer in this time.
+   * Waits until each flow gets a response. Clients whose container was replaced are started again, the others go on.
+   * @returns a line for each flow without a response in this time.
    */
   async silent(timeoutMs: number): Promise<readonly string[]> {
     const since = Date.now();

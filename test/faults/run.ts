@@ -1,6 +1,6 @@
 // `./weft test faults`: several faults at once, at moments that nobody chose, while clients change things and visitors
-// ask for pages. After each round, everything that clients were told must be true. `./weft test soak` has the same rounds
-// without faults, so that weftd runs for a long time, and there no request may fail.
+// request pages. After each round, everything that clients were told must be true. `./weft test soak` has the same
+// rounds without faults, so that weftd runs for a long time, and there no request may fail.
 
 import { randomInt } from "node:crypto";
 import { cpSync } from "node:fs";
@@ -58,7 +58,7 @@ async function makeSwarm(lab: TestLab): Promise<void> {
   await eventually("the managers vote", 60_000, async () => (await votersOf(lab.host(1))) >= 3);
 }
 
-/** Waits until nothing is wrong. @returns what is still wrong after the last look, and when that look began */
+/** Waits until nothing is wrong. @returns what is still wrong after the last check, and when that look began */
 async function recover(lab: TestLab, edges: Edges): Promise<{ broken: readonly string[]; tookMs: number }> {
   const start = performance.now();
   // Records that a full disk has kept are deleted with the next change.

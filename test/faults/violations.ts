@@ -1,4 +1,4 @@
-// Looks at what the hosts and the swarm have after the faults, and says which promises are not held.
+// Checks what the hosts and the swarm have after the faults, and says which promises are not held.
 
 import type { LabHost } from "../../src/lab/mod.ts";
 import type { TestLab } from "../support/lab.ts";

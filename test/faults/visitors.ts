@@ -47,7 +47,7 @@ export async function openSites(lab: TestLab): Promise<void> {
   }
 }
 
-/** The questions of one host's visitors: the namespace they are in, and each URL with its answer. */
+/** The requests of one host's visitors: the namespace they are in, and each URL with its response. */
 async function trips(lab: TestLab, host: number): Promise<readonly (readonly string[])[]> {
   const { namespace, address } = lab.host(host);
   const { body } = await callDocker(lab.host(host), "GET", `/containers/${visitor}${host}/json`);
@@ -95,7 +95,7 @@ export async function requestSites(lab: TestLab, signal: AbortSignal): Promise<C
   return visits;
 }
 
-/** Asks both sites once from everywhere. @returns a line for each question without the right answer. */
+/** Asks both sites once from everywhere. @returns a line for each request without the right answer. */
 export async function unanswered(lab: TestLab): Promise<readonly string[]> {
   const asked = lab.hosts.map(async ({ number, hostname }) => {
     const places = await trips(lab, number);

@@ -6,7 +6,7 @@ import { home } from "../../src/base/installation.ts";
 import { BootedHosts } from "../support/booted-host.ts";
 import { architecture, currentPackage, importToolbox } from "./weft-package.ts";
 
-/** The README's commands for each host. The tests are root already, and answer apt's question. */
+/** The README's commands for each host. The tests are root already, and answer apt's request. */
 function readmeCommands(): readonly string[] {
   const [, block = ""] = /run there:\n\n```sh\n(.*?)\n```/s.exec(readFileSync(`${home}/README.md`, "utf8")) ?? [];
   return block.split("\n").map((line) => line.replace(/^sudo /, "").replace("amd64", architecture));

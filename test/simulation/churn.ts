@@ -36,7 +36,7 @@ export class Churn {
     }
   }
 
-  /** Waits until all accidents are over, every host is up again, and every user has an answer. */
+  /** Waits until all accidents are over, every host is up again, and every user has a response. */
   async end(): Promise<void> {
     await this.#world.finish(this.accidents?.end() ?? Promise.resolve());
     await this.#world.finish(Promise.all(this.#underWay), 120_000);

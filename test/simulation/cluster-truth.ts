@@ -129,7 +129,7 @@ function wrongNamespaces(host: SimulatedHost, networks: ReadonlyMap<string, Netw
 
 /**
  * Finds wrong answers. In each container, every name that was ever used must give its address on each shared network,
- * or no answer.
+ * or no response.
  */
 function wrongNames(
   world: ClusterWorld,

@@ -29,7 +29,7 @@ export interface ClusterOptions {
 }
 
 /**
- * A swarm in one process: machines with real rooms of weftd over fake kernels, a network that delays, loses and cuts,
+ * A swarm in one process: machines with real modules of weftd over fake kernels, a network that delays, loses and cuts,
  * and a clock that only moves when everybody waits for it. All random choices come from the seed.
  */
 export class ClusterWorld implements Disposable {
@@ -189,7 +189,7 @@ export class ClusterWorld implements Disposable {
   async agree(limitMs = 60_000): Promise<number> {
     const start = this.now;
     for (;;) {
-      // A look at a large cluster costs more than the time between two looks.
+      // A check of a large cluster costs more than the time between two checks.
       await this.runFor(Math.max(50, (this.now - start) / 10));
       const found = await disagreements(this);
       if (found.length === 0) return this.now - start;

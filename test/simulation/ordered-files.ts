@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from "node:module";
 
 /**
  * Makes this process read and write files at once and not through the thread pool. The order of answers is then the
- * order of questions; otherwise one seed would not always give the same world.
+ * order of requests; otherwise one seed would not always give the same world.
  */
 export function orderFiles(): void {
   const answering =

@@ -144,7 +144,7 @@ function pick<T>(choices: readonly T[], below: (bound: number) => number): T | u
   return choices.length === 0 ? undefined : choices[below(choices.length)];
 }
 
-/** Finds everything that differs from what the user asked for, and everything that is left of the past. */
+/** Finds everything that differs from what the user requested, and everything that is left of the past. */
 function faults(fleet: Fleet): readonly string[] {
   const { world } = fleet;
   const found: string[] = [];

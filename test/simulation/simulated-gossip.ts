@@ -9,7 +9,7 @@ import { withoutUdp } from "../../src/gossip/swim/probing.ts";
 import { membersOf } from "../../src/gossip/swim/state.ts";
 import type { Host, World } from "./gossip-world.ts";
 
-/** Implements the gossip room's interface over the machine in the simulated network, as open.ts does over sockets. */
+/** Implements the gossip module's interface over the machine in the simulated network, as open.ts does over sockets. */
 export class SimulatedGossip implements Gossip {
   readonly host: Host;
   readonly #world: World;

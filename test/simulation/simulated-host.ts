@@ -65,7 +65,7 @@ interface Life {
 }
 
 /**
- * One machine of the cluster: a disk, a kernel in memory, containers, and a weftd made of the real rooms. The disk
+ * One machine of the cluster: a disk, a kernel in memory, containers, and a weftd made of the real modules. The disk
  * outlives everything, and kernel and containers outlive the daemon. Two hosts only share names and addresses by
  * messages.
  */

@@ -23,7 +23,7 @@ export interface AuthorizationPlugin extends Disposable {
   readonly asked: Question[];
 }
 
-/** Listens on `socket`. `decide` gives the answer; if it throws, the plugin fails with that message. */
+/** Listens on `socket`. `decide` gives the response; if it throws, the plugin fails with that message. */
 export async function openAuthorizationPlugin(
   socket: string,
   decide: (question: Question) => object = () => ({ Allow: true }),

@@ -6,7 +6,7 @@ import { type Browser, type BrowserContextOptions, chromium, type Page } from "p
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Flags without which Chromium would look for updates and ask for its maker's hosts. */
+/** Flags without which Chromium would look for updates and request its maker's hosts. */
 const quietly = [
   "--disable-background-networking",
   "--disable-component-update",

@@ -51,7 +51,7 @@ function addressesIn(answer: Buffer, questionEnd: number): readonly string[] {
   return addresses;
 }
 
-/** Skips a name. Our resolver points to the question for it; dockerd's writes it again. */
+/** Skips a name. Our resolver points to the query for it; dockerd's writes it again. */
 function nameEnd(answer: Buffer, start: number): number {
   let at = start;
   for (;;) {

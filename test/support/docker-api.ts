@@ -1,5 +1,5 @@
 // A Docker API on a socket of its own, with as many nodes and tasks as a test wants. It has everything that the
-// dashboard asks for.
+// dashboard requests.
 import { createServer, type ServerResponse } from "node:http";
 import type { Finding, NodeTraffic, TrafficFlow } from "../../src/api/mod.ts";
 import type {

@@ -45,7 +45,7 @@ export async function inspectAll(host: WholeHost): Promise<Inspected> {
   };
 }
 
-/** Why an answer of `inspect` may be another one after a take-over. */
+/** Why a response of `inspect` may be another one after a take-over. */
 const reasons: readonly (readonly [string, RegExp])[] = [
   ["Weft's own directories", /(Path|Mountpoint|\.SandboxKey)$|^containers\..*\.Mounts\.\/.*\.Source$/],
   ["the names of storage drivers", /\.(Driver|GraphDriver\..*)$/],

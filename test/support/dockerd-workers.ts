@@ -55,7 +55,7 @@ async function swarmOf(lab: TestLab, workers: readonly Dockerd[]): Promise<World
   return { lab, manager, workers, all };
 }
 
-/** Starts a service with a task on each node, whose page tells its host name. */
+/** Starts a service with a task on each node, whose page reports its host name. */
 export async function createEverywhere({ manager, all }: World, name: string, ...words: readonly string[]) {
   const how = ["-d", "-q", "--no-resolve-image", "--mode", "global", "--stop-signal", "KILL", "--name", name];
   const page = "echo told; mkdir -p /www; hostname >/www/index.html; exec httpd -f -p 80 -h /www";
@@ -85,7 +85,7 @@ export async function addressesOf(docker: Docker, name: string): Promise<readonl
   return [...output.matchAll(/^Address(?: \d+)?: (10\.\d+\.\d+\.\d+)/gm)].map(([, address]) => address ?? "");
 }
 
-/** Waits until each container `client` has an answer from each task of a service, at the task's own address. */
+/** Waits until each container `client` has a response from each task of a service, at the task's own address. */
 export async function allReachAll({ all }: World, service: string): Promise<void> {
   const reach = async (docker: Docker) => {
     const tasks = await eventually(`all tasks of ${service} are known`, 90_000, async () => {

@@ -202,7 +202,7 @@ class World implements EngineWorld {
   }
 }
 
-/** Opens the rooms under test. Another process may share some of their parts. */
+/** Opens the modules under test. Another process may share some of their parts. */
 export async function openEngine(parts: {
   readonly root: string;
   readonly containerd: Containerd;

@@ -1,5 +1,5 @@
 // Long-lived clients inside a network namespace: `flows-child.ts KIND://ADDRESS:PORT...`. Prints `TARGET answer TEXT`
-// for each answer, and `TARGET closed REASON` when a connection ends.
+// for each response, and `TARGET closed REASON` when a connection ends.
 //
 //   udp    one socket that sends ten times a second
 //   tcp    one connection that sends as often, and has no timeout; opened again when it ends

@@ -35,7 +35,7 @@ export function labels(...texts: readonly string[]): readonly string[] {
   return texts.flatMap((text) => ["--label", text.startsWith("weft.") ? text : `com.docker.lb.${text}`]);
 }
 
-/** The answer and its status, as a client outside gets them. */
+/** The response and its status, as a client outside gets them. */
 export async function requestFrom(
   lab: TestLab,
   url: string,

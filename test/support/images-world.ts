@@ -14,14 +14,14 @@ import type { ContainerRecord, EngineEvent, Images, Progress } from "../../src/e
 
 export const never = new AbortController().signal;
 
-/** A containerd of its own under /tmp/wi-*, and the images room on it. */
+/** A containerd of its own under /tmp/wi-*, and the images module on it. */
 export interface ImagesWorld extends AsyncDisposable {
   readonly root: string;
   readonly socketPath: string;
   readonly images: Images;
   readonly containerd: Containerd;
   readonly events: EngineEvent[];
-  /** Closes the images room and opens it again, as a restart of the daemon does. */
+  /** Closes the images module and opens it again, as a restart of the daemon does. */
   reopen(): Promise<void>;
   /** The digests in the content store, the names of the snapshots and records, and the number of leases. */
   contents(): Promise<{ blobs: string[]; snapshots: string[]; records: string[]; leases: number }>;

@@ -12,7 +12,7 @@ export interface Line {
 export interface Nat {
   /** Whether each destination gets a port of its own. */
   readonly isSymmetric?: boolean;
-  /** Whether the router itself takes UDP packets that nobody inside has asked for. */
+  /** Whether the router itself takes UDP packets that nobody inside has requested. */
   readonly acceptsUnknown?: boolean;
   /** The address inside to which the ports of WireGuard and of managers are forwarded. */
   readonly forwardsTo?: string;

@@ -33,7 +33,7 @@ export function scaledTimeout(ms: number): number {
 process.env["WEFT_LAB_PATIENCE_S"] ??= "300";
 
 /** Messages in the log about errors that no code expected (daemon/main.ts, base/scope.ts). */
-const faults = /a fault that nobody handled|a loop failed|a task in the background failed/;
+const faults = /an error that nobody handled|a loop failed|a task in the background failed/;
 
 export interface Result {
   readonly code: number;

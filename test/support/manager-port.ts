@@ -130,7 +130,7 @@ export interface Response {
   readonly message: string;
 }
 
-/** Makes one call. The body is sent as it is, and the first message or the end is the answer. */
+/** Makes one call. The body is sent as it is, and the first message or the end is the response. */
 export function call(
   session: ClientHttp2Session,
   method: string,

@@ -214,7 +214,7 @@ export async function tcpServer(kernel: Kernel, ns: Netns, port: number): Promis
 }
 
 /**
- * The time for an answer. It is long enough for a second SYN, which follows after a second: new ports of bridges drop
+ * The time for a response. It is long enough for a second SYN, which follows after a second: new ports of bridges drop
  * frames for a moment.
  */
 const answerMs = 2500;

@@ -15,7 +15,7 @@ export class Outage {
   readonly #begins: "before" | "after";
   #spared: number;
 
-  /** @param begins "after" means that the first call that fails has had its effect, and only its answer is lost. */
+  /** @param begins "after" means that the first call that fails has had its effect, and only its response is lost. */
   constructor(error: Error, spared: number, begins: "before" | "after") {
     this.#error = error;
     this.#spared = spared;

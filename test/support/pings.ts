@@ -17,7 +17,7 @@ export interface Losses {
 
 /**
  * Uses iputils' ping, which only hears its own answers, and goes on when there is no way for a while. busybox's ping
- * has room for only a dozen packets of anybody: it loses answers if it has to wait a quarter of a second for a
+ * has space for only a dozen packets of anybody: it loses answers if it has to wait a quarter of a second for a
  * processor.
  */
 export class Pings implements AsyncDisposable {

@@ -15,8 +15,9 @@ export interface Habits {
   /** The status of `/v2/`. dockerd goes on after any (`PingV2Registry` in moby's registry/auth.go). */
   readonly pingStatus?: number;
   /**
-   * Requires `habitLogin`, exchanged for a token, and makes the token server's answer. Docker Hub sends the token as both
-   * `token` and `access_token` (github.com/AllexVeldman/pyoci/pull/321). Go's decoder reads null as a missing field.
+   * Requires `habitLogin`, exchanged for a token, and makes the token server's response. Docker Hub sends the token as
+   * both `token` and `access_token` (github.com/AllexVeldman/pyoci/pull/321). Go's decoder reads null as a missing
+   * field.
    */
   readonly tokenAnswer?: (token: string) => object;
   /**

@@ -43,7 +43,7 @@ const program = `
 `;
 
 /**
- * @param directory files to serve if there is no answer for a path; empty for none.
+ * @param directory files to serve if there is no response for a path; empty for none.
  * @param account the `USER:PASSWORD` that everybody must give; empty for none.
  */
 export async function openWebServer(

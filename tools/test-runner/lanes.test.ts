@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as settled } from "node:timers/promises";
 import { runInLanes } from "./lanes.ts";
 
-test("more than the least number of files start only while there is room, and never more than the most", async () => {
+test("more than the least number of files start only while there is space, and never more than the most", async () => {
   const ends = new Map<string, () => void>();
   let module = Promise.withResolvers<boolean>();
   const hasRoom = () => {

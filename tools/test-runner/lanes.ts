@@ -7,7 +7,7 @@ export interface Lanes {
   /** This many files always run. */
   readonly least: number;
   readonly most: number;
-  /** Watches the machine for a moment, and tells whether it had time to spare. */
+  /** Watches the machine for a moment, and reports whether it had time to spare. */
   readonly hasRoom: () => Promise<boolean>;
 }
 

@@ -66,7 +66,9 @@ const literally = (text: string) => new RegExp(RegExp.escape(text));
 /** An emulated machine keeps up to four processors busy. With fewer than two more, other tests miss their time limits. */
 const processorsForBoth = 6;
 
-/** Runs the parts in their order. Emulated machines run beside the integration tests only if there is room for both. */
+/**
+ * Runs the parts in their order. Emulated machines run beside the integration tests only if there is space for both.
+ */
 async function runParts(parts: readonly Part[], runOne: (part: Part) => Promise<void>): Promise<void> {
   const inTurn = async (...names: readonly PartName[]) => {
     for (const part of parts) if (names.includes(part.name)) await runOne(part);

@@ -86,11 +86,11 @@ async function fetchFiles(
     return (await receiver.receive({ form: "packets", key: undefined, stream }, signal)).files;
   };
   const task = internalTask(`[internal] load build definition from ${posix.basename(dockerfile)}`);
-  // Both are asked for at once, because each answer takes the client a while.
+  // Both are requested at once, because each answer takes the client a while.
   const [recipe, ignored] = await during(task, report, () =>
     Promise.all([get("dockerfile", names), get("context", [".dockerignore"])]),
   );
-  // Questions about the Dockerfile need no other files.
+  // Requests about the Dockerfile need no other files.
   if (isRecipeOnly) return { files: recipe, recipe };
   const excluded = patternsIn(recipe, `${dockerfile}.dockerignore`) ?? patternsIn(ignored, ".dockerignore");
   const files = await during(internalTask("[internal] load build context"), report, () =>

@@ -44,7 +44,7 @@ interface Solving {
   readonly answer: PromiseWithResolvers<Readonly<Record<string, string>>>;
   readonly progress: TaskProgress;
   failure: unknown;
-  /** The facts about the image that the client is told. */
+  /** The facts about the image that the client is notified. */
   described: Readonly<Record<string, string>>;
 }
 

@@ -13,7 +13,7 @@ export interface Quote {
 
 /** Clients show this many lines around those at fault. */
 const shownAround = 5;
-/** Much more does not fit into the end of an answer. */
+/** Much more does not fit into the end of a response. */
 const maxQuoteLength = 20_000;
 
 export function messageTextOf(error: unknown): string {
@@ -30,8 +30,8 @@ export function connectErrorOf(error: unknown): ConnectError {
 }
 
 /**
- * Adds a quote to the end of an answer that fails, so that the client shows it. `ConnectError` has details too, but not
- * with BuildKit's own names for them.
+ * Adds a quote to the end of a response that fails, so that the client shows it. `ConnectError` has details too, but
+ * not with BuildKit's own names for them.
  */
 export function addQuote(trailer: Headers, { code, rawMessage }: ConnectError, { file, source, lines }: Quote): void {
   const isNear = (line: number) => line >= lines.first - shownAround && line <= lines.last + shownAround;

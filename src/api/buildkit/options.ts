@@ -101,7 +101,7 @@ function cacheImages(imports = "[]"): readonly string[] {
 /**
  * Where to note the steps for other builds (`--cache-to`). Pure.
  *
- * compat: the build argument BUILDKIT_INLINE_CACHE asks for an inline cache too.
+ * compat: the build argument BUILDKIT_INLINE_CACHE requests an inline cache too.
  *
  * @throws {EngineError} `unsupported` for a kind that only BuildKit knows.
  */

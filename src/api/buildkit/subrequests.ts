@@ -9,12 +9,12 @@ import {
   type Subject,
 } from "../../engine/mod.ts";
 
-/** The names that BuildKit gives to the questions of `docker build --call`. */
+/** The names that BuildKit gives to the requests of `docker build --call`. */
 const subjects: Readonly<Record<string, Subject>> = {
   ...{ "frontend.lint": "lint", "frontend.outline": "outline", "frontend.targets": "targets" },
 };
 
-/** @throws {EngineError} `unsupported` for other questions. */
+/** @throws {EngineError} `unsupported` for other requests. */
 export function subjectOf(requestId: string): Subject {
   const subject = subjects[requestId];
   if (subject !== undefined) return subject;
@@ -24,7 +24,7 @@ export function subjectOf(requestId: string): Subject {
 /**
  * Answers in the JSON that clients print. Pure.
  *
- * @throws {EngineError} if the Dockerfile has a fault that is no part of the answer.
+ * @throws {EngineError} if the Dockerfile has a problem that is no part of the response.
  */
 export function respondTo(
   subject: Subject,

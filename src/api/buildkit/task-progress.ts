@@ -22,7 +22,7 @@ import { addressOf } from "./subrequests.ts";
 
 type Update = Exclude<MessageInitShape<typeof StatusResponseSchema>, { $typeName: string }>;
 
-/** Tells the events of a build for one of several platforms, so that its tasks are apart from those of the others. */
+/** Reports the events of a build for one of several platforms, so that its tasks are apart from those of the others. */
 export function progressFor(platform: string, report: BuildListener): BuildListener {
   return (event) => {
     if (!("task" in event)) return report(event);

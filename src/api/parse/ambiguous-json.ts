@@ -5,7 +5,7 @@ import { foldedName } from "./go-json.ts";
 /**
  * Refuses JSON that an authorization plugin could read in another way than weftd does. Of a field that is there twice,
  * weftd takes the last value, but Go merges objects and skips null. Keys that differ only in case are allowed if their
- * values are texts, as those of labels are: there the last one counts for both. Other faults are left to the parser.
+ * values are texts, as those of labels are: there the last one counts for both. Other problems are left to the parser.
  *
  * @throws {EngineError} `invalid`.
  */

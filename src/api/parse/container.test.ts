@@ -241,14 +241,14 @@ test("shims of containerd are runtimes by their names, and a directory is what i
   assert.equal(parse({ Image: "x", WorkingDir: "/tmp/../srv/" }).spec.workingDirectory, "/srv");
 });
 
-test("a client older than 1.44 may not ask for several networks", () => {
+test("a client older than 1.44 may not request several networks", () => {
   const body = { Image: "x", NetworkingConfig: { EndpointsConfig: { b: {}, a: {} } } };
   assert.throws(() => parse(body, 43), {
     message: "Container cannot be created with multiple network endpoints: a, b",
   });
 });
 
-test("what is asked for and not done is said", () => {
+test("what is requested and not done is said", () => {
   assert.deepEqual(parse(host({ KernelMemory: 2, NetworkMode: "host", PortBindings: { "80/tcp": [{}] } })).warnings, [
     "Specifying a kernel memory limit is deprecated and will be removed in a future release.",
     "Published ports are discarded when using host network mode",

@@ -38,8 +38,8 @@ interface Defaults extends ContainerDefaults {
 }
 
 /**
- * Parses the body of `POST /containers/create` and checks the settings. Pure; the rooms check what depends on this host,
- * the image or networks.
+ * Parses the body of `POST /containers/create` and checks the settings. Pure; the modules check what depends on this
+ * host, the image or networks.
  *
  * @throws {EngineError} in Docker's words; `unsupported` for settings that cannot be ignored safely.
  */

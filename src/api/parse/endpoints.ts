@@ -17,7 +17,7 @@ export const endpointBody = z
 
 type EndpointBody = z.output<typeof endpointBody>;
 
-/** @throws {EngineError} `invalid`, with `invalid endpoint settings:` and a line for each fault. */
+/** @throws {EngineError} `invalid`, with `invalid endpoint settings:` and a line for each problem. */
 export function parseEndpoint(network: string, body: EndpointBody): EndpointRequest {
   const problems: string[] = [];
   const address = (value: string, family: 4 | 6): IpAddress | undefined => {

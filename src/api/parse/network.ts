@@ -37,7 +37,7 @@ const networkBody = z.object({
 type PoolBody = NonNullable<z.output<typeof networkBody>["IPAM"]>["Config"][number];
 
 /**
- * Parses the body of `POST /networks/create`. Pure; the network room checks whether the parts of a pool fit together.
+ * Parses the body of `POST /networks/create`. Pure; the network module checks whether the parts of a pool fit together.
  */
 export function parseNetwork(json: unknown, version: ApiVersion): NetworkSpec {
   const body = decodeBody(networkBody, json);

@@ -23,7 +23,7 @@ export function refuseUnsupported(raw: Raw): void {
     throw new EngineError("invalid", `invalid isolation (${String(isolation)}): linux only supports 'default'`);
   }
   if (!isEmpty(raw["StorageOpt"])) {
-    // compat: Docker gives this answer with the same kind of storage.
+    // compat: Docker gives this response with the same kind of storage.
     throw new EngineError("invalid", "--storage-opt is not supported: containers' file systems have no size limit");
   }
   for (const { field, option, harmless } of refused) {

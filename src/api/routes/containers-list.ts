@@ -115,7 +115,7 @@ function isTask(record: ContainerRecord, wanted: boolean | undefined): boolean {
   return wanted === undefined || wanted === (record.spec.task !== undefined);
 }
 
-/** compat: looks at the networks that `ps` shows, by name or the beginning of the id. */
+/** compat: checks the networks that `ps` shows, by name or the beginning of the id. */
 function isOnNetwork(record: ContainerRecord, term: string, facts: NetworkFacts): boolean {
   return Object.keys(endpointSettings(record, facts)).some((name) => {
     // The name of a removed network can find another one, whose id begins with it.
@@ -125,8 +125,8 @@ function isOnNetwork(record: ContainerRecord, term: string, facts: NetworkFacts)
 }
 
 /**
- * compat: looks at the ports that `ps` shows, which only running containers have. `publish` is about the host's port.
- * If both filters are given, one match is enough.
+ * compat: checks the ports that `ps` shows, which only running containers have. `publish` is about the host's port. If
+ * both filters are given, one match is enough.
  */
 function hasWantedPort(filters: Filters, ports: () => readonly SummaryPort[]): boolean {
   const [published, exposed] = [filters.get("publish"), filters.get("expose")];

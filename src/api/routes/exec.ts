@@ -97,7 +97,7 @@ async function start(call: Call, modules: ApiModules, accept: (tty: boolean) => 
   try {
     attached = await startIt();
   } catch (error) {
-    // compat: the failure is reported in the stream. The client then asks for the exit code.
+    // compat: the failure is reported in the stream. The client then requests the exit code.
     const text = Buffer.from(`${messageOf(error)}\r\n`);
     connection.stream.write(isRaw ? text : encodeFrame(1, text));
     connection.end();
@@ -126,7 +126,7 @@ async function join(
 
 /**
  * Whether the container can run commands. compat: whether this exec runs already or has ended is not checked here but
- * told in the stream, because `docker compose watch` starts each of its commands twice.
+ * reported in the stream, because `docker compose watch` starts each of its commands twice.
  */
 function canRun(modules: ApiModules, id: string): boolean {
   const { state } = modules.containers.find(modules.containers.execs.find(id).containerId);

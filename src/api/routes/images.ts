@@ -79,7 +79,7 @@ function usersOf(image: ImageSummary, modules: ApiModules): readonly string[] {
     .map(({ id }) => id);
 }
 
-/** The manifests, for clients that ask for them. This exists since 1.47. */
+/** The manifests, for clients that request them. This exists since 1.47. */
 function manifestsOf(image: ImageSummary, call: Call, modules: ApiModules): Readonly<Record<string, unknown>> {
   const isRequested = call.version >= 47 && call.query.flag("manifests");
   return isRequested ? { Manifests: imageManifests(image, usersOf(image, modules)) } : {};

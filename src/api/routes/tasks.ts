@@ -80,7 +80,7 @@ function nameOf(task: Task, services: ReadonlyMap<string, Service>): string {
 }
 
 /**
- * Whether the task runs what its service asks for now. The CLI waits until enough tasks do. The same rule decides
+ * Whether the task runs what its service requests now. The CLI waits until enough tasks do. The same rule decides
  * whether a task is replaced.
  */
 function isCurrent(task: Task, service: Service | undefined, nodes: ReadonlyMap<string, Node>): boolean {

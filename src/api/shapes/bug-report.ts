@@ -4,7 +4,7 @@ import type { ApiModules } from "../modules.ts";
 import { encryptionResponse } from "./encryption.ts";
 
 /**
- * The facts that a maintainer needs to understand a fault. Each field is named here, so that nothing gets in by
+ * The facts that a maintainer needs to understand a problem. Each field is named here, so that nothing gets in by
  * accident: environments, commands, labels, secrets, configs, logins, keys and tokens stay out.
  */
 export async function bugReport(modules: ApiModules, signal: AbortSignal) {

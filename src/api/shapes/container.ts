@@ -23,7 +23,7 @@ interface InspectFacts extends NetworkFacts {
   readonly execIds: readonly string[];
 }
 
-/** The answer of `GET /containers/{id}/json`. */
+/** The response of `GET /containers/{id}/json`. */
 export function containerInspect(record: ContainerRecord, facts: InspectFacts): Readonly<Record<string, unknown>> {
   const directory = `${facts.settings.dataRoot}/containers/${record.id}`;
   return {
@@ -53,7 +53,7 @@ export function containerInspect(record: ContainerRecord, facts: InspectFacts): 
   };
 }
 
-/** One element of the answer of `GET /containers/json`. */
+/** One element of the response of `GET /containers/json`. */
 export function containerSummary(
   record: ContainerRecord,
   facts: NetworkFacts & { readonly nowMs: number; readonly linkNames: readonly string[] },

@@ -1,7 +1,7 @@
 import type { IpAddress } from "../../base/ip.ts";
 import type { EncryptedPeer, EncryptionReport } from "../../network/mod.ts";
 
-/** `GET /weft/encryption`: the network room's report as JSON. */
+/** `GET /weft/encryption`: the network module's report as JSON. */
 export interface EncryptionResponse {
   /** The reason why this host cannot encrypt; null if it can. */
   readonly fault: string | null;

@@ -9,7 +9,7 @@ export interface ImageUsage {
   readonly sharedBytes: number;
 }
 
-/** One element of the answer of `GET /images/json`, and of the images in `GET /system/df`. */
+/** One element of the response of `GET /images/json`, and of the images in `GET /system/df`. */
 export function imageSummary(
   image: ImageSummary,
   usage: ImageUsage,
@@ -29,7 +29,7 @@ export function imageSummary(
 }
 
 /**
- * The field `Manifests` of both answers, for clients that ask for it: `docker images` of version 29 adds up their
+ * The field `Manifests` of both answers, for clients that request it: `docker images` of version 29 adds up their
  * content.
  */
 export function imageManifests(
@@ -65,7 +65,7 @@ function virtualSize(image: ImageSummary, version: ApiVersion): Readonly<Record<
   return version < 44 ? { VirtualSize: image.sizeBytes } : {};
 }
 
-/** The answer of `GET /images/{name}/json`. */
+/** The response of `GET /images/{name}/json`. */
 export function imageInspect(
   image: ImageDetail,
   snapshotter: string,
@@ -98,7 +98,7 @@ export function imageInspect(
   };
 }
 
-/** One element of the answer of `GET /images/{name}/history`. */
+/** One element of the response of `GET /images/{name}/history`. */
 export function historyLine(entry: HistoryEntry): Readonly<Record<string, unknown>> {
   return {
     Comment: entry.comment,

@@ -18,7 +18,7 @@ interface InfoFacts {
   readonly swarm: SwarmInfo;
   readonly tls: NodeTLSInfo | undefined;
   readonly listeners: number;
-  /** The time with microseconds, so that clients can ask for the events since then. */
+  /** The time with microseconds, so that clients can request the events since then. */
   readonly nowMs: number;
   /** The complete names of vendors' devices that containers may use. */
   readonly cdiDevices: readonly string[];
@@ -27,7 +27,7 @@ interface InfoFacts {
   readonly networkDrivers: readonly string[];
 }
 
-/** The answer of `GET /info`, with everything that `docker info` prints. */
+/** The response of `GET /info`, with everything that `docker info` prints. */
 export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
   const { host, settings } = facts;
   const runtime = runtimeInUse(settings.usualRuntime, facts.crunFailure);

@@ -21,7 +21,7 @@ export interface NetworkView {
 }
 
 /**
- * The answer of `GET /networks/{id}` and, without a view, an element of the answer of `GET /networks` (reference:
+ * The response of `GET /networks/{id}` and, without a view, an element of the response of `GET /networks` (reference:
  * network-data-plane 14.1).
  */
 export function networkJson(
@@ -127,7 +127,7 @@ function servicesOf(records: readonly RemoteName[], version: ApiVersion): Readon
     [...byName].map(([name, all]) => [
       name,
       {
-        // compat: older commands expect Go's text for a missing address. Commands of 1.52 take it for a fault.
+        // compat: older commands expect Go's text for a missing address. Commands of 1.52 take it for a problem.
         VIP: all.find(({ virtualIp }) => virtualIp !== undefined)?.virtualIp ?? (version < 52 ? "<nil>" : ""),
         Ports: (all.find(({ ingressPorts }) => ingressPorts.length > 0)?.ingressPorts ?? []).map(
           ({ targetPort, publishedPort }) => `Target: ${targetPort}, Publish: ${publishedPort}`,

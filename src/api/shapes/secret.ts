@@ -2,7 +2,7 @@ import { withoutMissing, withoutZero } from "../../base/go-json.ts";
 import type { Config, Secret } from "../../wire/gen/swarm_objects_pb.ts";
 import { annotationsJson, driverJson, type Json, metaJson } from "./swarm-fields.ts";
 
-/** The answer of `GET /secrets/{id}`, which never has the data. */
+/** The response of `GET /secrets/{id}`, which never has the data. */
 export function secretJson({ id, meta, spec }: Secret): Json {
   return {
     ID: id,
@@ -15,7 +15,7 @@ export function secretJson({ id, meta, spec }: Secret): Json {
   };
 }
 
-/** The answer of `GET /configs/{id}`. */
+/** The response of `GET /configs/{id}`. */
 export function configJson({ id, meta, spec }: Config): Json {
   return {
     ID: id,

@@ -23,7 +23,7 @@ export interface ServiceTasks {
   readonly lostNodes: ReadonlySet<string>;
 }
 
-/** The answer of `GET /services/{id}` (reference: swarm-control-plane 13.2). */
+/** The response of `GET /services/{id}` (reference: swarm-control-plane 13.2). */
 export function serviceJson(service: Service, running?: ServiceTasks): Json {
   return withoutMissing({
     ID: service.id,

@@ -9,7 +9,7 @@ export interface Sample {
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** The answer of `GET /containers/{id}/stats`. compat: fields without a value are left out where Docker does so. */
+/** The response of `GET /containers/{id}/stats`. compat: fields without a value are left out where Docker does so. */
 export function statsJson(record: ContainerRecord, sample: Sample, previous: Sample | undefined): Json {
   const { statistics: now } = sample;
   const hasNetworks = Object.keys(now.networks).length > 0;
@@ -30,7 +30,7 @@ export function statsJson(record: ContainerRecord, sample: Sample, previous: Sam
   };
 }
 
-/** The answer for a container that does not run. */
+/** The response for a container that does not run. */
 export function emptyStats(record: ContainerRecord): Json {
   return {
     read: zeroTime,

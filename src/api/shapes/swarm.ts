@@ -31,7 +31,7 @@ const reachabilities = new Map<number, string>([
   [RaftMemberStatus_Reachability.REACHABLE, "reachable"],
 ]);
 
-/** The answer of `GET /nodes/{id}` (reference: swarm-control-plane 13.2). */
+/** The response of `GET /nodes/{id}` (reference: swarm-control-plane 13.2). */
 export function nodeJson(node: Node): Json {
   const { managerStatus } = node;
   return {
@@ -129,7 +129,7 @@ function clusterJson(cluster: Cluster, tls: NodeTLSInfo | undefined): Json {
   };
 }
 
-/** The answer of `GET /swarm`, the only one that contains the tokens. */
+/** The response of `GET /swarm`, the only one that contains the tokens. */
 export function swarmJson(cluster: Cluster, tokens: JoinTokens, tls: NodeTLSInfo | undefined): Json {
   return {
     ...clusterJson(cluster, tls),

@@ -5,7 +5,7 @@ import { portJson } from "./service.ts";
 import { annotationsJson, driverJson, type Json, metaJson, time, versionJson } from "./swarm-fields.ts";
 import { genericJson, taskSpecJson } from "./task-spec.ts";
 
-/** The answer of `GET /tasks/{id}` (reference: swarm-control-plane 13.2). */
+/** The response of `GET /tasks/{id}` (reference: swarm-control-plane 13.2). */
 export function taskJson(task: Task): Json {
   return {
     ID: task.id,

@@ -53,7 +53,7 @@ export async function checkKv(t: TestContext, open: () => Promise<Kv>): Promise<
     assert.deepEqual(found.map(({ value }) => value).sort(), ["list/a/", "list/b/c/"]);
   });
 
-  await t.test("who follows hears of every change, also of the end", async () => {
+  await t.test("who follows learns of every change, also of the end", async () => {
     const stop = new AbortController();
     const seen = other.follow(`${root}/follow/`, stop.signal)[Symbol.asyncIterator]();
     const until = async (wanted: readonly string[]) => {

@@ -101,7 +101,7 @@ export class Etcd2 implements Kv {
         await this.#request({ method: "GET", path, timeoutMs: this.#waitMs }, [codes.forgotten], signal);
         return;
       } catch (error) {
-        // Nothing happened for a minute. If the store is away, it does not answer the next question either, which then
+        // Nothing happened for a minute. If the store is away, it does not answer the next request either, which then
         // fails.
         if (signal.aborted || !(error instanceof Error && error.cause instanceof NoResponse)) throw error;
         await this.get(prefix, signal);
@@ -128,7 +128,7 @@ export class Etcd2 implements Kv {
     const response = await this.#http.request(request, signal);
     let body: z.output<typeof bodySchema>;
     try {
-      // The answer is empty if etcd ends the watch.
+      // The response is empty if etcd ends the watch.
       body = response.body === "" ? {} : bodySchema.parse(JSON.parse(response.body));
     } catch {
       throw this.#http.away(request, new Error(`it says ${response.status} ${response.body.trim().slice(0, 200)}`));

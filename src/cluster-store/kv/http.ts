@@ -33,7 +33,7 @@ export interface StoreResponse {
   readonly body: string;
 }
 
-/** The time for the answer is over. */
+/** The time for the response is over. */
 export class NoResponse extends Error {
   constructor() {
     super("no answer in time");
@@ -116,7 +116,7 @@ export class StoreHttp implements AsyncDisposable {
     throw this.away(wanted, failure);
   }
 
-  /** The error for a store that gives no answer, or not the right one. */
+  /** The error for a store that gives no response, or not the right one. */
   away({ method, path }: StoreRequest, cause: unknown): KvError {
     const { kind, addresses } = this.#options;
     const what = `${method} ${path.replace(/\?.*/s, "")}`;

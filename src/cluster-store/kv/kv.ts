@@ -7,7 +7,7 @@ export interface KvEntry {
   readonly value: string;
   /** The version of the value, which changes with every write. */
   readonly version: number;
-  /** The store's counter when the key was created. It tells which of two keys is older. */
+  /** The store's counter when the key was created. It reports which of two keys is older. */
   readonly createdAt: number;
 }
 
@@ -46,7 +46,7 @@ export interface Kv extends AsyncDisposable {
   ): Promise<void>;
 }
 
-/** The store does not answer, or cannot be used as it is. Other errors are not the store's fault. */
+/** The store does not answer, or cannot be used as it is. Other errors are not the store's problem. */
 export class KvError extends EngineError {}
 
 /** The time limit for one call. */

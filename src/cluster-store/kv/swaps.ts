@@ -52,7 +52,7 @@ export class Swaps {
     const waiting = this.#waiting.get(key);
     if (waiting === undefined) {
       this.#waiting.set(key, [wanted]);
-      void this.#work(key); // tells those who wait
+      void this.#work(key); // notifies those who wait
     } else waiting.push(wanted);
     return withSignal(wanted.done.promise, wanted.signal);
   }

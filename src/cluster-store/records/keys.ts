@@ -8,7 +8,7 @@ export const addressSpace = "GlobalDefault";
 export interface Keys {
   readonly nodes: string;
   node(advertised: string): string;
-  /** The folder of our own keys, beside dockerd's. They tell which hosts run weftd. */
+  /** The folder of our own keys, beside dockerd's. They show which hosts run weftd. */
   readonly marks: string;
   mark(advertised: string): string;
   readonly networks: string;

@@ -15,10 +15,10 @@ export interface ModulesOptions extends DaemonOptions {
   readonly listening: Promise<void>;
 }
 
-/** The functions in this folder open the rooms with this. */
+/** The functions in this folder open the modules with this. */
 export interface ModuleContext {
   readonly options: ModulesOptions;
-  /** Nearly every room takes these parts. */
+  /** Nearly every module takes these parts. */
   readonly base: { readonly store: Store; readonly seal: Seal; readonly clock: Clock; readonly random: Random };
   readonly log: (room: string) => Log;
 }

@@ -21,7 +21,7 @@ import { fullDiskLabel, probeHost } from "../../swarm/mod.ts";
 import { openTunnels } from "../../underlay/mod.ts";
 import type { ModuleContext } from "./context.ts";
 
-/** This host's node. It is opened before the rooms that these promises and functions lead to. */
+/** This host's node. It is opened before the modules that these promises and functions lead to. */
 export function openNode(
   { options, base, log }: ModuleContext,
   later: {
@@ -47,7 +47,8 @@ export function openNode(
       store: meteredStore(base.store, meter),
       engine: () => later.engine,
       openGossip: (gossipOptions: GossipOptions) =>
-        // Gossip must not end with the stop signal: the swarm room closes it later, and tells the other nodes first.
+        // Gossip must not end with the stop signal: the swarm module closes it later, and notifies the other nodes
+        // first.
         openGossip({ clock, random, log: log("gossip") }, gossipOptions, new AbortController().signal),
       openTunnels: (start) => {
         const runDirectory = join(execRoot, "wireguard");

@@ -306,7 +306,7 @@ describe("diagnoseHost()", () => {
     );
   });
 
-  it("tells once of a host that is down or silent", () => {
+  it("reports a host once that is down or silent", () => {
     const leaderless = { isLeaderless: true, aloneMs: 12_000 };
     for (const more of [{ nodes: [{ ...node, isDown: true }] }, { silent: [address] }, leaderless]) {
       const { findings } = diagnoseHost([healthy, { ...healthy, ...back(0, 1450), swarm: { ...swarm, ...more } }]);
@@ -341,7 +341,7 @@ describe("diagnoseHost()", () => {
     );
   });
 
-  it("says what it could not test, and does only the checks that were asked for", () => {
+  it("says what it could not test, and does only the checks that were requested", () => {
     const now = { ...healthy, neighbours: undefined };
     const { checks } = diagnoseHost([now, now], ["neighbours", "swarm"]);
     assert.deepEqual(
@@ -353,7 +353,7 @@ describe("diagnoseHost()", () => {
     );
   });
 
-  it("misses encryption only where it is used or asked for", () => {
+  it("misses encryption only where it is used or requested", () => {
     const now = { ...healthy, encryption: { ...keys, fault: "the kernel has no ESP", networks: [] } };
     assert.deepEqual(diagnoseHost([now, now]).findings, []);
     const refused = { ...now, networks: [{ ...cloth, isEncrypted: true }] };

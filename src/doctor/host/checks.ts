@@ -20,8 +20,8 @@ const nearlyFullDisk = 0.95;
 const keepaliveS = 7200;
 
 /**
- * The checks, sorted so that each comes after those on which it depends: a fault early in the list explains later ones.
- * All are pure.
+ * The checks, sorted so that each comes after those on which it depends: a problem early in the list explains later
+ * ones. All are pure.
  */
 export const hostChecks: readonly HostCheck[] = [
   {

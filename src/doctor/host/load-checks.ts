@@ -13,7 +13,7 @@ const loadText = ({ perProcessor }: HostLoad) => `a load of ${perProcessor.toFix
 const writeText = ({ slowestWriteMs }: HostLoad) =>
   `the slowest write of the last minute took ${(slowestWriteMs / 1000).toFixed(2)} s`;
 
-/** Checks for an overloaded host. Its symptoms are timeouts, which look like a fault of the network. */
+/** Checks for an overloaded host. Its symptoms are timeouts, which look like a problem of the network. */
 export const loadChecks: readonly HostCheck[] = [
   {
     name: "processors",

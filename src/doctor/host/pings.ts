@@ -27,7 +27,7 @@ export async function sendPings(
   const answered = new Map(addresses.map((address) => [address, new Set<number>()]));
   const all = new AbortController();
   const socket = createSocket({ type: "udp4", lookup: (host, _options, done) => done(null, host, 4) });
-  // The socket reports an ICMP error. It can be ignored, because the other sizes tell more.
+  // The socket reports an ICMP error. It can be ignored, because the other sizes show more.
   socket.on("error", () => {});
   socket.on("message", (bytes, { address }) => {
     answered.get(address as IpAddress)?.add(bytes.length + headerBytes);

@@ -5,7 +5,7 @@ import { findHolder, readSockets } from "../../base/socket-table.ts";
 const published = /:(\d+)\/(tcp|udp)$/;
 
 /**
- * Finds the program of this host that uses a port, such as `nginx (pid 812)`; undefined if none is found. This looks at
+ * Finds the program of this host that uses a port, such as `nginx (pid 812)`; undefined if none is found. This checks
  * the open files of every process, so it should only be called for ports that are known to be taken.
  */
 export async function findPortHolder(publish: string): Promise<string | undefined> {

@@ -17,11 +17,11 @@ export interface ProbeOptions {
   readonly random: Random;
 }
 
-/** The number of hosts that are tried at each look. In a large swarm they are chosen at random each time. */
+/** The number of hosts that are tried at each check. In a large swarm they are chosen at random each time. */
 const maxHosts = 64;
 const serverTimeoutMs = 2000;
 
-/** Sends packets to other hosts and questions to name servers. This takes two seconds if something does not answer. */
+/** Sends packets to other hosts and queries to name servers. This takes two seconds if something does not answer. */
 export async function probeHost(options: ProbeOptions, signal: AbortSignal): Promise<HostProbes> {
   const [tunnels, silentServers] = await Promise.all([tryTunnels(options, signal), findSilent(options, signal)]);
   return { tunnels, silentServers };

@@ -25,13 +25,13 @@ export interface ReadOptions {
   readonly dataPath: () => SwarmNetworks["dataPath"];
   /** The servers that `--dns` names. */
   readonly dnsServers: () => readonly IpAddress[];
-  /** Called at each look, so it must be cheap. */
+  /** Called at each check, so it must be cheap. */
   readonly runtimes: () => Promise<readonly Runtime[]>;
   /** Undefined outside a swarm. */
   readonly gossip: () => Pick<Gossip, "members" | "problems"> | undefined;
 }
 
-/** Looks at the host once, only by reading. `known` has readings of an earlier look that need not be repeated. */
+/** Checks the host once, only by reading. `known` has readings of an earlier look that need not be repeated. */
 export async function readHost(
   options: ReadOptions,
   signal: AbortSignal,

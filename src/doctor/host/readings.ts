@@ -138,7 +138,7 @@ export interface SwarmReadings {
   readonly gossip: GossipProblems | undefined;
 }
 
-/** Two looks at the host. Counters that have grown in between show what happens now. */
+/** Two samples of the host. Counters that have grown in between show what happens now. */
 export type Samples = readonly [before: HostReadings, now: HostReadings];
 
 /** The version of a program that runs containers, as the program itself reports it. */

@@ -93,7 +93,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
     const node = nodes.find((one) => one.address === address);
     return node === undefined ? `the node at ${address}` : `node ${node.name} (${address})`;
   };
-  // On workers only gossip tells which addresses are nodes. Others are ignored, because anybody may send packets that
+  // On workers only gossip reports which addresses are nodes. Others are ignored, because anybody may send packets that
   // cannot be read.
   const isNode = (address: IpAddress) => nodes.some((one) => one.address === address) || silent.includes(address);
   const remedy = (protocol: string, address: IpAddress) =>

@@ -9,7 +9,7 @@ const found = (name: Runtime["name"], version: string, source = "") => {
 };
 const of2025 = ["CVE-2025-31133", "CVE-2025-52565", "CVE-2025-52881"];
 
-test("a release has the holes that were mended after it", () => {
+test("a release has the holes that were repaired after it", () => {
   assert.deepEqual(found("runc", "1.1.11"), ["CVE-2024-21626", ...of2025]);
   for (const version of ["1.1.12", "1.2.7", "1.3.2", "1.3.2-0ubuntu1~24.04.1"]) {
     assert.deepEqual(found("runc", version), of2025, version);
@@ -21,7 +21,7 @@ test("a release has the holes that were mended after it", () => {
   for (const version of ["1.7.29", "2.0.7", "2.2.0"]) assert.deepEqual(found("containerd", version), [], version);
 });
 
-test("a package of Debian has those that an update mends", () => {
+test("a package of Debian has those that an update repairs", () => {
   assert.deepEqual(found("runc", "1.1.5+ds1", "1.1.5+ds1-1+b1"), ["CVE-2024-21626"]);
   assert.deepEqual(found("runc", "1.1.15+ds1", "1.1.15+ds1-2+b4"), of2025);
   assert.deepEqual(found("containerd", "1.6.20~ds1", "1.6.20~ds1-1+deb12u1"), ["CVE-2024-25621"]);

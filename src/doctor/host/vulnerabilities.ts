@@ -8,8 +8,8 @@ interface Hole {
   readonly lets: string;
   readonly fixedIn: readonly string[];
   /**
-   * For packages of Debian's stable releases, which are mended without a new version: the number N of the first update
-   * `+deb12uN` without the hole, by package.
+   * For packages of Debian's stable releases, which are repaired without a new version: the number N of the first
+   * update `+deb12uN` without the hole, by package.
    */
   readonly debian: Readonly<Record<string, number>>;
 }

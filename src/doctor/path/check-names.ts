@@ -53,7 +53,7 @@ export function queriesDirectly({ from, shared }: Path): Step {
   return { ...step, finding: step.finding && { ...step.finding, severity: "warning" } };
 }
 
-/** Checks that gossip has told both nodes of the same containers, including those on other nodes. */
+/** Checks that gossip has given both nodes the same containers, including those on other nodes. */
 export function knowsAll(path: Path): Step {
   const name = "containers known";
   const { from, to, shared } = path;
@@ -84,7 +84,7 @@ export function knowsAll(path: Path): Step {
 export function differences({ from, to, shared }: Pick<Path, "from" | "to" | "shared">): readonly {
   readonly owner: string;
   readonly counts: readonly [number, number];
-  /** A text that is the same at two looks if nothing has changed in between. */
+  /** A text that is the same at two checks if nothing has changed in between. */
   readonly state: string;
 }[] {
   const [here, there] = [shared?.from.told ?? [], shared?.to.told ?? []];

@@ -121,7 +121,7 @@ export function hasValidChecksums(path: Path): Step {
   const loss =
     lossOf(path, smallProbeBytes) ??
     lossOf(path, Math.max(...reach.sent)) ??
-    // Some cards only damage TCP packets, so a connection without an answer counts too.
+    // Some cards only damage TCP packets, so a connection without a response counts too.
     (isSilent ? { a: path.from, b: path.to, refused: received.refused } : undefined);
   if (loss === undefined || loss.refused.damaged === 0) return ok(name, "no packet was damaged");
   const { a, b, refused } = loss;
@@ -283,7 +283,7 @@ export function carriesLarge(path: Path): Step {
 
 /**
  * Checks that the clocks agree, because certificates and tokens are only valid for a time. A small difference does not
- * count, because the question needs some time to arrive.
+ * count, because the query needs some time to arrive.
  */
 export function clocksAgree({ from, to }: Path): Step {
   const name = "clocks";

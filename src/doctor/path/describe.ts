@@ -120,7 +120,7 @@ function traitsOf({ id, spec }: Network, { gossip }: DescribeOptions): Pick<Seen
   };
 }
 
-/** Summarizes which containers gossip has told this node of, in a few bytes for each of the other nodes. */
+/** Summarizes which containers gossip has given this node, in a few bytes for each of the other nodes. */
 function gossipDigestsOn(networkId: string, gossip: ReturnType<DescribeOptions["gossip"]>): Seen["told"] {
   const byOwner = Map.groupBy(gossip?.entries(peerTable, networkId) ?? [], ({ owner }) => owner);
   return [...byOwner].map(([owner, entries]) => {

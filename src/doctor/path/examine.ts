@@ -38,7 +38,7 @@ export interface PathRequest {
 const maxPorts = 5;
 const gossipDelayMs = 1000;
 
-/** Sends a question to one host. */
+/** Sends a query to one host. */
 type SendQuery = (query: Query, signal: AbortSignal) => Promise<unknown>;
 
 /**
@@ -209,7 +209,7 @@ async function tryOtherPort(a: Found, b: Found, signal: AbortSignal): Promise<bo
   }
 }
 
-/** Lets one container listen and the other send, and then asks the first what it has heard. */
+/** Lets one container listen and the other send, and then asks the first what it has received. */
 async function tryTrip(
   {
     a,

@@ -3,14 +3,14 @@ import { hostTunnelsMessage } from "../../underlay/mod.ts";
 import { ipField as ip, portField as port } from "../../wire/json/fields.ts";
 
 /**
- * This file has the questions that the doctor asks the nodes of two containers, and their answers. Answers come from
+ * This file has the queries that the doctor asks the nodes of two containers, and their answers. Answers come from
  * other hosts, so they are checked. Later releases may add fields and kinds; a node refuses a kind that it does not
  * know.
  */
 const shortText = z.string().max(1000);
 
 export const querySchema = z.discriminatedUnion("kind", [
-  /** Asks for a description of the host, and of a container if it is there. */
+  /** Requests a description of the host, and of a container if it is there. */
   z.object({ kind: z.literal("look"), term: shortText }),
   /**
    * Asks the host to listen for probes from another container. It does so until `heard` asks for the result, but only
@@ -47,7 +47,7 @@ export const querySchema = z.discriminatedUnion("kind", [
 export type Query = z.infer<typeof querySchema>;
 
 /**
- * The containers of one node on a network, as gossip has told of them: their number, and a digest of which they are.
+ * The containers of one node on a network, as gossip has delivered them: their number, and a digest of which they are.
  */
 const digestSchema = z.object({ owner: shortText, entries: z.int(), digest: shortText });
 
@@ -76,7 +76,7 @@ export const descriptionSchema = z.object({
           isEncrypted: z.boolean().default(false),
           /** Whether containers on one host are not allowed to talk to each other on this network. */
           isClosed: z.boolean().default(false),
-          /** The records that gossip has told, by node. Only overlays have some. */
+          /** The records that gossip has delivered, by node. Only overlays have some. */
           told: z.array(digestSchema).max(10_000).default([]),
           service: z.object({ name: shortText, virtualIp: ip.nullable() }).nullable(),
         }),

@@ -21,7 +21,7 @@ export interface QueryHandlerOptions extends DescribeOptions {
 
 type QueryOf<K extends Query["kind"]> = Extract<Query, { kind: K }>;
 
-/** A listener ends after this time, because the doctor that asked for it may not ask again. */
+/** A listener ends after this time, because the doctor that requested it may not ask again. */
 const listenForMs = 15_000;
 /** The number of examinations that one host takes part in at the same time. */
 const maxListening = 16;
@@ -37,8 +37,8 @@ interface Ear {
 }
 
 /**
- * Answers questions about containers on this host. Everything that it sets up for an examination is removed, even if
- * the other host does not ask again.
+ * Answers queries about containers on this host. Everything that it sets up for an examination is removed, even if the
+ * other host does not ask again.
  */
 export class QueryHandler implements AsyncDisposable {
   readonly #options: QueryHandlerOptions;
@@ -50,7 +50,7 @@ export class QueryHandler implements AsyncDisposable {
 
   /**
    * @param text JSON from another host.
-   * @throws {EngineError} for a question that this release does not know.
+   * @throws {EngineError} for a query that this release does not know.
    */
   async handle(text: string, signal: AbortSignal): Promise<string> {
     const parsed = querySchema.safeParse(JSON.parse(text));
@@ -177,7 +177,7 @@ export class QueryHandler implements AsyncDisposable {
     if (found !== undefined) return [...found];
     if (itself === undefined) return null;
     // The resolver passes unknown names on to outside servers, which may be silent until the time is over. An immediate
-    // failure means that the question could not be sent, because all source ports are in use.
+    // failure means that the query could not be sent, because all source ports are in use.
     return until.aborted ? [] : undefined;
   }
 

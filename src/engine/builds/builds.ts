@@ -34,7 +34,7 @@ import { type BuildCache, StepStore } from "./step-store.ts";
 
 export interface Builds {
   /**
-   * Builds what the request's outputs ask for. If `tell` returns a promise, the build waits for it.
+   * Builds what the request's outputs request. If `report` returns a promise, the build waits for it.
    * @returns the image's id; undefined if there are only files.
    */
   build(
@@ -75,14 +75,17 @@ export interface BuildsOptions extends BuildNetworkDeps {
   readonly log: Log;
 }
 
-/** The question of `docker build --call`: the stages, the parameters of the target, or advice about the target or all stages. */
+/**
+ * The request of `docker build --call`: the stages, the parameters of the target, or advice about the target or all
+ * stages.
+ */
 export type Subject = "targets" | "outline" | "lint";
 
 export interface Description {
   /** The Dockerfile. */
   readonly text: string;
   readonly advice: readonly LintWarning[];
-  /** The plan of the build; undefined if only the stages are asked for. */
+  /** The plan of the build; undefined if only the stages are requested. */
   readonly plan: Plan | undefined;
   /** Why a build would fail at once. */
   readonly fault: EngineError | undefined;

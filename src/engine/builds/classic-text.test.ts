@@ -19,7 +19,7 @@ function textOf(events: readonly BuildEvent[]): string {
 }
 
 describe("ClassicText", () => {
-  it("tells steps one after another, although stages run side by side", () => {
+  it("prints steps one after another, although stages run side by side", () => {
     const id = `sha256:${"0123456789abcdef".repeat(4)}`;
     const events: readonly BuildEvent[] = [
       { kind: "transfer", task: { id: "pull", title: "pull" }, progress: { status: "Pulling from a\n" } },
@@ -45,7 +45,7 @@ describe("ClassicText", () => {
     ]);
   });
 
-  it("tells what a failed step said, and clips what waits", () => {
+  it("reports what a failed step said, and clips what waits", () => {
     const begin: readonly BuildEvent[] = [
       { kind: "planned", stepCount: 4 },
       { kind: "begin", task: from },

@@ -16,8 +16,8 @@ interface OpenStep {
 }
 
 /**
- * Tells a build as Docker's classic builder does, whose text scripts read. Stages may run side by side, but their steps
- * appear one after another.
+ * Prints a build as Docker's classic builder does, whose text scripts read. Stages may run side by side, but their
+ * steps appear one after another.
  */
 export class ClassicText {
   readonly #open = new Map<number, OpenStep>();
@@ -25,7 +25,7 @@ export class ClassicText {
   /** The step whose text appears now. */
   #current = 1;
 
-  /** @returns what to tell the client now. */
+  /** @returns what to send to the client now. */
   report(event: BuildEvent): readonly Progress[] {
     switch (event.kind) {
       case "dockerfile":

@@ -69,7 +69,7 @@ export async function openContext(
 
 interface ReceivedArchive {
   readonly receiver: ReceiverOfBuild;
-  /** Tells the build from others, so that it finds the files of the last time. */
+  /** Distinguishes the build from others, so that it finds the files of the last time. */
   readonly key: readonly unknown[] | undefined;
 }
 

@@ -4,9 +4,10 @@ import type { LintWarning } from "./plan/lint.ts";
 
 /**
  * The events of a build. Tasks of different stages may overlap. A listener that gets an event uses its own clock, so
- * events are told when they happen.
+ * events are reported when they happen.
  *
- * `classic-text.ts` makes the output of the classic builder from them, and `api/buildkit/task-progress.ts` that of BuildKit.
+ * `classic-text.ts` makes the output of the classic builder from them, and `api/buildkit/task-progress.ts` that of
+ * BuildKit.
  */
 export type BuildEvent =
   /** The Dockerfile, for messages that quote it. */
@@ -36,7 +37,7 @@ export type BuildEvent =
 
 /** Something that takes time and is shown to the user: a step of the plan, or work around it. */
 export interface BuildTask {
-  /** Tells the tasks of one build apart. */
+  /** Distinguishes the tasks of one build. */
   readonly id: string;
   /** BuildKit's name for it, such as `[build 2/5] RUN make`; undefined: BuildKit shows no such step, such as `ENV`. */
   readonly title: string | undefined;
@@ -60,7 +61,7 @@ export function internalTask(title: string): BuildTask {
   return { id: title, title };
 }
 
-/** Tells that a task begins, and how it ends. */
+/** Reports that a task begins, and how it ends. */
 export async function during<T>(task: BuildTask, report: BuildListener, act: () => Promise<T>): Promise<T> {
   await report({ kind: "begin", task });
   try {
@@ -73,7 +74,7 @@ export async function during<T>(task: BuildTask, report: BuildListener, act: () 
   }
 }
 
-/** Tells the progress of a pull or a push as that of a task. */
+/** Reports the progress of a pull or a push as that of a task. */
 export function transfersOf(task: BuildTask, report: BuildListener): (progress: Progress) => void {
   // A client that has gone ends the build by its signal.
   return (progress) => void Promise.resolve(report({ kind: "transfer", task, progress })).catch(() => {});

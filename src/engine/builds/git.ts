@@ -90,7 +90,7 @@ export function apartFromPassword(remote: string): {
   const [, scheme, account, rest] = /^(https?:\/\/)([^/?#]*)@(.*)$/s.exec(remote) ?? [];
   if (scheme === undefined || account === undefined || rest === undefined) return { address: remote, environment: {} };
   const [user = "", password = ""] = account.split(/:(.*)/s).map(decoded);
-  // A line break would begin another field of what the helper tells git.
+  // A line break would begin another field of what the helper sends to git.
   if (/[\0\n]/.test(user + password))
     throw new EngineError("invalid", "the git address has a line break in its password");
   const [server = ""] = rest.split(/[/?#]/);

@@ -18,8 +18,8 @@ export function readIgnoreFile(text: string): readonly string[] {
 }
 
 /**
- * Tells whether a path, or a directory that it is in, matches patterns with `*`, `?`, `[a-z]`, `**` and exceptions (`!`).
- * The last pattern that fits counts. Paths have no slash at the beginning. Pure.
+ * Reports whether a path, or a directory that it is in, matches patterns with `*`, `?`, `[a-z]`, `**` and exceptions
+ * (`!`). The last pattern that fits counts. Paths have no slash at the beginning. Pure.
  *
  * compat: the rules are those of github.com/moby/patternmatcher.
  *
@@ -43,7 +43,7 @@ export function pathMatcher(patterns: readonly string[]): (path: string) => bool
   };
 }
 
-/** Tells whether a name matches one part of a source's path in `COPY`, such as `*.txt`. Pure. */
+/** Reports whether a name matches one part of a source's path in `COPY`, such as `*.txt`. Pure. */
 export function nameMatcher(pattern: string): (name: string) => boolean {
   return matcherOf(parse(pattern.replace(/\*+/g, "*")));
 }

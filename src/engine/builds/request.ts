@@ -26,7 +26,7 @@ export interface BuildRequest {
   /** Whether images are pulled even if they are here. */
   readonly isPulled: boolean;
   readonly isSquashed: boolean;
-  /** Asks for the client's credentials for a registry. The registry is named as in image names. */
+  /** Requests the client's credentials for a registry. The registry is named as in image names. */
   readonly credentials: (registry: string, signal: AbortSignal) => Promise<RegistryAuth | undefined>;
   /** The contexts of `--build-context`, by the names that they replace in the Dockerfile, in Docker's form. */
   readonly contexts?: ReadonlyMap<string, NamedContext>;

@@ -135,7 +135,7 @@ export class Stages {
     return { files, history, settings };
   }
 
-  /** Tells when a task begins and ends. */
+  /** Reports when a task begins and ends. */
   async #reporting<T extends { readonly id: string; readonly isCached?: boolean }>(
     task: PlannedStep["task"],
     act: () => Promise<T>,

@@ -168,7 +168,7 @@ export class StepStore {
 
   /**
    * Computes a line of text only if no earlier build has done it.
-   * @param question all that the text depends on.
+   * @param request all that the text depends on.
    */
   async remember(question: readonly unknown[], compute: () => Promise<string>): Promise<string> {
     const path = this.#path("digests", hashOf(question));

@@ -43,7 +43,7 @@ devices:
   containerEdits: { deviceNodes: [{ path: /dev/nvidia0, hostPath: /dev/null }], additionalGids: [44] }
 `;
 
-test("--gpus and --device ask for devices by name, and what is not there is refused in Docker's words", () => {
+test("--gpus and --device request devices by name, and what is not there is refused in Docker's words", () => {
   const gpu = { capabilities: [["gpu"]] };
   const names = (request: Partial<DeviceRequest>) => {
     const all = found();
@@ -105,7 +105,7 @@ test("devices are built into the runtime specification, the file's own part once
   assert.equal(withDevices(spec, []), spec);
 });
 
-test("later directories go over earlier ones; a damaged file and a name given twice are told with the refusal", () => {
+test("later directories go over earlier ones; a damaged file and a name given twice are named with the refusal", () => {
   const file = (kind: string, name: string, variable: string) =>
     JSON.stringify({ cdiVersion: "1.0.0", kind, devices: [{ name, containerEdits: { env: [variable] } }] });
   write("etc/a.json", file("x.y/z", "one", "FROM=etc"));

@@ -107,7 +107,7 @@ test("an update that is refused changes nothing, one that is taken changes what 
   );
 });
 
-test("ociResources() looks devices up and says nothing of what was not asked for", () => {
+test("ociResources() looks devices up and says nothing of what was not requested", () => {
   assert.deepEqual(ociResources(noLimits, assert.fail), {});
   const limits = { ...noLimits, blkioReadBps: [{ path: "/dev/x", value: 1000 }], oomKillDisable: true };
   assert.deepEqual(

@@ -1,6 +1,6 @@
 /**
  * A container's limits and usage: checks limits against this kernel, translates them for the runtime, and reads
- * statistics from cgroup files of version 1 and 2. The runtime sets the limits; this room writes nothing.
+ * statistics from cgroup files of version 1 and 2. The runtime sets the limits; this module writes nothing.
  */
 export { checkResources } from "./check.ts";
 export { cgroupFacts } from "./facts.ts";

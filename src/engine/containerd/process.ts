@@ -44,8 +44,8 @@ export interface ContainerdProcess extends AsyncDisposable {
 /** How long to wait for a containerd that is alive. It can be slow on a busy host. */
 const readyTimeoutMs = 90_000;
 /**
- * The time limit for each attempt to get an answer. When the socket exists, containerd has read its database and should
- * answer. If it answers none of these, it hangs.
+ * The time limit for each attempt to get a response. When the socket exists, containerd has read its database and
+ * should answer. If it answers none of these, it hangs.
  */
 const responseTimeoutsMs = [5000, 10_000, 20_000, 30_000];
 /**

@@ -7,7 +7,7 @@ import { attachedTo } from "../streams/attached.ts";
 /** Live streams of a container's first process, in this run or the next. With `logs` earlier output comes first. */
 export function attachTo(container: LiveContainer, options: AttachOptions): Attached {
   const { spec } = container.record;
-  // As in Docker, the input ends with its first client only if the container asks for that (`docker run -i`).
+  // As in Docker, the input ends with its first client only if the container requests that (`docker run -i`).
   const stdin = options.stdin && options.stream ? container.io.stdin(spec.stdinOnce) : undefined;
   const stdout = options.stdout ? outputOf(container, "stdout", options) : undefined;
   const stderr = options.stderr && !spec.tty ? outputOf(container, "stderr", options) : undefined;

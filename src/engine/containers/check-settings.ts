@@ -13,7 +13,7 @@ import { parseSecurityOptions } from "../runtime-spec/security.ts";
 import { parseSignal } from "../signals.ts";
 
 /**
- * Refuses settings that are wrong on every host: the one place for these rules, whoever asks for the container. Pure,
+ * Refuses settings that are wrong on every host: the one place for these rules, whoever requests the container. Pure,
  * so that the API can call it before it looks for the image.
  * @throws {EngineError} in Docker's words.
  */

@@ -99,7 +99,7 @@ export interface ContainerPaths {
 
 export type EngineComponents = ReturnType<typeof openComponents>;
 
-/** Creates the parts of this room and connects them. Nothing runs yet except the watch for killed processes. */
+/** Creates the parts of this module and connects them. Nothing runs yet except the watch for killed processes. */
 export function openComponents(options: ContainersOptions, fifos: FifoPool, paths: ContainerPaths) {
   const { containerd, networks, volumes, images, clock, random, log, meter = noMeter } = options;
   const runtime = { ...plainRuntime, ...options.runtime };

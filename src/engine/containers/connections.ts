@@ -15,7 +15,7 @@ export function connectionsOf(
   const served = new Set(sockets.flatMap(({ state, local }) => (state === "listening" ? [local.port] : [])));
   return sockets.flatMap(({ id, state, local, remote, retransmits, sentBytes, receivedBytes }) => {
     const networkId = networks.get(local.address);
-    // A connection that is just being opened is left out: at the next look it will be open, or silent.
+    // A connection that is just being opened is left out: at the next check it will be open, or silent.
     if (state === "listening" || (state === "opening" && retransmits === 0)) return [];
     if (networkId === undefined || networks.has(remote.address)) return [];
     const isServed = served.has(local.port);

@@ -110,7 +110,7 @@ test("publishOf() gives exposed ports free ones with -P, published ones stay", (
   );
 });
 
-test("sandboxRequest() tells what is exposed, published or not", () => {
+test("sandboxRequest() reports what is exposed, published or not", () => {
   const host = { publish: [], publishAll: false, links: [], sysctls: {}, capAdd: [] };
   const record = {
     id: "c",

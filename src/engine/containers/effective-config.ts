@@ -15,7 +15,7 @@ type Asked = Pick<
   | "stopSignal"
 >;
 
-/** `Config` for inspect and for `docker commit`: what was asked for, completed from the image as Docker does. Pure. */
+/** `Config` for inspect and for `docker commit`: what was requested, completed from the image as Docker does. Pure. */
 export function effectiveConfig(spec: Asked, image: ImageConfig): ContainerSpec["rawConfig"] {
   const exposed = [...new Set([...image.exposedPorts, ...spec.exposedPorts])];
   const volumes = [...new Set([...image.volumes, ...spec.anonymousVolumes])];

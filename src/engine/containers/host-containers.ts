@@ -34,7 +34,7 @@ export interface HostContainers extends Containers, AsyncDisposable {
   stopAll(isKept: (record: ContainerRecord) => boolean, signal: AbortSignal): Promise<void>;
 }
 
-/** The containers of this host as the other rooms see them. */
+/** The containers of this host as the other modules see them. */
 export class EngineContainers implements HostContainers {
   readonly #components: EngineComponents;
 

@@ -44,7 +44,7 @@ export class LinkUpdater implements Disposable {
         try {
           await this.#relink(parent, signal);
         } catch (error) {
-          this.#options.log.warn("could not tell a container of a linked one", { container: parent.id, error });
+          this.#options.log.warn("cannot update a container's entry for a linked one", { container: parent.id, error });
         }
       });
     }

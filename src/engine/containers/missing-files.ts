@@ -98,7 +98,7 @@ async function ofImage({ images }: Sources, id: string, signal: AbortSignal) {
     return await firstMissing(layers.directories);
   } catch (error) {
     if (hasCode(error, "not-found")) return undefined;
-    // containerd looks at the top layer itself before it lists the directories.
+    // containerd checks the top layer itself before it lists the directories.
     const top = /failed to stat parent: stat (.+): no such file or directory/.exec(messageOf(error))?.[1];
     if (top === undefined) throw error;
     return await missingDirectory(top);

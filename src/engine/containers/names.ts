@@ -32,7 +32,7 @@ export function parseContainerName(text: string): string {
   throw new EngineError("invalid", `Invalid container name (${text}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed`);
 }
 
-/** compat: the answer of create and rename for a taken name. */
+/** compat: the response of create and rename for a taken name. */
 export function nameConflict(name: string, ownerId: string): EngineError {
   return new EngineError(
     "conflict",

@@ -25,7 +25,7 @@ async function connect(mode: string, to: string, kind = "running"): Promise<stri
   );
 }
 
-test("a container that is on the network already is told so, whatever kind of network it is", async () => {
+test("a container that is on the network already gets that error, whatever kind of network it is", async () => {
   for (const name of ["front", "host", "none"]) {
     assert.equal(await connect(name, name), `endpoint with name web already exists in network ${name}`);
     assert.equal(await connect(name, name, "exited"), "connected", "its settings are stored again");

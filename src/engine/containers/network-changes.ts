@@ -60,7 +60,7 @@ export async function connectNetwork(
   }
 }
 
-/** The specification of a new container, in which each endpoint tells whether it has its network's name. */
+/** The specification of a new container, in which each endpoint reports whether it has its network's name. */
 export async function withNamesMarked(networks: ContainerNetworks, spec: ContainerSpec): Promise<ContainerSpec> {
   const endpoints = await Promise.all(
     endpointsOf(spec).map(async (request) => toStore(request, await tryFind(networks, request.network))),
@@ -159,7 +159,7 @@ function refuseHost(container: ContainerRecord, network: Network): void {
   throw new EngineError("invalid", text);
 }
 
-/** Whether the user asked for `--network none`, rather than disconnected the last network. */
+/** Whether the user requested `--network none`, rather than disconnected the last network. */
 function hasNone(container: ContainerRecord): boolean {
   return container.spec.endpoints.some((endpoint) => endpoint.network === "none");
 }

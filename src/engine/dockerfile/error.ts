@@ -1,7 +1,7 @@
 import { EngineError } from "../../base/errors.ts";
 import type { Lines } from "./model.ts";
 
-/** A fault in a Dockerfile, in BuildKit's words. Clients show the lines beside it. */
+/** A problem in a Dockerfile, in BuildKit's words. Clients show the lines beside it. */
 export class DockerfileError extends EngineError {
   readonly lines: Lines;
 

@@ -48,7 +48,7 @@ function readRun(statement: Statement, written: Written): RunInstruction {
   if (network !== "default" && network !== "none" && network !== "host") {
     throw invalid(`invalid network mode ${JSON.stringify(network)}`);
   }
-  // compat: BuildKit looks at this when it reads the file.
+  // compat: BuildKit checks this when it reads the file.
   flags.mount.forEach(mountOrigin);
   return {
     ...written,

@@ -30,7 +30,7 @@ import { failureOf, pausedConflict } from "./failure.ts";
 const processTypeUrl = "types.containerd.io/opencontainers/runtime-spec/1/Process";
 /** compat: every process with a terminal gets this, unless the container's own variables set TERM. */
 const defaultTerm = "TERM=xterm";
-/** How long a finished exec can be inspected. Clients ask for the exit code afterwards. */
+/** How long a finished exec can be inspected. Clients request the exit code afterwards. */
 const keepFinishedMs = 5 * 60_000;
 /** compat: how long a resize waits for the process to start. Clients send it as soon as the start is answered. */
 const resizeWaitMs = 10_000;

@@ -32,7 +32,7 @@ export function goMode(stat: Stats): number {
 }
 
 /**
- * The client's path, absolute and without `.` and `..`, except a last slash or dot. A last slash asks for a link's
+ * The client's path, absolute and without `.` and `..`, except a last slash or dot. A last slash requests a link's
  * target, a last dot for a directory's content.
  */
 export function absolutePath(path: string): string {
@@ -42,7 +42,7 @@ export function absolutePath(path: string): string {
     else if (part !== "" && part !== ".") parts.push(part);
   }
   const clean = `/${parts.join("/")}`;
-  // compat: `./` too asks for the content.
+  // compat: `./` too requests the content.
   if (baseName(path) === ".") return clean === "/" ? "/." : `${clean}/.`;
   return path.endsWith("/") && clean !== "/" ? `${clean}/` : clean;
 }

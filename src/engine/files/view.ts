@@ -176,7 +176,7 @@ function ensureTarget(path: string, isDirectory: boolean): void {
 }
 
 /**
- * Closes every way out of the container's root: unmounts each `proc`, whose links lead to other roots, and makes
+ * Closes every path out of the container's root: unmounts each `proc`, whose links lead to other roots, and makes
  * devices unusable. `hostProc` is a descriptor of the host's own `/proc`.
  */
 function harden(hostProc: number): void {

@@ -39,7 +39,7 @@ describe("decodeManifest()", () => {
     assert.deepEqual(manifest, { kind: "manifest", mediaType: mediaTypes.ociManifest, config, layers });
   });
 
-  it("tells an index by its content, whatever the header says", () => {
+  it("recognises an index by its content, whatever the header says", () => {
     const entry = {
       mediaType: mediaTypes.dockerManifest,
       digest: `sha256:${"4".repeat(64)}`,

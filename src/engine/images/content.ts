@@ -138,7 +138,7 @@ export async function openBlob(
   return stream && new BlobWriter(containerd, stream, spec, Number((await stream.opened).offset));
 }
 
-/** Sends the first message of a write, and waits for the answer. @returns undefined if the content already exists. */
+/** Sends the first message of a write, and waits for the response. @returns undefined if the content already exists. */
 async function beginWrite(
   containerd: Containerd,
   first: WriteInit & { readonly ref: string },

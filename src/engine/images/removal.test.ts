@@ -40,7 +40,7 @@ describe("planRemoval()", () => {
     });
   });
 
-  it("asks for force where a stopped container uses the last name", () => {
+  it("requests force where a stopped container uses the last name", () => {
     assert.throws(() => plan("x:1", [one], { containers: [stopped] }), {
       message:
         'conflict: unable to remove repository reference "x:1" (must force) - container dddddddddddd is using its referenced image abababababab',

@@ -44,7 +44,7 @@ describe("chooseImages()", () => {
     assert.deepEqual(choose("1".repeat(12)), [["1", []]]);
   });
 
-  it("has every image once, with all names that were asked for", () => {
+  it("has every image once, with all names that were requested", () => {
     assert.deepEqual(choose("y", "x:1", digest("1")), [["1", ["docker.io/library/x:1", "docker.io/library/y:latest"]]]);
     assert.throws(() => choose("x:1", "nope"), { code: "not-found", message: "No such image: nope:latest" });
   });

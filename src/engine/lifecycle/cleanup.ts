@@ -69,12 +69,12 @@ export class ContainerCleanup {
   }
 
   /**
-   * Ends a `--rm` container. Waiting clients are told as soon as name, addresses, ports and volumes are free. The rest
-   * takes longer: the end of the shim, the snapshot, the record. Recovery finishes it after a crash.
+   * Ends a `--rm` container. Waiting clients are notified as soon as name, addresses, ports and volumes are free. The
+   * rest takes longer: the end of the shim, the snapshot, the record. Recovery finishes it after a crash.
    */
   async finishLast(container: LiveContainer, exit: Exit): Promise<void> {
     const { steps, clock, directory } = this.#context;
-    // The clean-up must finish even if the client that asked for the stop has gone.
+    // The clean-up must finish even if the client that requested the stop has gone.
     const signal = new AbortController().signal;
     const leaving = steps.applyAll(planLeave(container.record), { container }, signal);
     const withoutSandbox = await this.#withoutSandbox(container, leaving);
@@ -216,7 +216,7 @@ export class ContainerCleanup {
   }
 
   /**
-   * Records the end first, and then ends the streams of attached clients, because many read to the end and then ask for
+   * Records the end first, and then ends the streams of attached clients, because many read to the end and then request
    * the exit code.
    */
   async #notifyReaders(container: LiveContainer, record: () => Promise<unknown>): Promise<void> {
@@ -250,7 +250,7 @@ export class ContainerCleanup {
 
   /** @returns whether the sandbox was closed. If other containers use it, it is kept for them and for the next run. */
   async #release(container: LiveContainer, ran: boolean): Promise<"kept" | "closed"> {
-    // The clean-up must finish even if the client that asked for the stop has gone.
+    // The clean-up must finish even if the client that requested the stop has gone.
     const signal = new AbortController().signal;
     const isKept = isSandboxShared(container, this.#context.directory);
     const steps = planRelease(container.record, ran).filter(({ kind }) => !isKept || kind !== "sandbox.close");

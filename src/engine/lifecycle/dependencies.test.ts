@@ -21,7 +21,7 @@ test("containers start after those that they need", () => {
   assert.equal(orderOf(front, app, containerWith("db", "bridge"), containerWith("vpn", "own")), "vpn app db front");
 });
 
-test("a circle is no obstacle, nor one who is gone", () => {
+test("a circle is no blocker, nor one who is gone", () => {
   assert.equal(orderOf(containerWith("a", "container:b"), containerWith("b", "container:a")), "b a");
   assert.equal(orderOf(containerWith("a", "container:gone")), "a");
 });

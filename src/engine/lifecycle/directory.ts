@@ -6,7 +6,7 @@ import type { LiveContainer } from "./container.ts";
 /** The containers of this host by id and name. Names have no leading slash. */
 export class ContainerDirectory {
   readonly #byId = new Map<string, LiveContainer>();
-  /** The containers that were created with links. There are few, and every start looks at them. */
+  /** The containers that were created with links. There are few, and every start checks them. */
   readonly #linking = new Set<LiveContainer>();
   /** The ids by name, including containers that are being created. */
   readonly #names = new Map<string, string>();

@@ -126,7 +126,7 @@ test("on a full disk a container can be stopped, and stays so", () =>
     assert.equal(container.nextStart, undefined);
   }));
 
-test("a stop on a full disk is stored when there is room, so that the next daemon does not start the container", (t) =>
+test("a stop on a full disk is stored when there is space, so that the next daemon does not start the container", (t) =>
   onFullDisk(
     { restartPolicy: { name: "unless-stopped", maximumRetryCount: 0 } },
     async ({ lifecycle, container, makeRoom }) => {
@@ -137,7 +137,7 @@ test("a stop on a full disk is stored when there is room, so that the next daemo
     },
   ));
 
-test("a start that a reboot would forget is not acknowledged, and is stored when there is room", () =>
+test("a start that a reboot would forget is not acknowledged, and is stored when there is space", () =>
   onFullDisk(always, async ({ lifecycle, container, fillAfterNextStart, makeRoom }) => {
     await fillAfterNextStart();
     const reported = /container writes runs, but its restart policy always may not start it .*the disk is full/;
@@ -166,7 +166,7 @@ test("on a full disk a container can be removed", () =>
     assert.deepEqual(events, ["kill", "die", "destroy"]);
   }));
 
-test("on a full disk a container that ends is started again, until there is room", () =>
+test("on a full disk a container that ends is started again, until there is space", () =>
   onFullDisk(always, async ({ container, exits, starts }) => {
     exits(3);
     assert.equal(await container.wait("next-exit"), 3);
@@ -175,7 +175,7 @@ test("on a full disk a container that ends is started again, until there is room
     assert.equal(container.record.restartCount, 2);
   }));
 
-test("on a full disk clients of a --rm container hear that it is gone", () =>
+test("on a full disk clients of a --rm container learn that it is gone", () =>
   onFullDisk({ autoRemove: true }, async ({ container, exits }) => {
     exits(0);
     assert.equal(await container.wait("removed"), 0);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { linkEnvironment } from "./link-environment.ts";
 
-test("linkEnvironment() tells ports, ranges and the child's own variables", () => {
+test("linkEnvironment() has ports, ranges and the child's own variables", () => {
   const variables = linkEnvironment({
     alias: "my-db",
     parentName: "app",

@@ -41,7 +41,7 @@ function inPhases(...phases: readonly (readonly StepKind[])[]): readonly Step[] 
 }
 
 /**
- * The steps that create a container. The snapshot comes first, because its labels tell recovery what to remove. The
+ * The steps that create a container. The snapshot comes first, because its labels show recovery what to remove. The
  * record comes last: without it the container does not exist, and recovery removes the rest.
  */
 export function planCreate(fillsVolumes: boolean): readonly Step[] {

@@ -89,7 +89,7 @@ export class PolicyStarts {
 
   /**
    * Sees to it that a user's stop is on disk, if the next daemon would otherwise start the container. A full disk is no
-   * error, because users stop and remove containers to make room.
+   * error, because users stop and remove containers to make space.
    * @throws {EngineError} `unavailable`
    */
   async storeStop(container: LiveContainer): Promise<void> {

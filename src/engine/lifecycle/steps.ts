@@ -152,7 +152,7 @@ export class StepRunner {
 
   /**
    * Like `apply`, but does as much as possible before it throws, which is right for cleaning up. After a failure the
-   * snapshot and the record stay, because they tell the next start what is left.
+   * snapshot and the record stay, because they show the next start what is left.
    */
   async applyAll(steps: readonly Step[], input: StepInput, signal: AbortSignal): Promise<void> {
     const outcome: Outcome = { netnsPath: undefined, pid: 0, mounts: undefined };

@@ -16,7 +16,7 @@ const positionBytes = 256;
 /** The place in a log after an entry. */
 interface Place {
   readonly offset: number;
-  /** The entry's time. Files change their names, so after a restart this tells which file is meant. */
+  /** The entry's time. Files change their names, so after a restart this reports which file is meant. */
   readonly time: string;
   /** For each stream in which a long line has begun: its time, and the number of its parts so far. */
   readonly parts: { readonly [stream in LogStream]?: readonly [time: string, count: number] | undefined };

@@ -23,7 +23,7 @@ export interface ForwardedLog extends Omit<BacklogFiles, "onLoss"> {
   onDone(): void;
   /** Called each time that sending has failed. */
   onFailure?(): void;
-  /** Told whether the log should take no more output for now, because a server that works is far behind. */
+  /** Called with whether the log should take no more output for now, because a server that works is far behind. */
   hold?(isHeld: boolean): void;
 }
 

@@ -188,7 +188,7 @@ export class JsonFileLog implements Disposable {
     }
   }
 
-  /** An entry that tells readers of `docker logs` where output is missing. */
+  /** An entry that shows readers of `docker logs` where output is missing. */
   #lossNotice(): string {
     if (this.#lost === undefined) return "";
     const { bytes, why: reason } = this.#lost;
@@ -201,7 +201,7 @@ export class JsonFileLog implements Disposable {
     const next = `${this.#path}.next`;
     let fd: number | undefined;
     try {
-      // The new file is created before anything is renamed, because a disk with free space may still have no room for
+      // The new file is created before anything is renamed, because a disk with free space may still have no space for
       // another file.
       fd = openSync(next, "a", 0o640);
       // After the rotation the file's size no longer proves whether the last write happened.
@@ -248,7 +248,7 @@ function manyLines(bytes: Buffer, empty: string): Piece | undefined {
   return { text: `${before}${encoded.replaceAll(separator, `\\n"${after}${before}"`)}\\n"${after}`, end };
 }
 
-/** Whether one of these complete lines must be split. Looks at each byte at most once, however long the lines are. */
+/** Whether one of these complete lines must be split. Checks each byte at most once, however long the lines are. */
 function hasLongLine(lines: Buffer): boolean {
   for (let start = 0; lines.length - start > maximumLineBytes; ) {
     const lastEnd = lines.lastIndexOf(newline, start + maximumLineBytes - 1);

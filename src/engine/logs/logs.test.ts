@@ -275,7 +275,7 @@ test("who follows reads on over rotations, and ends where it was told", async ()
   assert.deepEqual(bounded, []);
 });
 
-test("who follows more slowly than files are rotated misses nothing, or is told what is missing", async () => {
+test("who follows more slowly than files are rotated misses nothing, or learns what is missing", async () => {
   const follow = async (files: number) => {
     rmSync(directory, { recursive: true });
     const log = openLog({ maximumBytes: 500, maximumFiles: 1 });

@@ -21,7 +21,7 @@ export class UnreadFiles implements Disposable {
       try {
         this.#files.set(source.rotations(), { fd: openSync(source.path, "r") });
       } catch {
-        // The log must go on. The follower is told later that this file is missing, if it is then gone.
+        // The log must go on. The follower learns later that this file is missing, if it is then gone.
       }
     });
   }

@@ -37,7 +37,7 @@ test("no limit is Go's largest number; other numbers stay as they are", () => {
   assert.equal(noLimits.memoryBytes, 0);
 });
 
-test("the shim is told of the systemd driver and of another runtime's program, and of nothing else", () => {
+test("the shim is notified of the systemd driver and of another runtime's program, and of nothing else", () => {
   const [cgroupfs, systemd] = (["cgroupfs", "systemd"] as const).map((cgroupDriver) => ({
     cgroupDriver,
     runtimes: () => ({ other: { path: "/x" } }),

@@ -104,7 +104,7 @@ test("buildSpec() gives a plain container what Docker 28 gives it", () => {
   assert.deepEqual(spec.linux.devices, []);
 });
 
-test("buildSpec() tells other runtimes than runc a score for the kernel's choice when memory runs out", () => {
+test("buildSpec() gives other runtimes than runc a score for the kernel's choice when memory runs out", () => {
   const scoreOf = (options: Partial<HostSpec>) => buildSpec(input(options)).process.oomScoreAdj;
   assert.deepEqual([scoreOf({}), scoreOf({ runtime: "crun" })], [0, 1]);
   assert.equal(scoreOf({ runtime: "io.containerd.runc.v2" }), 0);

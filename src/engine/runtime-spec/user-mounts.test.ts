@@ -27,7 +27,7 @@ test("read-only goes as deep as was asked and the kernel can", () => {
   assert.throws(() => options({ readonlyDepth: "all" }, false), /rro mount not supported/);
 });
 
-test("tmpfs is strict unless told otherwise", () => {
+test("tmpfs is strict unless options say otherwise", () => {
   assert.deepEqual(tmpfsMount("/t", "exec,size=1m").options, ["nosuid", "nodev", "exec", "size=1m"]);
   assert.throws(() => tmpfsMount("/t", "foo"), /invalid tmpfs option \["foo"\]/);
 });

@@ -11,7 +11,7 @@ export class InputPort {
   readonly #closeInput: () => Promise<void>;
   #closed = false;
 
-  /** `closeInput` tells the runtime to close its end. */
+  /** `closeInput` asks the runtime to close its end. */
   constructor(closeInput: () => Promise<void>) {
     this.#closeInput = closeInput;
   }

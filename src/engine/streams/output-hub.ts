@@ -87,7 +87,7 @@ export class OutputHub {
     return this.#source?.cut !== undefined;
   }
 
-  /** Stops reading. Clients are told of the end separately. */
+  /** Stops reading. Clients are notified of the end separately. */
   stop(): void {
     this.#source?.destroy();
     this.#source = undefined;

@@ -35,7 +35,7 @@ export function pipeOutputs(options: { readonly prefix: string; readonly pool: F
 export function spoolOutputs(options: {
   readonly prefix: string;
   readonly watch: FileWatch;
-  /** Tells how far each stream was read and stored. */
+  /** Reports how far each stream was read and stored. */
   readonly offsets: () => Offsets;
   readonly onBacklog: (stream: LogStream, bytes: number) => void;
   /** The pipe that the shim reads. It is used if the shim stops writing the file. */

@@ -41,7 +41,7 @@ export class ProcessIo {
     readonly openStdin: boolean;
     readonly clock: Clock;
     readonly onOutput: (stream: LogStream, chunk: Buffer) => void;
-    /** Tells the runtime to close its end of the input. */
+    /** Asks the runtime to close its end of the input. */
     readonly closeInput: () => Promise<void>;
   }) {
     this.paths = {

@@ -12,7 +12,7 @@ import { Throttle } from "./throttle.ts";
 
 const mebibyte = 1 << 20;
 
-/** Starts a process with a parent that looks like the shim of container `c1` and tells how its child ended. */
+/** Starts a process with a parent that looks like the shim of container `c1` and reports how its child ended. */
 async function openShim() {
   const root = mkdtempSync(join(tmpdir(), "weft-throttle-"));
   const cwd = join(root, "c1");

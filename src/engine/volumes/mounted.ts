@@ -46,7 +46,7 @@ export class MountedVolumes {
     });
   }
 
-  /** Tells after a restart who uses the volumes. All others are unmounted. */
+  /** Records after a restart who uses the volumes. All others are unmounted. */
   settle(volumes: Iterable<Volume>, users: ReadonlyMap<string, ReadonlySet<string>>): void {
     this.#isSettled = true;
     for (const volume of volumes) {

@@ -42,7 +42,7 @@ export interface HostVolumes extends Volumes {
   /** Protects these volumes from removal until `unclaim`, even before the container's record exists. */
   claim(names: readonly string[], containerId: string): void;
   unclaim(names: readonly string[], containerId: string): void;
-  /** Tells after a restart which volumes are in use, by volume and user. */
+  /** Records after a restart which volumes are in use, by volume and user. */
   recovered(users: ReadonlyMap<string, ReadonlySet<string>>): void;
   /** Copies the image's files at `destination` into the volume if it is empty. */
   fill(

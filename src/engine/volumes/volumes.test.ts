@@ -81,7 +81,7 @@ test("a volume keeps the options it was made with, which the log says to who ask
   }, log);
 });
 
-test("a container's mounts tell which volumes have other options than it asks for", async () => {
+test("a container's mounts show which volumes have other options than it requests", async () => {
   await withVolumes(async (volumes) => {
     const driverOptions = { type: "tmpfs", device: "tmpfs" };
     await volumes.create({ ...unnamed, name: "plain" });

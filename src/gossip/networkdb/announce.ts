@@ -9,8 +9,8 @@ import { type Entry, entryId } from "./tables.ts";
 // sent with the next flush and again by gossip.
 
 /**
- * compat: dockerd reads a changed record as the end of a peer, and ignores a changed name. So the old entry ends,
- * with its `former` value, and a new one begins, unless told otherwise.
+ * compat: dockerd reads a changed record as the end of a peer, and ignores a changed name. So the old entry ends, with
+ * its `former` value, and a new one begins, unless the caller says otherwise.
  */
 export function broadcastEntry(
   turn: Turn,

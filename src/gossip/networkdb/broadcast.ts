@@ -18,12 +18,12 @@ import { type Entry, entryId } from "./tables.ts";
 
 /** Cost of a message in a compound in addition to its length. */
 export const messageOverheadBytes = 4;
-/** Our own news is sent directly to this many peers; others get it through the gossip queue. */
+/** Our own updates are sent directly to this many peers; others get them through the gossip queue. */
 export const eagerPeers = 16;
 const gossipNodes = 3;
 
 /**
- * Sends our own news directly to the peers concerned: first cluster-wide events, then JOIN and entries for each
+ * Sends our own updates directly to the peers concerned: first cluster-wide events, then JOIN and entries for each
  * network.
  */
 export function flush(turn: Turn): void {
@@ -67,7 +67,7 @@ function ownEntries(db: NetworkDb, networkId: string): Entry[] {
   return db.tables.by(db.config.name, networkId).filter(({ deletedUntil }) => deletedUntil === undefined);
 }
 
-/** The message that tells a node of an entry or a tombstone that it may not have. */
+/** The message that sends a node an entry or a tombstone that it may not have. */
 export function creation(entry: Entry, now: Instant): Uint8Array {
   return encodeDbMessage(messageOfEntry(entry, now, "create"));
 }
@@ -136,7 +136,7 @@ export function gossipTables(turn: Turn): void {
   }
 }
 
-/** Tells a peer soon that we are on this network, with our entries. */
+/** Announces to a peer soon that we are on this network, with our entries. */
 export function announceTo(turn: Turn, node: RemoteNode, networkId: string): void {
   const { db, now } = turn;
   const network = ownNetwork(db, networkId);

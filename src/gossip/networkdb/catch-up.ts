@@ -2,8 +2,8 @@ import { isSameEndpoint } from "../swim/model.ts";
 import { commonNetworks, dbTiming, isActive, type Turn } from "./model.ts";
 import { requestSync } from "./sync.ts";
 
-// News is repeated for about a second, and a member counts as failed after four or more. What is said during a break in
-// between is lost, and dockerd learns it from the next periodic sync, up to 30 s later. We ask at once.
+// An update is repeated for about a second, and a member counts as failed after four or more. What is said during a
+// break in between is lost, and dockerd learns it from the next periodic sync, up to 30 s later. We ask at once.
 
 /** Called when packets between this node and a member were lost for a while, and arrive again. */
 export function noteMissed({ db }: Turn, name: string): void {
@@ -21,7 +21,7 @@ export function catchUp(turn: Turn): void {
   db.catchUpAt = now + dbTiming.catchUpMs;
   out.push({ kind: "exchange", endpoint: node });
   requestSync(turn, node, commonNetworks(db, node));
-  // The member may not be on all our networks. By then the exchange has told who is.
+  // The member may not be on all our networks. By then the exchange has shown who is.
   db.bulkSyncAt = Math.min(db.bulkSyncAt, db.catchUpAt);
 }
 

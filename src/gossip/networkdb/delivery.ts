@@ -38,7 +38,7 @@ export function usesDeliveries(db: NetworkDb): boolean {
   return db.gossipOnly.size === 0;
 }
 
-/** Whether news is gossiped on. What came by gossip is, because its sender may know of a node that needs it. */
+/** Whether updates are gossiped on. What came by gossip is, because its sender may know of a node that needs it. */
 export function isRelayed(db: NetworkDb, source: Source): boolean {
   return source === "gossip" || !usesDeliveries(db);
 }

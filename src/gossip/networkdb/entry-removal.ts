@@ -1,7 +1,7 @@
 import { dbTiming, eventOf, isVisible, type NetworkDb, type RemoteNode, type Turn } from "./model.ts";
 import { type Entry, entryId } from "./tables.ts";
 
-// The ends of other nodes' entries, and how watchers hear of them.
+// The ends of other nodes' entries, and how watchers learn of them.
 
 /** Forgets a node's attachments and entries. */
 export function dropState(turn: Turn, node: RemoteNode): void {
@@ -13,7 +13,7 @@ export function dropState(turn: Turn, node: RemoteNode): void {
   node.networks.clear();
 }
 
-/** Tells watchers that an entry is gone for good. This includes one that they know as lost, and may still use. */
+/** Notifies watchers that an entry is gone for good. This includes one that they know as lost, and may still use. */
 export function reportGone({ out }: Turn, entry: Entry): void {
   if (entry.deletedUntil === undefined) out.push({ kind: "change", event: eventOf(entry, "delete") });
 }

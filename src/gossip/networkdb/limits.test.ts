@@ -31,7 +31,7 @@ function broadcastEntry(db: NetworkDb, node: string, key: string, bytes: number)
   receive(db, { ...entry, node, key, value });
 }
 
-test("a node that says too much fills its own share, and others are heard", () => {
+test("a node that says too much fills its own share, and others still get through", () => {
   const db = newDb();
   for (let i = 0; i < 100; i++) broadcastEntry(db, "a", `k${i}`, limits.valueBytes);
   const held = entriesOf(db, "t", "n").length * limits.valueBytes;

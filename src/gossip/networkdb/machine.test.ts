@@ -183,7 +183,7 @@ test("an entry does not keep the bulk sync in memory that has brought it", () =>
   assert.equal(entriesOf(db, "t", "n")[0]?.value.buffer.byteLength, 1);
 });
 
-test("a newcomer is asked for its entries a little later, but not when it has synced with us meanwhile", () => {
+test("a new node is asked for its entries a little later, but not when it has synced with us meanwhile", () => {
   const isRequested = (outputs: readonly DbOutput[]) =>
     sentTo(outputs, "b").some((message) => message.kind === "bulk-sync" && message.isRequest);
   const askedAfter = (networkIds: readonly string[] | undefined) => {
@@ -320,7 +320,7 @@ function byText(a: string, b: string): number {
   return a < b ? -1 : 1;
 }
 
-test("after lost packets it catches up with one member a second, however often it is told", () => {
+test("after lost packets it catches up with one member a second, however often it is sent", () => {
   const db = newDb();
   const exchanges = (now: number) =>
     step(db, { kind: "tick" }, now).flatMap((output) => (output.kind === "exchange" ? output.endpoint.address : []));

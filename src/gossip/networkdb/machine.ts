@@ -55,7 +55,7 @@ import { witness } from "./witness.ts";
 // as gone if the node does not send them again soon.
 //
 // In three ways this does more than dockerd, with messages that dockerd understands:
-// - Our own news goes out at once, straight to the peers concerned. Our attachment comes first, because a table event
+// - Our own updates go out at once, straight to the peers concerned. Our attachment comes first, because a table event
 //   that arrives before its owner's JOIN is lost at the receiver.
 // - A peer that attaches to a network gets our entries at once.
 // - We sync with a returning node at once, also after a break that was too short for a failure.
@@ -363,14 +363,14 @@ function remoteState(turn: Turn, { state, isJoin }: Extract<DbInput, { kind: "re
   probeAmbiguousAddresses(turn, message.node);
   for (const { networkId, node, time, isLeaving } of message.attachments) {
     const event: NetworkEvent = { kind: "network", change: isLeaving ? "leave" : "join", time, node, networkId };
-    // Others have probably missed it too. For a node that joins, everything is news.
+    // Others have probably missed it too. For a node that joins, everything is new.
     const isNew = networkEvent(turn, event) && (!isJoin || node === message.node);
     if (isNew && isRelayed(turn.db, "sync"))
       turn.db.clusterQueue.add(networkEventKey(networkId, node), encodeDbMessage(event));
   }
 }
 
-/** Handles a node's event. Returns whether it was news and must be gossiped on. */
+/** Handles a node's event. Returns whether it was new and must be gossiped on. */
 function nodeEvent(turn: Turn, event: NodeEvent): boolean {
   const { db } = turn;
   if (!witness(turn, db.networkClock, event.time)) return false;
@@ -393,7 +393,7 @@ function nodeEvent(turn: Turn, event: NodeEvent): boolean {
   return true;
 }
 
-/** Handles a network's event. Returns whether it was news and must be gossiped on. */
+/** Handles a network's event. Returns whether it was new and must be gossiped on. */
 function networkEvent(turn: Turn, event: NetworkEvent): boolean {
   const { db, now } = turn;
   if (!witness(turn, db.networkClock, event.time)) return false;
@@ -436,7 +436,7 @@ function bulkSync(turn: Turn, message: BulkSync): void {
   if (!witness(turn, db.tableClock, message.time) || node === undefined) return;
   defended(turn, node.name);
   for (const part of message.messages) handle(turn, part, "sync", 1);
-  // After this exchange both sides have everything. compat: a dockerd with an open request takes this answer for its
+  // After this exchange both sides have everything. compat: a dockerd with an open request takes this response for its
   // own, and then waits 30 s.
   if (commonNetworks(db, node).every((id) => message.networkIds.includes(id))) db.syncSoon.delete(node.name);
   respondToSync(turn, node, message);

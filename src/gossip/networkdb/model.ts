@@ -42,7 +42,7 @@ interface NetworkDbConfig {
    * is newer than what others have from before.
    */
   readonly startedMs: number;
-  /** The room for one user message in a packet. */
+  /** The space for one user message in a packet. */
   readonly packetBudgetBytes: number;
   readonly random: Random;
 }
@@ -84,7 +84,7 @@ export interface OwnNetwork {
   readonly relayed: BroadcastQueue;
 }
 
-/** Own news that has not been sent directly to anybody. */
+/** Own updates that have not been sent directly to anybody. */
 export interface Pending {
   cluster: Uint8Array[];
   tables: Map<string, Uint8Array[]>;
@@ -173,9 +173,9 @@ export type DbOutput =
   /** A message in one UDP packet, which may get lost. `withAlive` puts our alive message in front of it. */
   | { readonly kind: "user-packet"; readonly to: string; readonly payload: Uint8Array; readonly withAlive?: boolean }
   | { readonly kind: "user-stream"; readonly to: string; readonly endpoint: Endpoint; readonly payload: Uint8Array }
-  /** Asks for a push/pull with join set to a failed node. */
+  /** Requests a push/pull with join set to a failed node. */
   | { readonly kind: "reconnect"; readonly endpoint: Endpoint }
-  /** Asks for an ordinary push/pull. */
+  /** Requests an ordinary push/pull. */
   | { readonly kind: "exchange"; readonly endpoint: Endpoint }
   | { readonly kind: "change"; readonly event: TableEvent }
   /** The exchange after joining a network is finished. */

@@ -84,8 +84,8 @@ export function writeEntry(turn: Turn, input: EntryInput): void {
 }
 
 /**
- * Sends changed entries again. A node that hears the beginning before the end, because others forward them separately,
- * still has the old entry.
+ * Sends changed entries again. A node that receives the beginning before the end, because others forward them
+ * separately, still has the old entry.
  */
 export function rebroadcastChanges(turn: Turn): void {
   const { db, now } = turn;

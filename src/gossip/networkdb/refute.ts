@@ -11,7 +11,8 @@ export function refuteEntry(turn: Turn, network: OwnNetwork, event: TableMessage
   const { db, now } = turn;
   const isEnd = event.change === "delete";
   if (known === undefined) {
-    // A machine that slept for longer than tombstones are kept still has entries that we removed, and tells others.
+    // A machine that slept for longer than tombstones are kept still has entries that we removed, and sends them to
+    // others.
     if (!isEnd) broadcastEntry(turn, network, { ...event, kind: "remove" });
     return;
   }
@@ -33,8 +34,8 @@ export function refuteEntry(turn: Turn, network: OwnNetwork, event: TableMessage
 }
 
 /**
- * Called when others are told that we have left, or that another node is at our address. They have then dropped what
- * they knew of us.
+ * Called when others are notified that we have left, or that another node is at our address. They have then dropped
+ * what they knew of us.
  */
 export function refuteLeave({ db, now }: Turn): void {
   if (!db.hasLeft) db.returnAt ??= Math.max(now, db.returnedAt + dbTiming.repeatMs);

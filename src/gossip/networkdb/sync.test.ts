@@ -16,7 +16,7 @@ function attach(db: NetworkDb, i: number, now: number): void {
   step(db, { kind: "user", payload }, now);
 }
 
-/** A node that has joined the network of these many peers, and the peers that it asked for a bulk sync. */
+/** A node that has joined the network of these many peers, and the peers that it requested a bulk sync. */
 function joined(peers: number): { readonly db: NetworkDb; readonly partners: string[] } {
   const config = { name: "me", advertise: at(250), startedMs: 0, packetBudgetBytes: 1300, random: seededRandom(1) };
   const db = createNetworkDb(config, 0);

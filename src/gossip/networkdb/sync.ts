@@ -32,7 +32,7 @@ export function requestSync(turn: Turn, to: RemoteNode, networkIds: readonly str
   send(turn, to, { isRequest: true, networkIds, messages, digests: networkIds.map((id) => digestOf(db, id)) });
 }
 
-/** Responds to a peer's bulk sync if it asks for that. Its messages must have been handled before. */
+/** Responds to a peer's bulk sync if it requests that. Its messages must have been handled before. */
 export function respondToSync(
   turn: Turn,
   to: RemoteNode,

@@ -32,7 +32,7 @@ export class Tables {
   readonly #tombstones = new Set<Entry>();
   #allBytes = 0;
 
-  /** Whether there is room for one more entry of this owner. Entries that are already known may change. */
+  /** Whether there is space for one more entry of this owner. Entries that are already known may change. */
   hasCapacityFor(entry: Entry): boolean {
     const known = this.get(entry.networkId, entry.table, entry.key);
     if (known !== undefined && sizeOf(known) >= sizeOf(entry)) return true;

@@ -61,14 +61,14 @@ export function respond(serf: SerfNode, query: SerfQuery, answer: Pick<SerfRespo
   return encodeSerf({ kind: "response", time: query.time, id: query.id, from: serf.name, ...answer });
 }
 
-/** Handles a message of another member. Returns what is new in it, and passes news on. @throws {DecodeError} */
+/** Handles a message of another member. Returns what is new in it, and passes that on. @throws {DecodeError} */
 export function receive(serf: SerfNode, bytes: Uint8Array): readonly SerfOutput[] {
   const message = decodeSerf(bytes);
   if (message === undefined) return [];
   switch (message.kind) {
     case "leave":
     case "join":
-      // memberlist itself tells which members there are.
+      // memberlist itself reports which members there are.
       serf.time = Math.max(serf.time, message.time + 1);
       return [];
     case "state":

@@ -35,9 +35,9 @@ export interface SerfOptions {
   readonly address: IpAddress;
   readonly portHostOrder: number;
   readonly onEvent: (name: string, payload: string) => void;
-  /** Answers a query. Undefined if another member may know the answer. */
+  /** Answers a query. Undefined if another member may know the response. */
   readonly handleQuery: (name: string, payload: string) => string | undefined;
-  /** Called when a member has come, or is back. It has heard none of the earlier events. */
+  /** Called when a member has come, or is back. It has received none of the earlier events. */
   readonly onMember: () => void;
 }
 

@@ -59,7 +59,7 @@ test("messages survive the way, and damaged ones are refused or read, never more
   );
 });
 
-test("news is told once and passed on, by either way", () => {
+test("an update is reported once and passed on, by either way", () => {
   const [one, two, three] = [createSerf("one"), createSerf("two"), createSerf("three")];
   const sent = userEvent(one, "jl", plain("join"));
   const event = { kind: "event", time: 1, name: "jl", payload: plain("join") };

@@ -22,7 +22,7 @@ export const messageType = {
   label: 244,
 } as const;
 
-/** The address for the answer to a ping. Without it, the answer goes to the packet's source. */
+/** The address for the response to a ping. Without it, the answer goes to the packet's source. */
 export interface PingSource extends Endpoint {
   readonly node: string;
 }

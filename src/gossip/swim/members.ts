@@ -14,7 +14,7 @@ export interface MemberRecord extends Omit<Member, "state"> {
 
 type SuspectRecord = MemberRecord & { readonly state: Extract<MemberState, { kind: "suspect" }> };
 
-/** The members that a node knows. The questions of each tick cost the same even with ten thousand members. */
+/** The members that a node knows. The lookups of each tick cost the same even with ten thousand members. */
 export class Members {
   readonly #all = new Pool<MemberRecord>();
   readonly #suspects = new Map<string, SuspectRecord>();

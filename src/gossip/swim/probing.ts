@@ -14,7 +14,7 @@ const indirectChecks = 3;
 const awarenessMax = 8;
 const maxExtensions = 4;
 const streamLingerMs = 10_000;
-/** So many probes in a row must get no answer to our own packets before it is no accident. */
+/** So many probes in a row must get no response to our own packets before it is no accident. */
 const detoursThatCount = 2;
 
 /** Addresses of members that are alive, but do not answer to our UDP packets. */
@@ -54,7 +54,7 @@ export function probeNext(turn: Turn): void {
     sendWithGossip(turn, target, ping);
     return;
   }
-  // The ping also tells the suspected member, so that it can refute at once.
+  // The ping also notifies the suspected member, so that it can refute at once.
   const accusation = encodeMessage({
     kind: "suspect",
     incarnation: target.incarnation,
@@ -218,7 +218,7 @@ export function streamState({ swim }: Turn, sequence: number, isStreamOpen: bool
   if (swim.probe?.kind === "indirect" && swim.probe.sequence === sequence) swim.probe = { ...swim.probe, isStreamOpen };
 }
 
-/** Pings a member for another one that got no answer from it. */
+/** Pings a member for another one that got no response from it. */
 export function relay(turn: Turn, request: IndirectPing, from: Endpoint): void {
   const { swim, now } = turn;
   const sequence = nextSequence(swim);
@@ -231,7 +231,7 @@ export function relay(turn: Turn, request: IndirectPing, from: Endpoint): void {
   sendWithGossip(turn, request.target, { kind: "ping", sequence, node: request.node, source: sourceOf(swim) });
 }
 
-/** Ends the pings for others that got no answer. */
+/** Ends the pings for others that got no response. */
 export function endRelays(turn: Turn): void {
   const { swim, now } = turn;
   for (const [sequence, relay] of [...swim.relays]) {
@@ -252,7 +252,7 @@ export function acked(turn: Turn, sequence: number, from: Endpoint): void {
   }
 }
 
-/** Notes how well this node itself hears others. If badly, it waits longer before it suspects them. */
+/** Notes how well this node itself receives from others. If badly, it waits longer before it suspects them. */
 export function adjustAwareness(swim: Swim, delta: number): void {
   swim.awareness = Math.min(awarenessMax - 1, Math.max(0, swim.awareness + delta));
 }

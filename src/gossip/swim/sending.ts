@@ -5,11 +5,11 @@ import { compoundPartBytes } from "./packet.ts";
 import { isUp, type Swim, type SwimInput, self, type Turn, timing } from "./state.ts";
 
 const gossipNodes = 3;
-/** Our start, refutations and leaving are sent to this many members directly; the rest hear of it by gossip. */
+/** Our start, refutations and leaving are sent to this many members directly; the rest learn of it by gossip. */
 const eagerMembers = 16;
 const userHeaderBytes = 1;
 
-/** Sends queued news to a few members. */
+/** Sends queued updates to a few members. */
 export function gossip(turn: Turn): void {
   const { swim, now } = turn;
   if (swim.broadcasts.length === 0 && !swim.config.delegate.hasBroadcasts()) return;
@@ -17,7 +17,7 @@ export function gossip(turn: Turn): void {
   const isReachable = ({ state }: MemberRecord) =>
     isUp(state) || (state.kind === "dead" && now - state.since <= timing.gossipToTheDeadMs);
   const peers = pick(turn, gossipNodes, isReachable);
-  // News is taken from the queue even if nobody can get it: whoever joins later gets everything by push/pull.
+  // Updates are taken from the queue even if nobody can get them: whoever joins later gets everything by push/pull.
   if (peers.length === 0) takeBroadcasts(swim, swim.config.partsBudgetBytes);
   for (const peer of peers) {
     const parts = takeBroadcasts(swim, swim.config.partsBudgetBytes);

@@ -122,9 +122,9 @@ export type SwimInput =
   | { readonly kind: "stream-state"; readonly sequence: number; readonly isOpen: boolean }
   /** Another node's push/pull. The reply is created before the merge. */
   | { readonly kind: "push-pull-request"; readonly message: PushPull }
-  /** The answer to our push/pull. */
+  /** The response to our push/pull. */
   | { readonly kind: "push-pull-answer"; readonly message: PushPull; readonly isJoin: boolean }
-  /** Both ask for a push/pull, `join` with the flag of that name. */
+  /** Both request a push/pull, `join` with the flag of that name. */
   | { readonly kind: "join" | "exchange"; readonly to: Endpoint }
   | { readonly kind: "send-user"; readonly to: string; readonly payload: Uint8Array; readonly withAlive: boolean }
   | { readonly kind: "leave" };

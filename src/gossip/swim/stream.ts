@@ -36,7 +36,7 @@ export class StreamDecoder {
     this.#isOpened = keyring.length === 0;
   }
 
-  /** Whether the other side has one of our keys. Only then may it hear what was wrong. */
+  /** Whether the other side has one of our keys. Only then may it learn what was wrong. */
   get isOpened(): boolean {
     return this.#isOpened;
   }

@@ -3,8 +3,8 @@ import type { InsideDirectory } from "../../engine/mod.ts";
 const responseTimeoutMs = 10_000;
 
 /**
- * Sends commands to one of HAProxy's sockets in its directory and returns the answer. Several commands are separated by
- * `;`.
+ * Sends commands to one of HAProxy's sockets in its directory and returns the response. Several commands are separated
+ * by `;`.
  * @throws if nobody listens there.
  */
 export function runCommand(

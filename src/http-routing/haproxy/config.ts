@@ -21,7 +21,7 @@ export const files = {
   /** Host names whose plain requests are redirected to HTTPS. */
   secure: "secure.map",
   certificates: "certificates.list",
-  /** Host names for which the proxy answers the questions of a certificate authority. */
+  /** Host names for which the proxy answers the requests of a certificate authority. */
   automatic: "automatic.map",
   /** Addresses that redirect to others. */
   redirects: "redirects.map",
@@ -153,9 +153,7 @@ function logFormat(directory: string, fields: readonly string[]): string {
   return `log-format '{${['"client":"%ci"', ...fields, service, '"task":"%si"', '"end":"%ts"'].join(",")}}'`;
 }
 
-/**
- * Matches paths that may have another form, such as `//app`, `/x/../app` and `/%61pp`, and an authority's questions.
- */
+/** Matches paths that may have another form, such as `//app`, `/x/../app` and `/%61pp`, and an authority's requests. */
 const isOdd = "{ path -m sub // /. %2d %2D %2e %2E %3 %4 %5 %6 %7 }";
 /**
  * These variables are set for few requests, so that all others cost no more than this look. `full` in the rules that
@@ -197,7 +195,7 @@ backend ${terminated}
 
 /**
  * The frontend for all requests. Most requests have a route to which nothing else applies, and a task is ready: they
- * pass after one look into a map. The rules after `allow` are for all others. A process that is about to stop finishes
+ * pass after one lookup in a map. The rules after `allow` are for all others. A process that is about to stop finishes
  * its connections, and counts no servers.
  *
  * Paths are compared in one form. Otherwise `/x/../app` would reach another service than the one that owns `/app`. The
@@ -266,7 +264,7 @@ function misdirected(directory: string): string {
 }
 
 /**
- * The answer to a certificate authority (RFC 8555 section 8.3). It is made of the question and our account, so every
+ * The response to a certificate authority (RFC 8555 section 8.3). It is made of the request and our account, so every
  * node can give it at once.
  */
 function challengeResponse(directory: string, thumbprint: string): string {

@@ -6,7 +6,7 @@ import { withHeldConnections } from "../../base/testing-connections.ts";
 import { hasNoHaproxy, startTestProxy } from "./testing.ts";
 import { servedBy, startTestTask } from "./testing-tasks.ts";
 
-/** Resolves with the status of an answer. */
+/** Resolves with the status of a response. */
 function askFrom(localAddress: string, port: number): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     const headers = { host: "a.example" };

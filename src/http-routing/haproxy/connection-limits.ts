@@ -8,8 +8,8 @@ export interface ConnectionLimits {
 }
 
 /**
- * HAProxy has room for about 50,000 connections, so one address cannot take the places of all others. Where services get
- * TLS as it is, each connection by TLS takes two.
+ * HAProxy has space for about 50,000 connections, so one address cannot take the places of all others. Where services
+ * get TLS as it is, each connection by TLS takes two.
  */
 export const connectionLimits: ConnectionLimits = { crowd: 15_000, fromOneAddress: 5_000 };
 

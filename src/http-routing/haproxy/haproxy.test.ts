@@ -1,4 +1,4 @@
-// Tests what this room expects of a real HAProxy. It runs on loopback as a process of its own, without a container.
+// Tests what this module expects of a real HAProxy. It runs on loopback as a process of its own, without a container.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
@@ -170,7 +170,7 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
     assert.equal(await taskOf("other", "/"), "503 none");
   });
 
-  test("tells tasks who asks, whatever the client claims", async () => {
+  test("passes the client's address to tasks, whatever the client claims", async () => {
     const routes = served({ "a.example/": ["one"] });
     const reported = async (headers: Readonly<Record<string, string>>) => {
       const { seen } = await get("a.example", "/", { headers });
@@ -357,7 +357,7 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
     assert.deepEqual([url, headers["x-forwarded-prefix"]], ["/y", undefined]);
   });
 
-  test("tasks may get their own address for the name that was asked for", async () => {
+  test("tasks may get their own address for the name that was requested", async () => {
     const { address, port } = serverOf("one");
     const tasksOf = () => [{ name: `${address}:${port}`, address, port }];
     await haproxy.serve({ ...served({ "a.example/": ["one"] }, { hidesHost: true }), tasksOf }, never);

@@ -25,7 +25,7 @@ export interface HaproxyOptions {
   readonly cookieKey: string;
   /** The name of the socket that the first process holds beside the ports. */
   readonly innerSocket: string;
-  /** Tells the container's first process to start HAProxy anew. */
+  /** Asks the container's first process to start HAProxy anew. */
   readonly restart: () => void;
   /** Called when HAProxy ended by itself. The container's first process starts it again with the same files. */
   readonly onLost: () => void;
@@ -98,7 +98,7 @@ export class Haproxy {
     if (!this.#isLost) this.#slots = slots;
   }
 
-  /** Forgets what HAProxy had, because it runs no more or does not do what it was told. The next call starts it. */
+  /** Forgets what HAProxy had, because it runs no more or does not do what it was sent. The next call starts it. */
   forget(): void {
     this.#isLost = true;
     this.#slots = undefined;
@@ -110,11 +110,11 @@ export class Haproxy {
    */
   async diverted(signal: AbortSignal, ...beginnings: readonly string[]): Promise<void> {
     await this.#draining.over(beginnings);
-    // An earlier process does not tell which requests it still has open.
+    // An earlier process does not report which requests it still has open.
     await this.#processes.alone(signal);
   }
 
-  /** HAProxy's answer to `show info`. */
+  /** HAProxy's response to `show info`. */
   info(signal: AbortSignal): Promise<string> {
     return this.#request("show info", signal);
   }
@@ -156,7 +156,7 @@ export class Haproxy {
     const own = adminSocket(String(this.#generation));
     const others = this.#folder.names().filter((name) => name.endsWith(".sock") && name !== own);
     for (const socket of others) {
-      // A process answers here until it is told to stop. After that it may go on for long with its open connections.
+      // A process answers here until it is asked to stop. After that it may go on for long with its open connections.
       while (await isAnswering({ folder: this.#folder, socket }, signal)) {
         await this.#options.clock.sleep(pollMs, signal);
       }

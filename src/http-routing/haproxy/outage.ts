@@ -13,8 +13,8 @@ export function outageOptions({ outage, passesTls }: EntryOptions): readonly str
 }
 
 /**
- * The rule of a backend whose tasks may be left out. HAProxy takes an answer with a status such as 500 for a failure of
- * the task. It is none: one broken page would take out every task.
+ * The rule of a backend whose tasks may be left out. HAProxy takes a response with a status such as 500 for a failure
+ * of the task. It is none: one broken page would take out every task.
  * @param socket accepts HAProxy's commands. Lua itself does not know servers that were added at run time.
  */
 export function ignoreHttpErrorsRule(socket: string): string {

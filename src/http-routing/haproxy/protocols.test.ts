@@ -25,7 +25,7 @@ test("a websocket lives through changes, a restart of HAProxy, and the end of it
   await using stack = new AsyncDisposableStack();
   const proxy = stack.use(await startTestProxy());
   const server = createServer().on("upgrade", (_request, socket) => {
-    // RFC 6455 section 1.3: the answer to the key below.
+    // RFC 6455 section 1.3: the response to the key below.
     const accept = "sec-websocket-accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=";
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: websocket\r\n${accept}\r\n\r\n`);
     socket.pipe(socket);

@@ -164,7 +164,7 @@ test("what HAProxy itself refuses is left out by name, and the rest goes on", { 
   report("good");
   await serve();
   report("new");
-  // A manager of an earlier version may still tell nodes of such values.
+  // A manager of an earlier version may still send nodes such values.
   report("quoted", { sticky: { kind: "application-cookie", name: "a'b" } });
   assert.match(String(reported.splice(0)), /a'b" of the service quoted/);
   report("timed", { outage: { failures: 1, withinMs: 2 ** 40 } });
@@ -182,7 +182,7 @@ test("what HAProxy itself refuses is left out by name, and the rest goes on", { 
   });
   assert.equal((await httpRequest(proxy.port, "good.example")).task, "one");
   assert.match(String(reported), /^timed,.*timer overflow.*,weak,/);
-  // A service that is told again unchanged is not tried again.
+  // A service that is sent again unchanged is not tried again.
   report("timed", { outage: { failures: 1, withinMs: 2 ** 40 } });
   await serve();
   for (const name of ["good", "new"]) assert.equal((await httpRequest(proxy.port, `${name}.example`)).task, "one");

@@ -106,7 +106,7 @@ describe("tasks behind HAProxy", { skip: hasNoHaproxy }, () => {
       assert.ok(count > 0 && count <= outage.failures * times, `${count} requests failed`);
       odd.closeConnections(false);
       while (!(await answering(proxy, 4)).has("odd"));
-      // An error page of the application is an answer, not a failure of the task.
+      // An error page of the application is a response, not a failure of the task.
       assert.equal(await failed("/500"), 0);
       assert.deepEqual(await answering(proxy, 4), new Set(["good", "odd"]));
       haproxy.forget();

@@ -1,4 +1,4 @@
-/** The longest word. HAProxy's buffer has room for a command with two of them. */
+/** The longest word. HAProxy's buffer has space for a command with two of them. */
 const maxLength = 4000;
 
 /**

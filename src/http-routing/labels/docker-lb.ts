@@ -17,7 +17,7 @@ const known = [
   "websocket_endpoints",
 ];
 
-/** Whether the service has labels that ask for a route. */
+/** Whether the service has labels that request a route. */
 export function hasDockerLb(labels: Readonly<Record<string, string>>): boolean {
   return labels[`${prefix}hosts`] !== undefined || labels[`${prefix}default_backend`] !== undefined;
 }

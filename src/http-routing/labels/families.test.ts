@@ -254,7 +254,7 @@ test("Traefik's routers that lead TLS to the tasks", () => {
   assert.match(at("postgres").faults[0]?.reason ?? "", /^traefik\.tcp\.routers\.db\.entrypoints: postgres is unknown/);
 });
 
-test("a router that asks for more is not served, and the label is named", () => {
+test("a router that requests more is not served, and the label is named", () => {
   const rule = "Host(`a.example`)";
   const cases: readonly (readonly [string, Readonly<Record<string, string>>])[] = [
     ["Host(`a.example`) || PathPrefix(`/p`)", {}],

@@ -36,7 +36,7 @@ export function readHrm(facts: ServiceFacts): Reading {
 
 type Values = ReadonlyMap<string, string>;
 
-/** The redirect that a label asks for; undefined if it asks for a route to the tasks. */
+/** The redirect that a label requests; undefined if it requests a route to the tasks. */
 function redirectOf(name: string, values: Values): Redirect | undefined {
   const to = values.get("redirect");
   if (to === undefined) return undefined;

@@ -26,7 +26,8 @@ interface Names {
 type LabelRecord = Readonly<{ [label: string]: string }>;
 
 /**
- * Caches what was read. The labels of a service never change in place, and every proxy's node is told of all services.
+ * Caches what was read. The labels of a service never change in place, and every proxy's node is notified of all
+ * services.
  */
 const read = new WeakMap<LabelRecord, Names>();
 

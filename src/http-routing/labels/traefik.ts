@@ -14,14 +14,14 @@ const followed = [
   /^http\.services\.[^.]+\.loadbalancer\.sticky\.cookie(\.(name|httponly|secure|samesite))?$/,
 ];
 
-/** Whether the labels ask for a route, or define something that another service's router may name. */
+/** Whether the labels request a route, or define something that another service's router may name. */
 export function hasTraefik(labels: Readonly<Record<string, string>>): boolean {
   const routeLabel = /^traefik\.(http\.routers\.[^.]+\.rule$|(http|tcp)\.services\.)/i;
   return Object.keys(labels).some((name) => routeLabel.test(name) || isPassing(name));
 }
 
 /**
- * Reads the part of Traefik's labels that most stack files use (Traefik 3, swarm provider). A router that asks for
+ * Reads the part of Traefik's labels that most stack files use (Traefik 3, swarm provider). A router that requests
  * anything else is not served: ignoring its sign-in or its list of addresses would open what was closed. Other routers
  * of the service must not answer its requests either. Pure.
  * @param settings the sets of proxies that serve the service.
@@ -78,13 +78,13 @@ export function readTraefik(
   return { entries, faults: problems };
 }
 
-/** The faults of a service whose `traefik.enable` is neither true nor false. Traefik leaves out such a service. */
+/** The problems of a service whose `traefik.enable` is neither true nor false. Traefik leaves out such a service. */
 function unclear(labels: Labels, enable: string): readonly LabelProblem[] {
   const reason = `traefik.enable: ${JSON.stringify(enable)} is neither true nor false`;
   return [...labels].flatMap(([name, rule]) => (/\.routers\.[^.]+\.rule$/.test(name) ? { route: rule, reason } : []));
 }
 
-/** Whether the router asks for TLS. As in Traefik, any text in `tls` but `true` overrules the labels below it. */
+/** Whether the router requests TLS. As in Traefik, any text in `tls` but `true` overrules the labels below it. */
 function hasTls(labels: Labels, router: string): boolean {
   const own = `http.routers.${router}.tls`;
   const value = labels.get(own);
@@ -178,7 +178,7 @@ function strippedBy(labels: Labels, name: string): readonly string[] | undefined
 const openKinds =
   /^(addprefix|buffering|circuitbreaker|compress|contenttype|errors|grpcweb|headers|inflightreq|ratelimit|redirectregex|redirectscheme|replacepath|replacepathregex|retry|stripprefix|stripprefixregex)(\.|$)/;
 
-/** Whether the router may ask for a sign-in, a listed address or a client's certificate. */
+/** Whether the router may request a sign-in, a listed address or a client's certificate. */
 function mayBeClosed(labels: Labels, router: string): boolean {
   const mayClose = (name: string) => {
     const prefix = `http.middlewares.${name}.`;

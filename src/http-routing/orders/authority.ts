@@ -19,7 +19,7 @@ export interface AcmeAccount {
   /** The root certificate of the authority's own server, if the system does not know it. */
   readonly rootPem: string | undefined;
   readonly binding?: AccountBinding | undefined;
-  /** The program that writes DNS records when the authority asks for them; see `addRecord`. */
+  /** The program that writes DNS records when the authority requests them; see `addRecord`. */
   readonly dnsProgram?: string | undefined;
 }
 

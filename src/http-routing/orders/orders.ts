@@ -145,7 +145,7 @@ function isIn(names: ReadonlySet<string> | readonly string[]): (name: string) =>
 }
 
 /**
- * Finds the names for which our own nodes answer the authority. For names that have been without an answer for long,
+ * Finds the names for which our own nodes answer the authority. For names that have been without a response for long,
  * `shut` has the reason.
  */
 async function openNames(

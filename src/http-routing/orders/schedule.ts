@@ -14,7 +14,7 @@ export interface Failure {
 const minuteMs = 60_000;
 /**
  * The pauses after each failure in a row. Authorities allow five failures for each name and hour. The first failure is
- * often the fault of a node that has just gone.
+ * often the problem of a node that has just gone.
  */
 const pausesMs = [1 / 6, 1, 5, 15, 60].map((minutes) => minutes * minuteMs);
 const maxPauseMs = 12 * 60 * minuteMs;

@@ -24,7 +24,7 @@ const token = "own-path";
 
 /**
  * Asks our nodes what an authority would ask (RFC 8555 section 8.3), because authorities count each wrong answer, and
- * proxies hear of a new name a little later than the manager. A proxy answers every question for the names that it
+ * proxies learn of a new name a little later than the manager. A proxy answers every request for the names that it
  * knows.
  * @param thumbprint the account's thumbprint.
  */

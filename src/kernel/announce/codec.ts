@@ -1,9 +1,9 @@
 import { familyOf, type IpAddress, ipToBytes, type MacAddress, macToBytes } from "../../base/ip.ts";
 
 /**
- * The Ethernet frame that tells neighbours where `ip` is: a gratuitous ARP request (RFC 5227 s3, sender and target
- * are both the address), or an unsolicited neighbour advertisement with the override flag (RFC 4861 s4.4, s7.2.6).
- * Pure.
+ * The Ethernet frame that announces to neighbours where `ip` is: a gratuitous ARP request (RFC 5227 s3, sender and
+ * target are both the address), or an unsolicited neighbour advertisement with the override flag (RFC 4861 s4.4,
+ * s7.2.6). Pure.
  */
 export function announcement(ip: IpAddress, mac: MacAddress): Uint8Array {
   return familyOf(ip) === 4

@@ -59,7 +59,7 @@ export interface ConnectionFilter {
 }
 
 /**
- * Asks for all connections. struct nfgenmsg: u8 family (0: all), u8 version, u16 resource. Kernels before 5.8 ignore
+ * Requests all connections. struct nfgenmsg: u8 family (0: all), u8 version, u16 resource. Kernels before 5.8 ignore
  * filters and return everything.
  */
 export function dumpConnections(filter?: ConnectionFilter): MessageBuilder {
@@ -89,7 +89,7 @@ export function dumpConnections(filter?: ConnectionFilter): MessageBuilder {
 }
 
 /**
- * Asks for the number of entries in the namespace. The answer claims that more follows, but only an acknowledgement
+ * Requests the number of entries in the namespace. The answer claims that more follows, but only an acknowledgement
  * does.
  */
 export function countRequest(): MessageBuilder {

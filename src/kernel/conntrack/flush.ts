@@ -26,7 +26,7 @@ export interface ConntrackMatch {
   readonly replySource?: IpAddress;
   /** Like `replySource`, for many addresses. */
   readonly isReplySource?: (ip: IpAddress) => boolean;
-  /** Whether to match only UDP flows, and TCP connections without an answer. */
+  /** Whether to match only UDP flows, and TCP connections without a response. */
   readonly isHalfOpen?: boolean;
   /** Whether to abort the local TCP sockets of the deleted entries too. */
   readonly abortsSockets?: boolean;

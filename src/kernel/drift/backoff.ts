@@ -46,7 +46,7 @@ export function afterFailure(history: History): History {
   return { ...history, failures: history.failures + 1 };
 }
 
-/** Whether the trouble is worth a warning, because it does not end by itself. There is only one. */
+/** Whether the problem is worth a warning, because it does not end by itself. There is only one. */
 export function shouldWarn(history: History, now: Instant): boolean {
   if (history.isLogged) return false;
   const lately = history.repairs.filter((at) => now - at < conflictMs).length;

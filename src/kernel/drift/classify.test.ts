@@ -121,7 +121,7 @@ test("a forwarding entry that is gone", () => {
   assert.deepEqual(doubted([{ kind: "peer-gone", ns: inside, address: mac }]), [`fdb vx0 ${mac}`]);
 });
 
-test("strangers' things are nobody's", () => {
+test("other programs' things are nobody's", () => {
   const address = { address: "192.0.2.1" as IpAddress, prefix: 24 };
   const events: DriftEvent[] = [
     link("host", "gone", { name: "eth9" }),

@@ -7,7 +7,7 @@ const ETHTOOL_GSTATS = 0x1d;
 const ETHTOOL_GSSET_INFO = 0x37;
 const ETH_SS_STATS = 1;
 const nameBytes = 32;
-/** Room for counters that the driver may add between two questions. */
+/** Space for counters that the driver may add between two queries. */
 const spareBytes = 1 << 16;
 const [AF_INET, SOCK_DGRAM] = [2, 2];
 

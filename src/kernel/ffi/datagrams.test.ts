@@ -14,7 +14,7 @@ function serve(address: string, answer: DatagramHandler): DatagramServer {
   return serveDatagrams(fd, answer, (error) => assert.fail(error));
 }
 
-/** Sends all questions at once, no more than a socket's buffer holds. Returns the first `count` answers. */
+/** Sends all queries at once, no more than a socket's buffer holds. Returns the first `count` answers. */
 async function exchange(
   address: string,
   port: number,

@@ -20,7 +20,7 @@ export interface DatagramServer extends Disposable {
 
 /**
  * Answers what a bound UDP socket receives, up to 32 datagrams with two system calls. Node's own sockets answer half as
- * many a second. Owns the descriptor. An answer that cannot be sent is lost, as on any network.
+ * many a second. Owns the descriptor. A response that cannot be sent is lost, as on any network.
  */
 export function serveDatagrams(
   fd: number,

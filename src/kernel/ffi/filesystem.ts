@@ -207,7 +207,7 @@ function openAt(directory: number, path: string, resolve: bigint): number {
     const fd = call("syscall", openat2, directory, named(path), how, how.length);
     if (fd >= 0) return fd;
     const error = failure(`open ${path}`, koffi.errno());
-    // Something was moved at that moment, so the kernel could not tell whether ".." led out.
+    // Something was moved at that moment, so the kernel could not determine whether ".." led out.
     if (error.code !== "EAGAIN" || attempt === attempts) throw error;
   }
 }

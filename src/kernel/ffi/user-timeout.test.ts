@@ -12,7 +12,7 @@ test("a connection that nobody answers ends in the given time", async () => {
   const sockets: Socket[] = [];
   try {
     bindSocket("test", listener, socketAddress(parseIp("127.0.0.1"), 0));
-    // The listener has room for one connection and accepts none, so the kernel drops all later ones.
+    // The listener has space for one connection and accepts none, so the kernel drops all later ones.
     listenSocket("test", listener, 0);
     const port = socketName(listener).getUint16(2);
     const open = () => {

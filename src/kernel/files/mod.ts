@@ -1,4 +1,4 @@
-/** Mounts, roots and extended attributes, for work on containers' files. This room knows nothing about containers. */
+/** Mounts, roots and extended attributes, for work on containers' files. This module knows nothing about containers. */
 export {
   changeDirectory,
   chrootHere,

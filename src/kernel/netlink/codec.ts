@@ -32,7 +32,7 @@ export class MessageBuilder {
   #view = new DataView(this.#bytes.buffer);
   #length = headerBytes;
 
-  /** Whether an acknowledgement was requested, which then ends the answer. */
+  /** Whether an acknowledgement was requested, which then ends the response. */
   readonly acknowledged: boolean;
 
   constructor(type: number, flags: number) {

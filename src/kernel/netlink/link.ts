@@ -51,7 +51,7 @@ const ipvlanModes = { l2: 0, l3: 1, l3s: 2 } as const;
 const ipvlanFlags = { bridge: 0, private: 1, vepa: 2 } as const;
 const IFF_UP = 1;
 const IFF_LOWER_UP = 0x10000;
-/** Leaves out statistics, which are most of the answer. */
+/** Leaves out statistics, which are most of the response. */
 const RTEXT_FILTER_SKIP_STATS = 8;
 
 /**
@@ -66,7 +66,7 @@ export function aliasOf(unit: string): string {
   return `${aliasPrefix}${unit}`.slice(0, 255);
 }
 
-/** Flags of a bridge's port. `learns`: the bridge remembers the addresses that it hears from. */
+/** Flags of a bridge's port. `learns`: the bridge remembers the addresses that it sees as sources. */
 export interface PortFlags {
   readonly isolated: boolean;
   readonly hairpin: boolean;
@@ -271,7 +271,7 @@ export function newLink(link: NewLink): MessageBuilder {
             if (link.local !== undefined) {
               data.bytes(link.outerFamily === 4 ? VXLAN.LOCAL : VXLAN.LOCAL6, ipToBytes(link.local));
             } else if (link.outerFamily === 6) {
-              // The group only tells the kernel the family.
+              // The group only gives the kernel the family.
               data.bytes(VXLAN.GROUP6, new Uint8Array(16));
             }
           }),

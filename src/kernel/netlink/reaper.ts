@@ -30,7 +30,7 @@ export class LinkReaper implements AsyncDisposable {
   readonly #dying = new Map<string, Promise<void>>();
   #slots = 0;
 
-  /** @param sockets `ask` is for questions; `open` opens more sockets in the same namespace. */
+  /** @param sockets `ask` is for queries; `open` opens more sockets in the same namespace. */
   constructor(sockets: { readonly query: NetlinkSocket; open(): NetlinkSocket }) {
     this.#query = sockets.query;
     this.#open = () => sockets.open();
@@ -48,7 +48,7 @@ export class LinkReaper implements AsyncDisposable {
   /** Resolves when the name is free; undefined if no link of that name is being removed. */
   gone(name: string): Promise<void> | undefined {
     return this.#dying.get(name)?.catch(() => {
-      // The caller who asked for the removal gets the error.
+      // The caller who requested the removal gets the error.
     });
   }
 

@@ -30,7 +30,7 @@ export function deleteRule(rule: Rule): MessageBuilder {
   return ruleMessage(RTM_DELRULE, 0, rule);
 }
 
-/** Asks for all rules of IPv4. */
+/** Requests all rules of IPv4. */
 export function dumpRules(): MessageBuilder {
   return new MessageBuilder(RTM_GETRULE, flags.request | flags.dump).raw(Uint8Array.of(AF_INET, ...new Uint8Array(11)));
 }

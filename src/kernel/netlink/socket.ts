@@ -70,7 +70,7 @@ export class NetlinkSocket implements Disposable {
   }
 
   /**
-   * Performs all requests or none, as nfnetlink does with messages between two marks. Only the last message asks for an
+   * Performs all requests or none, as nfnetlink does with messages between two marks. Only the last message requests an
    * acknowledgement, which arrives after the errors of the others.
    * @throws {KernelError}
    */
@@ -197,7 +197,7 @@ export function openNetlink(protocol: Protocol): NetlinkSocket {
   try {
     bindSocket(step, fd, netlinkAddress(0));
     setSocketOption(step, fd, [SOL_NETLINK, NETLINK_EXT_ACK], 1);
-    // Without this option, the answer to a failed request repeats the whole request before the message.
+    // Without this option, the response to a failed request repeats the whole request before the message.
     setSocketOption(step, fd, [SOL_NETLINK, NETLINK_CAP_ACK], 1);
     if (protocol === "route") setSocketOption(step, fd, [SOL_NETLINK, NETLINK_GET_STRICT_CHK], 1);
     setReceiveTimeout(step, fd, 10);

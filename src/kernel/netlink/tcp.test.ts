@@ -30,7 +30,7 @@ function messageOf({ state = 1, family = 2, infoBytes = 136 } = {}): Uint8Array 
 
 const decode = (payload: Uint8Array) => decodeTcp({ type: 18, flags: 2, sequence: 1, port: 0, payload, offset: 16 });
 
-test("asks for the sockets that matter, with their counters", () => {
+test("requests the sockets that matter, with their counters", () => {
   const bytes = dumpTcp().finish(1, 0);
   assert.equal(bytes.length, 16 + 60);
   // The bytes are: type 18, request and dump; then the family and the extensions; last, a bit for each state.

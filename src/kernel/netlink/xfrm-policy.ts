@@ -142,7 +142,7 @@ function templateOf({ source, destination, spi, reqid }: XfrmPolicy): Uint8Array
   return bytes;
 }
 
-/** Decodes the policy in an answer or a notification; undefined if it is not about IP. @throws {DecodeError} */
+/** Decodes the policy in a response or a notification; undefined if it is not about IP. @throws {DecodeError} */
 export function decodePolicy(message: NetlinkMessage): PolicyRecord | undefined {
   const { fixed, attributes } = splitPayload(message, "xfrm_userpolicy_info", infoBytes);
   const ends = endsOf(fixed);

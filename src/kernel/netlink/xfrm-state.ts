@@ -173,7 +173,7 @@ function aeadBytes(key: XfrmState["aeadKey"]): Uint8Array {
 }
 
 /**
- * Decodes the state in an answer or a notification of a new state; undefined if it is not about IP. @throws
+ * Decodes the state in a response or a notification of a new state; undefined if it is not about IP. @throws
  * {DecodeError}
  */
 export function decodeState(message: NetlinkMessage): StateRecord | undefined {

@@ -237,7 +237,7 @@ test("a key of another length is refused", () => {
   assert.throws(() => newState({ ...state, aeadKey: new Secret(new Uint8Array(16)) }), RangeError);
 });
 
-test("a policy that was deleted by its index is known by the copy that comes with the news", () => {
+test("a policy that was deleted by its index is known by the copy that comes with the event", () => {
   const info = messageOf(putPolicy(policy)).payload.subarray(0, 168);
   const { source, destination, portHostOrder } = policy;
   const reported = new MessageBuilder(0x14, 0).raw(new Uint8Array(64)).bytes(7, info);

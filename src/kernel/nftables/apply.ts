@@ -36,7 +36,7 @@ export class NftApplier {
       } catch (error) {
         if (!(error instanceof KernelError)) throw error;
         const second = transaction(this.#asItIs(nft, work), kept, isThere);
-        // A signal may interrupt libnftables while it waits for the answer. Then the question is repeated.
+        // A signal may interrupt libnftables while it waits for the response. Then the query is repeated.
         if (second === script && error.errno !== errno.EINTR) throw error;
         if (second !== "") await nft.run(describeStep(step), second);
       }

@@ -33,8 +33,8 @@ export interface ForeignChains {
   /** @throws {KernelError} ENOENT if the rule is gone. */
   deleteRule(chain: ForeignChainName, handle: number): Promise<void>;
   /**
-   * Calls `listener` on a later tick after rules or chains in one of the tables changed. The listener has to look again
-   * by itself.
+   * Calls `listener` on a later tick after rules or chains in one of the tables changed. The listener has to check
+   * again by itself.
    */
   watch(tables: readonly Pick<ForeignChainName, "family" | "table">[], listener: () => void): Disposable;
   /** Calls `listener` after a tool for iptables' legacy tables has finished, in any namespace. */

@@ -75,7 +75,7 @@ export class GuardCopies implements AsyncDisposable {
     try {
       this.#context ??= this.#contexts.open("host");
       const context = this.#context;
-      // A signal may interrupt libnftables while it waits for the answer. Then the state is unknown.
+      // A signal may interrupt libnftables while it waits for the response. Then the state is unknown.
       const anew = () => [...gone, ...[...this.#copies.values()].map(whole)].join("\n");
       await context.run("copy guards", script).catch(() => context.run("copy guards", anew()));
     } catch (error) {

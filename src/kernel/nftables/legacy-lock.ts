@@ -11,8 +11,8 @@ const IN_CLOSE_NOWRITE = 0x10;
 
 /**
  * Calls `listener` after a legacy iptables command has finished. The kernel does not report changes of such tables, but
- * the tools share a lock file, and inotify reports when it is released. The listener has to look at the tables by
- * itself, and must use another lock file.
+ * the tools share a lock file, and inotify reports when it is released. The listener has to check the tables by itself,
+ * and must use another lock file.
  */
 export function watchLegacyLock(listener: () => void): Disposable {
   const step = `watch ${lockPath}`;

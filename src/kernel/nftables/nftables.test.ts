@@ -114,7 +114,7 @@ test("nftError() finds the errno in libnftables' words", () => {
   assert.equal(nftError("step", "Error: syntax error").errno, 22);
 });
 
-test("concernsTable() hears of rules and chains of the tables asked for, and of what it cannot read", () => {
+test("concernsTable() learns of rules and chains of the tables requested, and of what it cannot read", () => {
   const event = (type: number, family: number, table: string) =>
     new MessageBuilder((10 << 8) | type, 0)
       .raw(Uint8Array.of(family, 0, 0, 0))

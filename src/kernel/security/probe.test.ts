@@ -43,7 +43,7 @@ test("each lack has a name, and says which module would help", () => {
   );
 });
 
-test("a host is told to do without ESP by its environment, and then tries nothing", () => {
+test("a host is made to do without ESP by its environment, and then tries nothing", () => {
   const refuse = () => assert.fail("nothing is tried");
   process.env["WEFT_WITHOUT"] = "esp";
   try {

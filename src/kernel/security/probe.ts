@@ -128,7 +128,7 @@ function trialTable(family: IpFamily, expressions: readonly GuardExpression[]): 
   return `table ${family === 4 ? "ip" : "ip6"} weft-trial {\n${chains.join("\n")}\n}`;
 }
 
-/** An attempt, and the kernel's answer. */
+/** An attempt, and the kernel's response. */
 export interface Refusal {
   readonly tried: "socket" | "state" | "policy";
   readonly family: IpFamily;

@@ -71,7 +71,7 @@ export async function startHolder(file: string, store: readonly [number, number]
     await writeFile(`${file}.new`, `${pid} ${holder.startedAt}\n`, { mode: 0o600 });
     await rename(`${file}.new`, file);
     crashPoint("socket-holder.named");
-    const words = child.stdin as Writable; // asked for above
+    const words = child.stdin as Writable; // requested above
     await new Promise<void>((resolve, reject) => {
       words.once("error", reject);
       words.end("named\n", resolve);

@@ -25,7 +25,7 @@ export interface ServedSocket extends Disposable {
  * after a restart if the next process serves the very same socket.
  *
  * Disposing removes the files. The file of a kept socket is renamed instead: mounts follow it, and their clients wait
- * for the next process, while clients that use the path are told at once that nobody listens.
+ * for the next process, while clients that use the path are notified at once that nobody listens.
  */
 export class SocketFiles implements Disposable {
   readonly #socketStore: SocketStore | undefined;

@@ -31,7 +31,7 @@ export interface StoredSockets extends Disposable {
   readonly sockets: readonly number[];
 }
 
-/** The size of the store. It has room for about ten thousand namespaces. */
+/** The size of the store. It has space for about ten thousand namespaces. */
 const storeBytes = 16 * 1024 * 1024;
 const bundleBytes = 64 * 1024;
 /** Emptied bundles stay in the store until there are more of them than others, and than this number. */

@@ -83,7 +83,7 @@ export async function startProgram(
   }
 }
 
-/** Sends a request. Returns the lines of the answer, without the last one, which says that it has worked. */
+/** Sends a request. Returns the lines of the response, without the last one, which says that it has worked. */
 function request({ name, directory }: ProgramLocation, lines: readonly string[]): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     const socket = connect(join(directory, `${name}.sock`)).setEncoding("utf8");

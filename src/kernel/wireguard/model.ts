@@ -4,7 +4,7 @@ import type { Secret } from "../../base/secret.ts";
 export interface PeerWanted {
   /** The public key, as 64 hex digits. */
   readonly key: string;
-  /** Where packets go. If none is given, the device keeps the place from which it has heard the peer last. */
+  /** Where packets go. If none is given, the device keeps the peer's last source address. */
   readonly endpoint: HostPort | undefined;
   /** The addresses that are routed to the peer, and from which its packets may come. */
   readonly allowed: readonly Cidr[];

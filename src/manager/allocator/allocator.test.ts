@@ -156,7 +156,7 @@ describe("addresses", () => {
     assert.equal(await attach(objects, new AddressPointers(), "t4"), "10.0.1.4/24");
   });
 
-  it("are not given away in the commit that releases them, unless they are asked for", async () => {
+  it("are not given away in the commit that releases them, unless they are requested", async () => {
     const objects = await cluster();
     assert.equal(await attach(objects, new AddressPointers(), "t1"), "10.0.1.2/24");
     const released = objects.write((draft) => fail(draft, "t1"));

@@ -23,9 +23,9 @@ interface AllocatorOptions {
 const maxTasksPerRound = 500;
 
 /**
- * Assigns virtual IPs and ports to services, addresses to tasks, and each node's own address on the networks it uses.
- * A change only marks what to look at, and failures are tried again when something is released. Who holds what is
- * read from stored objects.
+ * Assigns virtual IPs and ports to services, addresses to tasks, and each node's own address on the networks it uses. A
+ * change only marks what to check, and failures are tried again when something is released. Who holds what is read from
+ * stored objects.
  */
 export class Allocator implements Disposable {
   readonly #options: AllocatorOptions;
@@ -33,7 +33,7 @@ export class Allocator implements Disposable {
   #listening: Disposable | undefined;
   #services = new Set<string>();
   #tasks = new Set<string>();
-  /** Nodes to look at, each with its new networks. */
+  /** Nodes to check, each with its new networks. */
   readonly #nodes = new Map<string, Map<string, Network>>();
   /** Tasks that come before all others that wait, until they have a node or are refused. */
   readonly #successors = new Set<string>();
@@ -49,7 +49,7 @@ export class Allocator implements Disposable {
     this.#rounds = new ReconcileLoop(() => this.#round(), { ...options, name: "allocator" });
   }
 
-  /** Looks at everything once, then at changes. */
+  /** Checks everything once, then at changes. */
   start(): void {
     const { objects, log } = this.#options;
     for (const claim of auditAddresses(objects)) log.error("two objects have the same address", { claim });

@@ -112,8 +112,7 @@ export function ingressOf(view: ClaimsView): Network | undefined {
 }
 
 /**
- * Nodes whose attachments may have to change, with their new networks. Only looks at the changes, except for
- * networks.
+ * Nodes whose attachments may have to change, with their new networks. Only checks the changes, except for networks.
  */
 export function nodesTouched(view: View, changes: readonly ObjectChange[]): Arrivals {
   const touched = new Map<string, Map<string, Network>>();

@@ -108,7 +108,7 @@ function isMissingIpv6(network: Network): boolean {
 function chooseSubnet(wanted: IPAMConfig, taken: readonly Cidr[], { pools, avoid = [] }: NetworkContext): Cidr {
   const requested = tryParseCidr(wanted.subnet);
   if (requested === undefined) return ipam.choosePool(pools, 4, taken, avoid);
-  // A request such as `0.0.0.0/26` asks for a subnet of this size.
+  // A request such as `0.0.0.0/26` requests a subnet of this size.
   if (isUnspecified(requested.address) && requested.prefix > 0) {
     const sized = pools.map(({ base }) => ({ base, size: requested.prefix }));
     return ipam.choosePool(sized, familyOf(requested.address), taken, avoid);

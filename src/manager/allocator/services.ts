@@ -72,7 +72,7 @@ export function hasEndpoint(view: ClaimsView, service: Service): boolean {
   return ids.every((id) => endpoint.virtualIps.some(({ networkId }) => networkId === id));
 }
 
-/** Whether the virtual IP is the one that the service asks for. Without a request any address is right. */
+/** Whether the virtual IP is the one that the service requests. Without a request any address is right. */
 function isAsFixed(service: Service, { networkId, addr }: Endpoint_VirtualIP): boolean {
   const wanted = fixedVirtualIp(service.spec?.annotations, networkId);
   return wanted === undefined || tryParseCidr(addr)?.address === wanted;

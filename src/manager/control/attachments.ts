@@ -114,8 +114,8 @@ export function findNetwork(view: View, target: string): Network {
 }
 
 /**
- * Turns a refusal into an error of the call, so that the caller hears at once that no address can be assigned. swarmkit
- * lets the caller wait for its time limit.
+ * Turns a refusal into an error of the call, so that the caller learns at once that no address can be assigned.
+ * swarmkit lets the caller wait for its time limit.
  */
 function refusingAsRpc<T>(act: () => T): T {
   try {

@@ -43,12 +43,12 @@ export interface CertificatesOptions extends Sources {
   readonly log: Log;
 }
 
-/** The facts that matter when a node asks for a manager's certificate. */
+/** The facts that matter when a node requests a manager's certificate. */
 interface JoinerFacts {
   /** Whether the node runs Weft. */
   readonly isOurs: boolean;
   readonly managerProblem?: string;
-  /** The version of the node's etcd; empty if it did not tell. */
+  /** The version of the node's etcd; empty if it did not report one. */
   readonly etcd?: string;
 }
 

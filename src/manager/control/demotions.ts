@@ -3,7 +3,7 @@ import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 
 /**
- * How long a manager that was made a worker keeps its rights. In this time it hears of the change and gets a worker's
+ * How long a manager that was made a worker keeps its rights. In this time it learns of the change and gets a worker's
  * certificate.
  */
 const closeGraceMs = 30_000;

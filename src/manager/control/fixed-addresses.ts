@@ -30,7 +30,7 @@ interface Wanted extends FixedAddresses {
  * The spec with the addresses reserved by its labels `weft.ip.NETWORK` and `weft.slot-ip.NETWORK`.
  *
  * @param serviceId The service whose own addresses count as free; empty for a new one.
- * @throws {ConnectError} with the label's fault.
+ * @throws {ConnectError} with the label's problem.
  */
 export function withFixedAddresses(view: ClaimsView, spec: ServiceSpec, serviceId: string): ServiceSpec {
   const { annotations } = spec;

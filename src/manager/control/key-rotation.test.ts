@@ -17,7 +17,7 @@ import { firstKeys } from "./network-keys.ts";
 const hourMs = 3_600_000;
 
 /**
- * A store that outlives its managers, and a clock that moves when told to. `asleepMs` is time that passes without the
+ * A store that outlives its managers, and a clock that moves on demand. `asleepMs` is time that passes without the
  * timers noticing.
  */
 async function setUp() {
@@ -118,7 +118,7 @@ describe("KeyRotation", () => {
     assert.equal(times().at(-1), (last as bigint) + 2n);
   });
 
-  it("on demand: one after another, each when all nodes that are up have been told the last", async () => {
+  it("on demand: one after another, each when all nodes that are up have received the last", async () => {
     const { open, advance } = await setUp();
     const { rotation, times, node, report: deliver } = await open();
     await node("n1", NodeStatus_State.READY);

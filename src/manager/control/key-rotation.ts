@@ -20,9 +20,9 @@ const checkIntervalMs = 3_600_000;
 const retryMs = 60_000;
 /** How long a rotation waits for nodes without the previous keys. Lost nodes are found earlier. */
 const lastTurnMs = 20_000;
-/** Extra time after all nodes were told, for packets in transit and for nodes to apply the keys. */
+/** Extra time after all nodes were notified, for packets in transit and for nodes to apply the keys. */
 const settleMs = 1000;
-/** How long the answer waits to list the nodes that were told. */
+/** How long the answer waits to list the nodes that were notified. */
 const thisTurnMs = 5000;
 
 interface KeyRotationOptions {
@@ -99,7 +99,7 @@ export class KeyRotation implements Disposable {
         .then((minDelayMs) => {
           if (!this.#closed.signal.aborted) this.#reconcile(minDelayMs);
         })
-        .catch((error: unknown) => log.error("cannot look after the network keys", { error }));
+        .catch((error: unknown) => log.error("cannot maintain the network keys", { error }));
     });
   }
 

@@ -35,7 +35,7 @@ describe("a manager's way to the leader", () => {
     assert.deepEqual(closed, ["old certificate"]);
   });
 
-  it("ends with the reign, and so do the former ones", () => {
+  it("ends with the term, and so do the former ones", () => {
     const { lead, timers, closed, connection } = open();
     lead.set(connection("old certificate"));
     lead.renew(connection("new certificate"));

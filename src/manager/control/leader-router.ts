@@ -152,7 +152,7 @@ function asAway(error: unknown): unknown {
 
 type Handler = (request: unknown, context: HandlerContext) => unknown;
 
-/** Who answers a call, and what the caller hears of an error there. */
+/** Who answers a call, and what the caller learns of an error there. */
 interface Target {
   readonly handler: Handler;
   readonly errorOf: (error: unknown) => unknown;

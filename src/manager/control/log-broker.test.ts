@@ -79,7 +79,7 @@ function reading(source: AsyncIterable<ServiceLogLine>) {
 }
 
 describe("NodeLogBroker", () => {
-  it("asks the nodes concerned and merges what they tell, until all have", async () => {
+  it("asks the nodes concerned and merges what they send, until all have", async () => {
     const { broker, listen, putTask } = await setUp(["a", "b"]);
     await putTask("t-c", "c", TaskState.PREPARING);
     const agents = [listen("a"), listen("b"), listen("c")] as const;
@@ -126,7 +126,7 @@ describe("NodeLogBroker", () => {
     ]);
   });
 
-  it("follows: tasks on further nodes, and a node that comes back tells only what is new", async () => {
+  it("follows: tasks on further nodes, and a node that comes back sends only what is new", async () => {
     const { broker, listen, putTask } = await setUp(["a"]);
     const first = listen("a");
     const b = listen("b");
@@ -207,7 +207,7 @@ describe("NodeLogBroker", () => {
 });
 
 describe("encodeLogOptions()", () => {
-  it("has engines' own way of telling the tail, and times to the nanosecond", () => {
+  it("has engines' own way of encoding the tail, and times to the nanosecond", () => {
     const options = encodeLogOptions({
       ...everything,
       stderr: false,
@@ -220,7 +220,7 @@ describe("encodeLogOptions()", () => {
     assert.equal(encodeLogOptions(everything).tail, 0n);
   });
 
-  it("takes no lines of tasks that are another node's, or that nobody asked for", async () => {
+  it("takes no lines of tasks that are another node's, or that nobody requested", async () => {
     const { broker, objects, listen } = await setUp(["n1", "n2"]);
     await objects.write((draft) =>
       draft.put(

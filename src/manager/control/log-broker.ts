@@ -41,7 +41,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
   /** The queues of each node, one for each of its listening streams. */
   readonly #listeners = new Map<string, Set<AsyncQueue<SubscriptionMessage>>>();
   readonly #traffic = new Map<string, TrafficSubscription>();
-  /** Listening nodes that can tell their traffic. */
+  /** Listening nodes that can report their traffic. */
   readonly #measuring = new Set<string>();
   readonly #watching: Disposable;
 
@@ -115,7 +115,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
 
   /**
    * The subscriptions for a node: current and future ones. Stays open as long as its session (T19).
-   * @param isOurs whether the node can tell its traffic
+   * @param isOurs whether the node can report its traffic
    */
   async *listen(nodeId: string, isOurs: boolean, signal: AbortSignal): AsyncGenerator<SubscriptionMessage> {
     const queue = new AsyncQueue<SubscriptionMessage>();

@@ -127,7 +127,9 @@ export class LogSubscription {
     } else if (source.state === "publishing") this.unavailable(nodeId, "stopped telling its logs");
   }
 
-  /** Tells the reader that a node cannot send logs: once for each of the node's tasks, until it sends lines again. */
+  /**
+   * Notifies the reader that a node cannot send logs: once for each of the node's tasks, until it sends lines again.
+   */
   unavailable(nodeId: string, reason: string): void {
     const source = this.#sourceOf(nodeId);
     if (this.#isClosed || source.state === "done") return;

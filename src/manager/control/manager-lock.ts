@@ -14,7 +14,7 @@ export interface Relock {
 }
 
 /**
- * The change of the lock that an update of the cluster asks for; undefined for no change, for example if the key of an
+ * The change of the lock that an update of the cluster requests; undefined for no change, for example if the key of an
  * unlocked swarm is rotated.
  */
 export function relockFor(

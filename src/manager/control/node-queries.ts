@@ -7,7 +7,7 @@ import { newSwarmId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import { type NodeQueryResponse, type NodeQuery, NodeQuerySchema } from "../../wire/gen/questions_pb.ts";
 
-/** How long a node may take to answer. Only nodes in trouble need more than a second. */
+/** How long a node may take to answer. Only nodes with problems need more than a second. */
 const responseTimeoutMs = 6000;
 
 interface Waiting {
@@ -15,7 +15,7 @@ interface Waiting {
   readonly answered: PromiseWithResolvers<string>;
 }
 
-/** A manager's questions to nodes. Each is answered once, by the node that was asked. */
+/** A manager's queries to nodes. Each is answered once, by the node that was asked. */
 export class NodeQueries implements Disposable {
   readonly #random: Random;
   readonly #clock: Clock;
@@ -51,7 +51,7 @@ export class NodeQueries implements Disposable {
     }
   }
 
-  /** The questions for a node. The stream stays open as long as the node's session. */
+  /** The queries for a node. The stream stays open as long as the node's session. */
   async *listen(nodeId: string, signal: AbortSignal): AsyncGenerator<NodeQuery> {
     const queue = new AsyncQueue<NodeQuery>();
     const close = () => queue.close();
@@ -68,7 +68,7 @@ export class NodeQueries implements Disposable {
   }
 
   /**
-   * Takes a node's answer. @throws {ConnectError} NotFound if the node was not asked this, or nobody waits any more.
+   * Takes a node's response. @throws {ConnectError} NotFound if the node was not asked this, or nobody waits any more.
    */
   resolve(nodeId: string, { id, text, error }: Pick<NodeQueryResponse, "id" | "text" | "error">): void {
     const waiting = this.#waiting.get(id);

@@ -147,7 +147,7 @@ async function rotateTo(
   });
 }
 
-/** @throws {EngineError} with the external CA's fault. */
+/** @throws {EngineError} with the external CA's problem. */
 async function crossSignElsewhere(
   next: { readonly rootPem: Uint8Array; readonly keyPem: Secret<string> },
   current: RootCA,

@@ -39,7 +39,7 @@ export class RootRotation implements Disposable {
   readonly #pending = new Set<string>();
   /** Nodes with a newly signed certificate that they may not have begun to use. */
   readonly #fetching = new Set<string>();
-  /** Nodes that were told outside of a rotation. Telling them once is enough. */
+  /** Nodes that got the keys outside of a rotation. One message is enough. */
   readonly #notified = new Set<string>();
   #listening: Disposable | undefined;
   #turn: Disposable | undefined;
@@ -70,7 +70,7 @@ export class RootRotation implements Disposable {
       if (change.after === undefined) this.#pending.delete(change.id);
       else this.#judge(change.after);
     }
-    // A complete rotation ends at once. Otherwise the remaining nodes are told in groups.
+    // A complete rotation ends at once. Otherwise the remaining nodes get the keys in groups.
     if (this.#isComplete()) this.#reconcile();
     else if (this.#pending.size > 0) this.#scheduleReconcile(turnMs);
   }
@@ -139,7 +139,7 @@ export class RootRotation implements Disposable {
       .catch(() => {}); // nothing above throws
   }
 
-  /** The nodes to tell now. Those already told still have to act. */
+  /** The nodes to send the keys to now. Those that already have them still have to act. */
   #choose(): readonly string[] {
     const { objects } = this.#options;
     const isRotating = this.#root?.rootRotation !== undefined;

@@ -54,7 +54,7 @@ async function statusOf(session: ClientHttp2Session): Promise<string> {
   return String(headers["grpc-status"]);
 }
 
-it("answers a stranger whose authority is no URL's, as a client over IPv6 sends it", async () => {
+it("answers an unauthenticated client whose authority is no URL's, as a client over IPv6 sends it", async () => {
   const credentials = await issue(await createAuthority(sources), "manager");
   const routes: ServerOptions["routes"] = (router) => void router.service(CA, {});
   await using _server = await ManagerServer.open({ ...basics, credentials, routes }, signal);

@@ -226,7 +226,7 @@ export class ManagerServer implements AsyncDisposable {
     for (const session of this.#sessions) {
       const { socket } = session;
       if (socket === undefined || !hasLostRights(this.#callers.on(socket as TLSSocket), records)) continue;
-      // The delay lets the node hear why its calls end.
+      // The delay lets the node learn why its calls end.
       this.#clock.after(goodbyeMs, () => session.destroy());
     }
   }
@@ -270,7 +270,7 @@ function streamedMethods(routes: ServerOptions["routes"]): ReadonlySet<string> {
   return new Set(streamed.map(({ requestPath }) => requestPath));
 }
 
-/** Ends the call if the client has not sent all of its request in time. The answer may take longer. */
+/** Ends the call if the client has not sent all of its request in time. The response may take longer. */
 function endUnlessSent({ stream }: Http2ServerRequest, clock: Clock): void {
   const limit = clock.after(requestMs, () => {
     if (!stream.destroyed && stream.state.remoteClose !== 1) stream.close(http2.NGHTTP2_CANCEL);
@@ -334,7 +334,7 @@ function callerOn(socket: TLSSocket): Caller {
   const address = addressOf(socket);
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return { address, identity: undefined };
-  // The types say Error, but it is the name of the fault.
+  // The types say Error, but it is the name of the problem.
   if (!socket.authorized) return { address, identity: undefined, refused: String(socket.authorizationError) };
   try {
     return { address, identity: identityOf(certificate), validTo: certificate.validToDate };

@@ -220,7 +220,7 @@ describe("a service's spec", () => {
     await services.createService(specOf("apart", { container: at("/a", "/a{{.Service.Name}}") }));
   });
 
-  it("cannot have constraints that do not parse, which is no fault of gRPC's", () =>
+  it("cannot have constraints that do not parse, which is no problem of gRPC's", () =>
     refused(
       "internal",
       "rpc error: code = Unknown desc = constraint expected one operator from ==, !=",

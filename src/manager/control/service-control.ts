@@ -195,7 +195,7 @@ export class Services implements ServiceChanges, NodeStreams {
     return this.#write((draft) => removeResource(draft, { kind, name }));
   }
 
-  /** This host's own networks. The network room is only asked if the swarm does not know a named network. */
+  /** This host's own networks. The network module is only asked if the swarm does not know a named network. */
   async #localNetworks(spec: ServiceSpec): Promise<LocalNetwork> {
     const configs = [...spec.networks, ...(spec.task?.networks ?? [])];
     if (configs.every(({ target }) => isSwarmNetwork(this.#objects, target))) return () => undefined;

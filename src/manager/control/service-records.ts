@@ -9,7 +9,7 @@ import { withoutData } from "./data-writes.ts";
 import { findObject } from "./lookups.ts";
 import { loginsOf } from "./registry-logins.ts";
 
-/** The questions that any manager can answer, because it has a copy of the swarm's records. */
+/** The requests that any manager can answer, because it has a copy of the swarm's records. */
 export class CopiedRecords implements ServiceRecords {
   readonly #objects: ObjectStore;
 

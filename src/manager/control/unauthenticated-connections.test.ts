@@ -13,7 +13,7 @@ function visits() {
   return { clock, strangers: unknownClients, gone, come };
 }
 
-test("a stranger's time is limited, a node's is not", () => {
+test("an unauthenticated client's time is limited, a node's is not", () => {
   const { clock, strangers: unknownClients, gone, come } = visits();
   come("a", "10.0.0.1");
   come("b", "10.0.0.1");

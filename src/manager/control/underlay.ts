@@ -96,7 +96,7 @@ export class UnderlayRegistry implements Disposable {
   }
 
   /**
-   * Answers a node's offer. An offer without a key only asks for the directory.
+   * Answers a node's offer. An offer without a key only requests the directory.
    * @throws {ConnectError} if the node is refused. A joining one is removed from the swarm then.
    */
   async enter(

@@ -33,7 +33,7 @@ interface OpenStream {
   /** The unsent assignments for every node, by the id of their object; undefined if the agent takes none. */
   readonly shared: Map<string, AssignmentChange> | undefined;
   readonly dirty: Set<string>;
-  /** The objects that HTTP proxies may have to hear about. */
+  /** The objects that may have to be sent to HTTP proxies. */
   readonly touched: Set<Touched>;
   readonly wakeup: Wakeup;
 }

@@ -138,7 +138,7 @@ describe("WorkerAssignments", () => {
     assert.equal(secret.assignment.item.value.spec, undefined, "only its id");
   });
 
-  it("knows references outside containers, and hands over between tasks in one look", async () => {
+  it("knows references outside containers, and hands over between tasks in one check", async () => {
     const { objects, put, worker } = await setUp();
     const resourceReferences = [
       { resourceId: "s2", resourceType: ResourceType.SECRET },
@@ -224,7 +224,7 @@ describe("AssignmentStreams", () => {
     return looks;
   }
 
-  it("looks at what changed, however many tasks and nodes there are", async () => {
+  it("checks what changed, however many tasks and nodes there are", async () => {
     assert.equal(await looksOfOneChange(2, 10), 1);
     assert.equal(await looksOfOneChange(50, 1000), 1);
   });

@@ -31,8 +31,8 @@ const maxDataPerMessage = 2 * 1024 * 1024;
 type DependencyKey = `${"secret" | "config"}/${string}`;
 
 /**
- * The things that a worker was told: its tasks from ASSIGNED on, and the secrets and configs of tasks that have not ended
- * (reference: swarm-control-plane 7.4). The cost depends on what is looked at, not on all of its tasks.
+ * The things that a worker was sent: its tasks from ASSIGNED on, and the secrets and configs of tasks that have not
+ * ended (reference: swarm-control-plane 7.4). The cost depends on what is checked, not on all of its tasks.
  */
 export class WorkerAssignments {
   readonly #nodeId: string;
@@ -51,7 +51,7 @@ export class WorkerAssignments {
    * The changes that the worker needs for these tasks. Secrets and configs come before their tasks, and are removed
    * after them.
    *
-   * @param touched what HTTP proxies may have to hear about.
+   * @param touched what may have to be sent to HTTP proxies.
    */
   changes(view: ClaimsView, taskIds: Iterable<string>, touched: Iterable<Touched> = []): readonly AssignmentChange[] {
     const changed = new Map<DependencyKey, boolean>();

@@ -27,7 +27,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 import { Dispatcher } from "./dispatcher.ts";
 
-/** A clock whose timers fire when told to. */
+/** A clock whose timers fire on demand. */
 function manualClock() {
   let now = 0;
   const timers = new Set<{ readonly at: number; readonly run: () => void }>();
@@ -162,7 +162,7 @@ describe("Dispatcher", () => {
     dispatcher[Symbol.dispose]();
   });
 
-  it("tells every node of managers that come, move and go, and of nothing else", async () => {
+  it("notifies every node of managers that come, move and go, and of nothing else", async () => {
     const { session, objects, dispatcher } = await setUp();
     const first = await session("n1");
     const reported: string[] = [];
@@ -337,7 +337,7 @@ describe("Dispatcher", () => {
       return { ...world, ids, told: reported, ends, join, beat, isReady };
     }
 
-    it("asks for a heartbeat every half second, of foreign ones every five", async () => {
+    it("requests a heartbeat every half second, of foreign ones every five", async () => {
       const { dispatcher, ids, session } = await swarm();
       const periodOf = (id: string) => durationMs(dispatcher.heartbeat(id, ids.get(id) ?? "").period as Duration);
       assert.ok(periodOf("n1") >= 450 && periodOf("n1") < 550);
@@ -345,7 +345,7 @@ describe("Dispatcher", () => {
       assert.ok(periodOf("n1") >= 4500);
     });
 
-    it("has a node down after three periods of the user's own, however often it is heard", async () => {
+    it("has a node down after three periods of the user's own, however often its heartbeats come", async () => {
       for (const periodMs of [1000, 20_000]) {
         const { told: reported, beat, isReady } = await swarm({ periodMs });
         await beat(2000, nodes.slice(1));
@@ -357,7 +357,7 @@ describe("Dispatcher", () => {
       }
     });
 
-    it("tells the others of a host that lost its power, has it down after Docker's time, and takes that back when it returns", async () => {
+    it("notifies the others of a host that lost its power, has it down after Docker's time, and takes that back when it returns", async () => {
       const { told: reported, beat, isReady, stateOf, join } = await swarm();
       await beat(2000, nodes.slice(1));
       assert.deepEqual(reported.get("n2"), ["10.9.0.1"], "by the address it advertised");
@@ -420,7 +420,7 @@ describe("Dispatcher", () => {
       assert.deepEqual(reported.get("n2"), []);
     });
 
-    it("asks for fewer heartbeats while it is late itself", async () => {
+    it("requests fewer heartbeats while it is late itself", async () => {
       const { dispatcher, ids, beat, block } = await swarm();
       const periodMs = () => durationMs(dispatcher.heartbeat("n1", ids.get("n1") ?? "").period ?? assert.fail());
       for (let times = 0; times < 10; times++) {

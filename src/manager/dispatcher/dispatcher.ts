@@ -66,7 +66,7 @@ interface SessionCaller {
   readonly address: string;
   /** Whether it is a Weft agent. */
   readonly isOurs: boolean;
-  /** The address that the node tells other nodes, if it is a Weft node. */
+  /** The address that the node advertises to other nodes, if it is a Weft node. */
   readonly advertised: string;
 }
 
@@ -100,7 +100,7 @@ export class Dispatcher implements Disposable {
   readonly #lost: LostNodes;
   readonly #detector: FailureDetector;
   readonly #listening = new DisposableStack();
-  /** The address that each node advertises, or the source address of its connection until it has told one. */
+  /** The address that each node advertises, or the source address of its connection until it has advertised one. */
   readonly #advertised = new Map<string, string>();
   #unreachable: readonly string[] = [];
   /** The addresses of nodes that are down or were removed lately. */

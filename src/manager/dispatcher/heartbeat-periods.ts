@@ -18,7 +18,7 @@ const fastPeriodMs = 500;
  * in all.
  */
 const fastPeriodPerNodeMs = 10;
-/** A manager whose timers are late asks for fewer heartbeats: the period is at least so many times its delay. */
+/** A manager whose timers are late requests fewer heartbeats: the period is at least so many times its delay. */
 const fastPeriodPerLag = 20;
 const fastJitter = 0.1;
 const probePeriods = 1.8;

@@ -10,7 +10,7 @@ const timesOf = (lists: ReturnType<KeyDelivery["pending"]>) =>
   lists.map((keys) => keys.map(({ lamportTime }) => Number(lamportTime)));
 
 describe("KeyDelivery", () => {
-  it("leads a dockerd through every rotation that it missed, and tells our own agents the last list", () => {
+  it("leads a dockerd through every rotation that it missed, and sends our own agents the last list", () => {
     const steps = new KeyDelivery();
     steps.set(list(1, 2, 3));
     assert.deepEqual(timesOf(steps.pending("n", false)), [[1, 2, 3]]);
@@ -31,7 +31,7 @@ describe("KeyDelivery", () => {
     assert.deepEqual(timesOf(steps.pending("n", false)), [[3, 4, 5]], "there is always something to say");
   });
 
-  it("tells the last list alone to whom it knows nothing of, and to whom it was away for too long", () => {
+  it("sends the last list alone to whom it knows nothing of, and to whom it was away for too long", () => {
     const steps = new KeyDelivery();
     steps.set(list(1, 2, 3));
     steps.markSent("n", list(1, 2, 3));

@@ -9,7 +9,7 @@ const host: Watch = {
 const grace: Watch = { kind: "grace", graceMs: 15_000 };
 const tickMs = 100;
 
-/** Ticks on time; `heard` nodes send a heartbeat every half second. */
+/** Ticks on time; the given nodes send a heartbeat every half second. */
 function setUp(watches: Readonly<Record<string, Watch>>) {
   let now = 0;
   const liveness = new Liveness(now);

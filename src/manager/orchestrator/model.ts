@@ -52,13 +52,13 @@ export type Step =
 
 export interface Plan {
   readonly steps: readonly Step[];
-  /** When to look again although nothing changed. */
+  /** When to check again although nothing changed. */
   readonly recheckMs: number | undefined;
 }
 
 export const nothing: Plan = { steps: [], recheckMs: undefined };
 
-/** The first plan with steps. If none has any, the earliest time to look again. */
+/** The first plan with steps. If none has any, the earliest time to check again. */
 export function firstOf(...stages: readonly (() => Plan)[]): Plan {
   let recheckMs: number | undefined;
   for (const stage of stages) {

@@ -184,7 +184,7 @@ test("a very large service is made, updated and removed in writes that a store t
   assert.ok(Math.max(...sizes) < 700, `at most ${Math.max(...sizes)} at once`);
 });
 
-test("whatever happens to a service, it becomes what was asked for", async () => {
+test("whatever happens to a service, it becomes what was requested", async () => {
   const run = fc.asyncProperty(runArbitrary, async (run) => {
     const world = await ServiceWorld.open({ nodes: nodeIds.length });
     const { parallelism, order, delayMs } = run;

@@ -37,7 +37,7 @@ interface OrchestratorOptions {
 }
 
 /**
- * Creates and ends the tasks of services. A change only marks services to look at. The state of updates and restarts
+ * Creates and ends the tasks of services. A change only marks services to check. The state of updates and restarts
  * follows from stored objects, so another manager can continue.
  */
 export class Orchestrator implements Disposable {
@@ -67,7 +67,7 @@ export class Orchestrator implements Disposable {
     this.#rounds = new ReconcileLoop(() => this.#round(), { ...options, name: "orchestrator" });
   }
 
-  /** Looks at every service once. */
+  /** Checks every service once. */
   start(): void {
     const { objects } = this.#options;
     this.#listening = objects.changes.listen((changes) => {
@@ -184,7 +184,7 @@ export class Orchestrator implements Disposable {
     }
   }
 
-  /** Looks at the services that wait for this name. Those that still have to wait report it again. */
+  /** Checks the services that wait for this name. Those that still have to wait report it again. */
   #wakeWaiting(name: string | undefined): void {
     const ids = name === undefined ? undefined : this.#waiting.get(name);
     if (name === undefined || ids === undefined) return;
@@ -242,7 +242,7 @@ export class Orchestrator implements Disposable {
     try {
       this.#reconcile(draft, id);
     } catch (error) {
-      this.#options.log.error("cannot look after a service, trying again", { service: id, error });
+      this.#options.log.error("cannot reconcile a service, trying again", { service: id, error });
       this.#scheduleAt(id, this.#nowMs() + retryMs);
     }
   }

@@ -74,7 +74,7 @@ test("a move says why", () => {
   assert.equal(zoned?.why, "node.labels.zone=a has 4 of its tasks, node.labels.zone=b has 0");
 });
 
-test("what the scheduler would not do today is not done: constraints, preferences, limits, room, closed nodes", () => {
+test("what the scheduler would not do today is not done: constraints, preferences, limits, capacity, closed nodes", () => {
   assert.deepEqual(movesOf(2, [0, 0, 0], { constraint: "node.labels.zone==a", zones: ["a", "b"] }), []);
   assert.deepEqual(movesOf(2, [0, 0, 0], { open: [true, false] }), []);
   assert.deepEqual(movesOf(2, [0, 0, 0], { memory: 2000n }), []);

@@ -24,7 +24,7 @@ function spreadOf(world: ServiceWorld, id: string): string {
   return ["n1", "n2", "n3"].map((node) => running.filter(({ nodeId }) => nodeId === node).length).join(" ");
 }
 
-test("nothing moves by itself; asked for, one task at a time moves, and the new one runs before the old one stops", async () => {
+test("nothing moves by itself; requested, one task at a time moves, and the new one runs before the old one stops", async () => {
   const { world, id } = await lopsided();
   assert.equal(spreadOf(world, id), "3 3 0");
   const dry = world.orchestrator.rebalance([id], true);

@@ -53,7 +53,7 @@ export class Rebalances implements Disposable {
   readonly #automatic = new Set<string>();
   #coolDown: Disposable | undefined;
 
-  /** @param wake makes the orchestrator look at services. */
+  /** @param wake makes the orchestrator check services. */
   constructor(options: { readonly clock: Clock; readonly log: Log }, wake: (serviceIds: readonly string[]) => void) {
     this.#options = options;
     this.#wake = wake;

@@ -289,7 +289,7 @@ test("a manager that starts again waits for what is left of the delay before it 
   assert.deepEqual((await attempts(world, id, 60)).slice(3), [35, 75]);
 });
 
-test("what could let a task start is tried at once: a login, a node, new credentials, what its node tells", async () => {
+test("what could let a task start is tried at once: a login, a node, new credentials, what its node reports", async () => {
   const { world, id } = await one(undefined);
   world.prepares = () => false;
   await end(world, id);

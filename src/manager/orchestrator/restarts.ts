@@ -148,7 +148,7 @@ function estimateQuickEnds(slot: Slot, ended: Task): number {
   }, 0);
 }
 
-/** Whether the task ended by itself, not because it was told to. */
+/** Whether the task ended by itself, not because it was asked to. */
 export function hasFailed(task: Task): boolean {
   const state = stateOf(task);
   return state === TaskState.FAILED || state === TaskState.REJECTED || state === TaskState.COMPLETE;

@@ -9,7 +9,7 @@ import { hasEnded, isJob, isOfThisRun, isRunning, slotKey, slotsOf } from "./slo
 
 /**
  * Lets a node that was down keep its running tasks whose replacements have not started, and removes those replacements.
- * This belongs into the write that makes the node ready: an agent that has been told to stop a task cannot undo that.
+ * This belongs into the write that makes the node ready: an agent that has been asked to stop a task cannot undo that.
  */
 export function keepReturnedTasks(draft: Draft, nodeId: string): void {
   if (draft.get("node", nodeId)?.spec?.availability === NodeSpec_Availability.DRAIN) return;

@@ -31,7 +31,7 @@ import { type ServiceOptions, serviceSpec } from "./testing-specs.ts";
 const seal = aesSeal(new Uint8Array(32).fill(3));
 const epochMs = Date.UTC(2026, 0, 1);
 
-/** A clock that only moves when told to. */
+/** A clock that only moves on demand. */
 export class ManualTestClock implements Clock {
   /** Time that passes whenever somebody reads the clock, as on a very slow machine. */
   tickMs = 0;

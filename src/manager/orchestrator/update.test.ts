@@ -46,7 +46,7 @@ test("an update replaces one task after the other, and says so", async () => {
   assert.ok(world.service(id).updateStatus?.completedAt !== undefined);
 });
 
-test("an update keeps to one at a time on a machine where every look takes long", async () => {
+test("an update keeps to one at a time on a machine where every check takes long", async () => {
   const { world, id } = await runningService({});
   world.clock.tickMs = 7;
   const down: number[] = [];

@@ -27,8 +27,8 @@ export async function admitManager(
   if (objects.get("node", candidate.nodeId)?.role !== NodeRole.MANAGER) {
     throw new ConnectError(`node ${candidate.nodeId} is not a manager of this swarm`, Code.FailedPrecondition);
   }
-  // A manager that only asks for new keys does not name its etcd, and gets the keys even if this host's etcd has a
-  // fault.
+  // A manager that only requests new keys does not name its etcd, and gets the keys even if this host's etcd has a
+  // problem.
   if (candidate.etcd !== "") await quorum.checkNewManager(candidate.etcd, signal);
   await quorum.share(signal);
   await objects.write((draft) => {

@@ -19,7 +19,7 @@ import { type AssessedReport, decideEpoch, type Epoch, type EpochReport, queryEp
 
 const responseTimeoutMs = 2000;
 const againMs = 2000;
-/** How long an answer counts after the manager stopped answering. */
+/** How long a response counts after the manager stopped answering. */
 const validMs = 3 * (responseTimeoutMs + againMs);
 
 interface Silent {
@@ -45,9 +45,9 @@ export interface EpochMonitorOptions {
 }
 
 /**
- * Finds out whether a person has made another manager go on alone, and tells the managers that were left behind. While
- * managers that belong together are apart, each asks the others again and again, and names the address where it can be
- * reached itself: one way that works is enough. Only answers that a manager proves with its certificate count.
+ * Finds out whether a person has made another manager go on alone, and notifies the managers that were left behind.
+ * While managers that belong together are apart, each asks the others again and again, and names the address where it
+ * can be reached itself: one way that works is enough. Only answers that a manager proves with its certificate count.
  */
 export class EpochMonitor implements AsyncDisposable {
   readonly #options: EpochMonitorOptions;
@@ -89,7 +89,7 @@ export class EpochMonitor implements AsyncDisposable {
     const isRemoved = this.#isRemoved(nodeId);
     if (address !== "" && !isRemoved) {
       this.#scope.run("swarm-succession-answer", async (signal) => {
-        // The question does not name this manager's address, otherwise the two would ask each other for ever.
+        // The request does not name this manager's address, otherwise the two would ask each other for ever.
         await this.#pollOne({ nodeId, address }, "", signal);
         this.#decide();
       });
@@ -187,7 +187,7 @@ export class EpochMonitor implements AsyncDisposable {
       this.#neverResponded.delete(manager.nodeId);
       return "";
     } catch (error) {
-      log.debug("a manager does not tell whether the swarm goes on with it", { manager: manager.address, error });
+      log.debug("a manager does not report whether the swarm goes on with it", { manager: manager.address, error });
       return problemOf(error);
     }
   }

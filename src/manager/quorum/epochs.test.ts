@@ -41,7 +41,7 @@ test("judge() leaves it to a person when two managers were chosen", () => {
   assert.equal(verdict(reported("two", 1n)), "here", "an older Weft does not tell who was chosen");
 });
 
-test("judge() gives way to nobody who is doubtful, but tells of it", () => {
+test("judge() gives way to nobody who is doubtful, but reports it", () => {
   const doubtful = (...words: Parameters<typeof reported>) => ({ ...reported(...words), isDoubtful: true });
   assert.equal(decideEpoch(own, [doubtful("two", 9n, "two")]).kind, "undecided");
   assert.equal(decideEpoch(own, [doubtful("two", 9n, "two", true)]).kind, "undecided");

@@ -14,7 +14,7 @@ export interface Epoch {
   readonly by: string;
 }
 
-/** Another manager's answer to `queryEpoch`. */
+/** Another manager's response to `queryEpoch`. */
 export interface EpochReport extends Epoch {
   /** The node that the manager's certificate names. */
   readonly manager: ManagerPeer;
@@ -28,12 +28,12 @@ export interface EpochReport extends Epoch {
   readonly aloneMs: number;
 }
 
-/** An answer, with what this manager concludes from it. */
+/** A response, with what this manager concludes from it. */
 export interface AssessedReport extends EpochReport {
   /** Whether the asking node was made a worker by a later record than its own. */
   readonly isDemoted: boolean;
   /**
-   * Whether the answer may not end this manager: this swarm has made the other manager a worker, and it only keeps a
+   * Whether the response may not end this manager: this swarm has made the other manager a worker, and it only keeps a
    * manager's certificate for a while. Or the other one was cut off when a person made it go on alone, while this swarm
    * had a leader and acknowledged changes that the other one does not know.
    */
@@ -44,7 +44,7 @@ export type EpochDecision =
   | { readonly kind: "here" }
   /** The swarm goes on with that manager, and without this one. */
   | { readonly kind: "elsewhere"; readonly manager: ManagerPeer }
-  /** Different managers were told to go on alone, and nothing says which one counts. */
+  /** Different managers were made to go on alone, and nothing says which one counts. */
   | { readonly kind: "undecided"; readonly managers: readonly ManagerPeer[] };
 
 /**

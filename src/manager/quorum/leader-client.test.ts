@@ -35,7 +35,7 @@ it("a change that this manager could not make, because it leads no more, is made
   );
 });
 
-it("without a leader users read Docker's words, whatever they have asked for", async () => {
+it("without a leader users read Docker's words, whatever they have requested", async () => {
   const lead = { find: () => Promise.reject(new ConnectError("nobody")) } as unknown as LeaderClientOptions["lead"];
   const leaderClient = new LeaderClient({ lead, objects: {} as LeaderClientOptions["objects"], clock: systemClock });
   const refusal = { code: "internal", message: /^rpc error: code = Unknown desc = The swarm does not have a leader\./ };

@@ -17,7 +17,7 @@ export interface PeerMonitorOptions {
   readonly nodeId: string;
   readonly election: Pick<Election, "leader" | "alive" | "evict" | "setCutOff">;
   readonly client: EtcdClient;
-  /** Whether `client` talks to this host's own member of etcd. */
+  /** Whether `client` is connected to this host's own member of etcd. */
   readonly isVoter: () => boolean;
   /** All other managers. */
   readonly managers: () => readonly ManagerPeer[];

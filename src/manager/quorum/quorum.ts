@@ -180,14 +180,14 @@ export class Quorum implements Leadership, AsyncDisposable {
   }
 
   /**
-   * @param etcd the version of etcd on a node that is about to become a manager; empty if it did not tell. @throws if
+   * @param etcd the version of etcd on a node that is about to become a manager; empty if it reported none. @throws if
    * it cannot join the managers' etcd.
    */
   async checkNewManager(etcd: string, signal: AbortSignal): Promise<void> {
     const own = this.#shared?.member.version ?? (await checkEtcd(this.#options.program));
     const theirs = (await this.#shared?.member.clusterVersion(signal)) ?? own;
     const isFit = mayJoin(etcd, theirs);
-    // The newcomer begins with the leader's data.
+    // The new member begins with the leader's data.
     if (etcd === "" || (isFit && mayFollow(etcd, own))) return;
     const needed = theirs.split(".").slice(0, 2).join(".");
     const text = isFit

@@ -38,11 +38,11 @@ test("the second manager stands by, and votes when there is a third", () => {
   assert.deepEqual(settle(three, [seat("a")]), ["add b", "promote b", "add c", "promote c"]);
 });
 
-test("a demoted manager loses its seat first, and of two that are left only the leader votes", () => {
+test("a demoted manager loses its vote first, and of two that are left only the leader votes", () => {
   assert.deepEqual(settle([alive("a"), alive("b")], [seat("a"), seat("b"), seat("c")]), ["remove c", "remove b"]);
 });
 
-test("a dead voter keeps its seat, unless a living manager has none", () => {
+test("a dead voter keeps its vote, unless a living manager has none", () => {
   const seats = [seat("a"), seat("b"), seat("c")];
   assert.deepEqual(settle([alive("a"), alive("b"), dead("c")], seats), []);
   const four = [alive("a"), alive("b"), dead("c"), alive("d")];

@@ -32,7 +32,7 @@ export class NodeLoads {
     else known.node = node;
   }
 
-  /** @returns Whether a node has more room than before. */
+  /** @returns Whether a node has more space than before. */
   setTask(id: string, task: Task | undefined): boolean {
     const before = this.#counted.get(id);
     const after = task !== undefined && usesResources(task) ? task : undefined;
@@ -43,7 +43,7 @@ export class NodeLoads {
       this.#counted.set(id, after);
       this.#loads.get(after.nodeId)?.add(after);
     }
-    // A stopping task counts less, so that another one of its service has room.
+    // A stopping task counts less, so that another one of its service has space.
     return before !== undefined && (after === undefined || after.desiredState > before.desiredState);
   }
 

@@ -95,7 +95,7 @@ class Branch {
     return known;
   }
 
-  /** Finds the way down to the leaf with the fewest tasks that has room. */
+  /** Finds the way down to the leaf with the fewest tasks that has space. */
   path(): readonly Branch[] | undefined {
     if (this.#next.size === 0) return this.candidates.length > 0 ? [this] : undefined;
     const branches = [...this.#next.values()].sort((a, b) => a.tasks - b.tasks);

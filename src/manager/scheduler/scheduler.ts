@@ -31,7 +31,7 @@ interface SchedulerOptions {
 const maxTasksPerRound = 500;
 
 /**
- * Assigns nodes to pending tasks. Node loads are updated by changes, so placing a task only costs a look at the
+ * Assigns nodes to pending tasks. Node loads are updated by changes, so placing a task only costs one pass over the
  * nodes. A task that fits nowhere shows the reason, and is tried again when a node changes or loses a task.
  */
 export class Scheduler implements Disposable {
@@ -50,7 +50,7 @@ export class Scheduler implements Disposable {
     this.#rounds = new ReconcileLoop(() => this.#round(), { ...options, name: "scheduler" });
   }
 
-  /** Looks at everything once, then at changes. */
+  /** Checks everything once, then at changes. */
   start(): void {
     const { objects } = this.#options;
     for (const node of objects.list("node")) this.#loads.setNode(node.id, node);
@@ -82,7 +82,7 @@ export class Scheduler implements Disposable {
     if (this.#dirty.size > 0) this.#rounds.trigger();
   }
 
-  /** @returns Whether a node has more room than before. */
+  /** @returns Whether a node has more space than before. */
   #recordTask(id: string, before: Task | undefined, after: Task | undefined): boolean {
     if (after !== undefined && isPlaceable(after)) {
       this.#pending.add(id);
@@ -186,7 +186,7 @@ function isPlaceable(task: Task): boolean {
   return stateOf(task) === TaskState.PENDING && task.desiredState <= TaskState.COMPLETE;
 }
 
-/** Whether only our own message changed, so that there is no need to look again. */
+/** Whether only our own message changed, so that there is no need to check again. */
 function isSameRequest(before: Task, after: Task): boolean {
   return isPlaceable(before) && before.spec === after.spec && before.nodeId === after.nodeId;
 }

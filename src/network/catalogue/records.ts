@@ -16,8 +16,8 @@ export interface NetworkRecord {
   /** This node's load-balancer address on a swarm network. */
   readonly nodeAddress?: Cidr;
   /**
-   * Set while plugins are being told that the network was created or removed. If this is still set at the start, the
-   * network is removed.
+   * Set while plugins are being notified that the network was created or removed. If this is still set at the start,
+   * the network is removed.
    */
   readonly isUnfinished?: boolean;
 }

@@ -20,7 +20,7 @@ export interface NameView {
   lookupPort(service: string, port: string, protocol: string): readonly ServiceTarget[] | undefined;
   /** `<name>.<network>` or undefined. */
   reverse(ip: IpAddress): string | undefined;
-  /** Calls `listener` after a name was added, because a forwarded question may now have an answer here. */
+  /** Calls `listener` after a name was added, because a forwarded query may now have an answer here. */
   onAdded(listener: () => void): Disposable;
   /** Resolves when all names are known. Undefined unless names may still be missing after a restart. */
   whenLearnt(): Promise<void> | undefined;
@@ -37,7 +37,7 @@ export interface Upstream {
 
 /** A running resolver inside one namespace, listening on 127.0.0.11. Disposing closes its sockets for good. */
 export interface DnsServer extends AsyncDisposable {
-  /** Stops answering, but keeps the sockets for the next process, so that questions wait. */
+  /** Stops answering, but keeps the sockets for the next process, so that queries wait. */
   handOver(): Promise<void>;
   readonly udpPort: number;
   readonly tcpPort: number;
@@ -61,7 +61,7 @@ export interface DnsServerOptions {
   readonly names: NameView;
   /** Set for a WireGuard peer: the address whose port 53 is served, and the only zone with local names. */
   readonly peer?: { readonly address: IpAddress; readonly zone: Zone };
-  /** Called for every forwarded question. */
+  /** Called for every forwarded query. */
   upstreams(): readonly Upstream[];
   readonly filter?: QueryFilter;
   /** Whether the user or the host has set `ndots` above 0, so that clients try their search domains first. */

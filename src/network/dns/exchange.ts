@@ -17,13 +17,13 @@ interface ExchangeDeps {
 const connectTimeoutMs = 4000;
 const exchangeTimeoutMs = 4000;
 
-/** The question is sent again after this time, in case a datagram got lost. */
+/** The query is sent again after this time, in case a datagram got lost. */
 const resendMs = 1000;
 
 /**
- * Asks one upstream over UDP. Undefined if there was no answer in time, or `signal` aborted. Each question has its
- * own socket, so the kernel chooses a random source port and accepts answers only from that upstream. Together with
- * the random id a forger has to guess some 30 bits (RFC 5452 s9.2).
+ * Asks one upstream over UDP. Undefined if there was no answer in time, or `signal` aborted. Each query has its own
+ * socket, so the kernel chooses a random source port and accepts answers only from that upstream. Together with the
+ * random id a forger has to guess some 30 bits (RFC 5452 s9.2).
  */
 export function queryOverUdp(
   deps: ExchangeDeps,

@@ -22,8 +22,8 @@ const floodMs = 6000;
 /** The C library asks again after this time. */
 const timeoutMs = 5000;
 /**
- * The fewest questions of others that must be answered, one after another. Where a flood's questions begin all at once,
- * it is a dozen.
+ * The fewest queries of others that must be answered, one after another. Where a flood's queries begin all at once, it
+ * is a dozen.
  */
 const leastOthers = 40;
 
@@ -170,7 +170,7 @@ test("one container's thousands of connections: its datagrams and other containe
       socket.send(query, crowded.udpPort, resolver);
     });
   const answered = async () => assert.deepEqual(await Promise.all([byTcp(), byUdp()]), ["10.0.0.2", "10.0.0.2"]);
-  // Each begins a question that it never ends.
+  // Each begins a query that it never ends.
   const crowd = { host: resolver, count: 5000 };
   const { held, grownBytes } = await withHeldConnections(crowded.tcpPort, "0", answered, crowd);
   t.diagnostic(`${held} held, ${grownBytes >> 20} MiB more`);

@@ -95,7 +95,7 @@ test("a silent upstream is waited for once, and is first again as soon as it ans
   assert.deepEqual(requested, ["192.0.2.1"]);
 });
 
-test("a distant upstream that was silent is heard again", async () => {
+test("a distant upstream that was silent is used again", async () => {
   const behaviours = [silent(4000), fails(rcode.nameError)];
   const { ask: exchange } = world(behaviours);
   await exchange();

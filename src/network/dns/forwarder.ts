@@ -21,15 +21,13 @@ const graceMs = 50;
 
 /**
  * Asks upstreams in order, like the C library: the next one only if one fails or does not answer. Servers may know
- * different names, so a fast one must not overtake a slow one. After a server was silent for a whole question, it is
- * asked together with the next one until it answers again, so nobody waits for it twice.
+ * different names, so a fast one must not overtake a slow one. After a server was silent for a whole query, it is asked
+ * together with the next one until it answers again, so nobody waits for it twice.
  */
 export class Forwarder {
   readonly #exchange: Exchange;
   readonly #clock: Clock;
-  /**
-   * Upstreams that left the last question without an answer, and whether one is under way that may take its full time.
-   */
+  /** Upstreams that left the last query without an answer, and whether one is under way that may take its full time. */
   readonly #silent = new Map<string, { isProbed: boolean }>();
   readonly #queue: (() => void)[] = [];
   #running = 0;
@@ -40,7 +38,7 @@ export class Forwarder {
     this.#exchange = exchange;
   }
 
-  /** The answer to pass on; `failed` when no upstream has one, `busy` when too many questions are under way. */
+  /** The answer to pass on; `failed` when no upstream has one, `busy` when too many queries are under way. */
   async forward(
     query: Query,
     upstreams: readonly Upstream[],
@@ -60,7 +58,7 @@ export class Forwarder {
   }
 
   /**
-   * Begins with waiting questions, a few in each turn of the event loop. A thousand that begin at once would keep all
+   * Begins with waiting queries, a few in each turn of the event loop. A thousand that begin at once would keep all
    * others waiting.
    */
   #admitSoon(): void {
@@ -78,7 +76,7 @@ export class Forwarder {
     });
   }
 
-  /** Waits for a free place, behind the questions that already wait. */
+  /** Waits for a free place, behind the queries that already wait. */
   #enter(signal: AbortSignal): Promise<boolean> {
     if (this.#running < maxConcurrent && this.#queue.length === 0) {
       this.#running += 1;
@@ -110,7 +108,7 @@ export class Forwarder {
       if (upstream === undefined || signal.aborted) return undefined;
       const silence = this.#silent.get(keyOf(upstream));
       if (silence === undefined) return (await this.#queryOne(question, upstream, signal)) ?? from(index + 1);
-      // One question continues to the end, so that a slow server is noticed again.
+      // One query continues to the end, so that a slow server is noticed again.
       const isProbe = !silence.isProbed;
       silence.isProbed = true;
       const own = this.#queryOne(question, upstream, isProbe ? outer : signal).finally(() => {

@@ -1,6 +1,7 @@
 /**
- * One name table for all networks of this host, and the resolver that answers on 127.0.0.11 in each sandbox. This room
- * decides what a sandbox can resolve and which upstreams are asked. The redirection of port 53 belongs to `sandbox/`.
+ * One name table for all networks of this host, and the resolver that answers on 127.0.0.11 in each sandbox. This
+ * module decides what a sandbox can resolve and which upstreams are asked. The redirection of port 53 belongs to
+ * `sandbox/`.
  */
 export type * from "./dns.ts";
 export { openNameTable } from "./name-table.ts";

@@ -207,7 +207,7 @@ function reverseNamesOf(record: NameRecord): { readonly address: IpAddress; read
   const own =
     name === undefined || service?.disabled === true ? [] : record.addresses.map((address) => ({ address, name }));
   const serviceName = service?.names[0];
-  // Docker has no reverse name for a virtual IP, and forwards the question to an upstream that may not be reachable.
+  // Docker has no reverse name for a virtual IP, and forwards the query to an upstream that may not be reachable.
   if (serviceName === undefined) return own;
   return [...own, ...virtualIpsOf(record).map((address) => ({ address, name: serviceName }))];
 }

@@ -26,7 +26,7 @@ export interface ResolverOptions {
   readonly random: Random;
 }
 
-/** The answer from this host's own names; undefined if the question must be forwarded. */
+/** The answer from this host's own names; undefined if the query must be forwarded. */
 export function answerLocally(query: Query, limitBytes: number, options: ResolverOptions): Uint8Array | undefined {
   const { name } = query;
   if (name === undefined || name === "" || !query.isInternet) return undefined;

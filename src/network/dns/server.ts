@@ -47,8 +47,8 @@ export const resolverAddress = parseIp("127.0.0.11");
 const maxUdpPayload = 65507;
 const busyLogIntervalMs = 2000;
 /**
- * The most questions of one container that are forwarded or wait for it. A container that asks without end would fill
- * the memory.
+ * The most queries of one container that are forwarded or wait for it. A container that asks without end would fill the
+ * memory.
  */
 const maxForwarded = 2048;
 
@@ -117,7 +117,7 @@ class Resolver implements DnsServer {
     });
   }
 
-  /** Takes the sockets that were kept for this namespace, with waiting questions, or opens new ones. */
+  /** Takes the sockets that were kept for this namespace, with waiting queries, or opens new ones. */
   #openSockets(): readonly [udp: number, tcp: number] {
     const { kernel, keeper } = this.#deps;
     const { namespace, peer } = this.#options;
@@ -223,7 +223,7 @@ class Resolver implements DnsServer {
         if (addresses !== undefined) await filter.learn(name, addresses);
       }
       // The answer is passed on whole: the upstream knows how much the client accepts, because it got the client's own
-      // question.
+      // query.
       return answer === "busy" ? this.#refuseBusy(query) : answer;
     } catch (error) {
       this.#deps.log.error("cannot forward a query", { name: query.name, error });

@@ -14,7 +14,7 @@ export interface Driver {
   readonly addresses: boolean;
   /** Refuses a spec that this driver cannot follow, in Docker's words. Pure. @throws {EngineError} */
   check(spec: NetworkSpec, existing: readonly Network[]): void;
-  /** Whether networks get a gateway address if none was asked for. Default: yes. */
+  /** Whether networks get a gateway address if none was requested. Default: yes. */
   hasGateway?(spec: NetworkSpec, family: IpFamily): boolean;
   /** Creates what the network needs before its first endpoint, such as a bridge. Overlays do nothing here. */
   ensureNetwork(network: Network, signal: AbortSignal): Promise<void>;
@@ -38,13 +38,13 @@ interface RemoteSide {
   wantsGateways(options: NetworkSpec["options"], signal: AbortSignal): Promise<(family: IpFamily) => boolean>;
   createNetwork(network: Network, signal: AbortSignal): Promise<void>;
   /**
-   * Tells the driver of a new endpoint with its addresses. Returns the endpoint as the driver has changed it, which is
-   * stored before `join`. `leave` undoes this.
+   * Notifies the driver of a new endpoint with its addresses. Returns the endpoint as the driver has changed it, which
+   * is stored before `join`. `leave` undoes this.
    */
   prepare(endpoint: Endpoint, options: RemotePrepare, signal: AbortSignal): Promise<Endpoint>;
   /** Whether the driver provides the way to the outside itself, or wants none. Known after `prepare`. */
   providesGateway(endpointId: string): boolean;
-  /** Tells the driver whether its endpoint is the sandbox's way to the outside. Idempotent. */
+  /** Notifies the driver whether its endpoint is the sandbox's gateway. Idempotent. */
   setExternalConnectivity(
     endpoint: Endpoint,
     options: { readonly isWayOut: boolean; readonly ports: RemotePorts },
@@ -59,7 +59,7 @@ export interface RemotePrepare {
   readonly interfaceName: (prefix: string) => string;
 }
 
-/** The ports of a container, as the driver is told them. It may publish them itself. */
+/** The ports of a container, as the driver gets them. It may publish them itself. */
 export interface RemotePorts {
   readonly exposed: readonly ExposedPort[];
   readonly published: readonly PortPublish[];

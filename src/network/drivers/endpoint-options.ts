@@ -29,7 +29,7 @@ export function wantedInterface(options: EndpointRequest["driverOptions"]): stri
   return name === undefined || name === "" ? undefined : name;
 }
 
-/** The faults of an endpoint's driver options, one on each line. Pure. */
+/** The problems of an endpoint's driver options, one on each line. Pure. */
 export function endpointOptionErrors(options: EndpointRequest["driverOptions"]): readonly string[] {
   const sysctls = texts(options)
     .filter((text) => !isInterfaceSysctl(text) || !text.includes("="))

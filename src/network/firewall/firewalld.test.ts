@@ -10,13 +10,13 @@ const signal = new AbortController().signal;
 const service = "org.fedoraproject.FirewallD1";
 const root = "/org/fedoraproject/FirewallD1";
 
-/** This is a firewalld that remembers what it is told, on a bus of its own. */
+/** This is a firewalld that remembers what it is sent, on a bus of its own. */
 const stored = { zones: new Set<string>(), policies: new Set<string>() };
 let running = { zones: ["public"], policies: [] as string[], interfaces: new Map<string, string>() };
 let reloads = 0;
 const inZone = (zone: string) => [...running.interfaces].filter(([, its]) => its === zone).map(([name]) => name);
 
-/** Returns the answer of a method after it has done something. */
+/** Returns the response of a method after it has done something. */
 const answer = <T>(_done: unknown, value: T) => value;
 
 const directory = mkdtempSync(join(tmpdir(), "weft-firewalld-"));

@@ -26,7 +26,7 @@ export async function isFirewalldOwner(tables: Tables): Promise<boolean> {
 
 /**
  * Lets packets to and from exactly these bridges pass. Idempotent. The first time on a host, firewalld has to reload.
- * Costs one look at nftables where no firewalld owns its table.
+ * Costs one read of nftables where no firewalld owns its table.
  */
 export async function admitBridges(
   tables: Tables,
@@ -94,7 +94,7 @@ async function isZoneKnown(firewalld: Firewalld): Promise<boolean> {
 async function declareZone(firewalld: Firewalld): Promise<void> {
   const [zones, policies] = [await firewalld.stored("getZoneNames"), await firewalld.stored("getPolicyNames")];
   if (zones.includes(zone) && policies.includes(policy)) {
-    // Reloading here could go on for ever: the reload is a change, after which we look again.
+    // Reloading here could go on for ever: the reload is a change, after which we check again.
     throw new EngineError(
       "unavailable",
       `it has the zone ${zone} on disk but does not use it; run firewall-cmd --reload`,

@@ -72,7 +72,7 @@ async function bring(wanted: boolean, options: FirewallOptions, signal: AbortSig
       options.log.info(done, { via, table, chain });
     } catch (error) {
       signal.throwIfAborted();
-      // The chain or the rule is gone. Such a change is reported, and then we look again.
+      // The chain or the rule is gone. Such a change is reported, and then we check again.
       if (isNotFound(error)) continue;
       const firewall = via === "nft" ? `nft ${family} ${table} ${chain}` : `${via} ${table} ${chain}`;
       const remedy = `${wanted ? "make this chain accept" : "delete there the rule that accepts"} ${ruleDescription}`;

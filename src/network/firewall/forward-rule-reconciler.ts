@@ -20,7 +20,7 @@ interface ForwardRuleReconcilerOptions {
 }
 
 /**
- * Keeps our rule at the head of foreign FORWARD chains and restores the administrator's own chain after a flush. Looks
+ * Keeps our rule at the head of foreign FORWARD chains and restores the administrator's own chain after a flush. Checks
  * again when one of their tables changes. Disposing it stops this and leaves the rule.
  */
 export class ForwardRuleReconciler implements AsyncDisposable {
@@ -45,7 +45,7 @@ export class ForwardRuleReconciler implements AsyncDisposable {
   async ensure(signal: AbortSignal): Promise<void> {
     const { chains } = this.#options;
     try {
-      // The watch begins before the first look, so that no change is missed.
+      // The watch begins before the first check, so that no change is missed.
       this.#watch ??= chains?.watch([...knownChains, userChain], () => this.#scheduleCheck());
       this.#legacyWatch ??= chains?.watchLegacy(() => this.#scheduleCheck());
       if (chains !== undefined) await ensureUserChain(chains);
@@ -98,7 +98,7 @@ export class ForwardRuleReconciler implements AsyncDisposable {
     });
   }
 
-  /** Looks at all chains again. Never rejects. */
+  /** Checks all chains again. Never rejects. */
   async #repair(): Promise<void> {
     const { chains, log } = this.#options;
     const { signal } = this.#stop;

@@ -57,7 +57,8 @@ export class HostForwarding {
   }
 
   /**
-   * Like `ensure` for IPv6, but the host keeps its router advertisements, and tells no neighbour that it is a router.
+   * Like `ensure` for IPv6, but the host keeps its router advertisements, and announces to no neighbour that it is a
+   * router.
    * @returns whether the host forwards IPv6, which it may not if that is left to the administrator.
    */
   async ensureAsHost(signal: AbortSignal): Promise<boolean> {

@@ -23,7 +23,7 @@ export function uplinkObjects(ns: Netns, mtuBytes: number): readonly KernelObjec
   return [
     { kind: "link", ns: "host", link: { type: "veth", name: host.link, mtuBytes, peer } },
     ...ipv6Sysctls(host.link),
-    // Neighbour questions need a link-local address, and the kernel's own is first tested for a second or two.
+    // Neighbour requests need a link-local address, and the kernel's own is first tested for a second or two.
     ...ends.flatMap(({ ns, link, address, linkLocal }) =>
       [address, parseIp(linkLocal)].map(
         (one): KernelObject => ({ kind: "address", ns, link, address: { address: one, prefix: 64 }, noDad: true }),

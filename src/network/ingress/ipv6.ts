@@ -21,12 +21,12 @@ export function returnIpv6(ipv4: IpAddress): IpAddress {
   return nthAddress(returnSubnet, ipToBigInt(ipv4));
 }
 
-/** The IPv6 address of an endpoint on the ingress network; undefined unless it is a task that asks for IPv6 clients. */
+/** The IPv6 address of an endpoint on the ingress network; undefined unless it is a task that requests IPv6 clients. */
 export function taskIpv6(network: Network, { task }: EndpointRequest, ipv4: IpAddress): Cidr | undefined {
   return task?.directIpv6 === true && task.ingressPorts.length > 0 && carriesIpv6(network) ? meshIpv6(ipv4) : undefined;
 }
 
-/** Whether the task takes IPv6 clients from the mesh, which its node tells by this address. */
+/** Whether the task takes IPv6 clients from the mesh, which its node announces by this address. */
 export function takesIpv6({ address, ipv6 }: Pick<Backend, "address" | "ipv6">): boolean {
   return ipv6 !== undefined && ipv6 === meshIpv6(address).address;
 }

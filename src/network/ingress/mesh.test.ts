@@ -231,7 +231,7 @@ async function open(kernel = openFakeKernel(), refusals = new Map<string, number
 const host = { family: "ip", name: "weft" } as const;
 const inside = { family: "ip", name: "weft-mesh" } as const;
 
-test("nothing is changed before others have told what they know; what is gone by then goes", async () => {
+test("nothing is changed before others have sent what they know; what is gone by then goes", async () => {
   const first = await open();
   first.sync();
   first.services.set("n", "a", record("a", "10.0.0.5"));
@@ -296,7 +296,7 @@ test("without relays a port is published in IPv4 alone, unless its tasks take IP
 const direct = record("a", "10.0.0.5", { ipv6: { address: parseIp("fd77:6566:7400::a00:5"), virtualIp: undefined } });
 const host6 = { family: "ip6", name: "weft" } as const;
 
-test("IPv6 clients are led in before a restarted node has heard of their service again", async () => {
+test("IPv6 clients are led in before a restarted node has learned of their service again", async () => {
   const first = await open();
   first.sync();
   first.services.set("n", "a", direct);

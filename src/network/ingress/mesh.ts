@@ -38,7 +38,7 @@ export interface PublishedMeshPort {
   readonly holder: string;
   readonly slots: readonly IpAddress[];
   /**
-   * `direct` if the kernel leads IPv6 clients to the tasks. Otherwise what is in the way: no task has asked for them,
+   * `direct` if the kernel leads IPv6 clients to the tasks. Otherwise what is in the way: no task has requested them,
    * some tasks have not, or this node cannot.
    */
   readonly ipv6: "direct" | "unasked" | "tasks" | "node";
@@ -274,7 +274,7 @@ export class RoutingMesh implements AsyncDisposable {
     if (slots.length > 0 && (isLedAnew || before.slots.length === 0)) opened.flows.cutUntranslated(port.publishedPort);
   }
 
-  /** Reserves the port on the host. Without relays it has IPv6 only while tasks ask for that, and if it is free. */
+  /** Reserves the port on the host. Without relays it has IPv6 only while tasks request that, and if it is free. */
   #reserve(
     port: MeshPort,
     options: {

@@ -1,5 +1,5 @@
 /**
- * The routing mesh: a service's published port answers on every node. This room decides what the host, the ingress
+ * The routing mesh: a service's published port answers on every node. This module decides what the host, the ingress
  * sandbox and the tasks' namespaces need for it. Services come from `services/`, nodes from gossip.
  */
 export { taskIpv6 } from "./ipv6.ts";

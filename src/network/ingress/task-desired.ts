@@ -49,7 +49,7 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
     ...objects,
     ...tableObjects({ ...task, address: ipv6 }),
     { kind: "sysctl", ns, key: `net.ipv6.conf.${link}.accept_ra`, value: "0" },
-    // An answer needs some route before it gets its mark, and most tasks have no default route for IPv6.
+    // A response needs some route before it gets its mark, and most tasks have no default route for IPv6.
     { kind: "route", ns, route: { destination: everywhere, link, table: markBase } },
     { kind: "rule", ns, rule: { family: 6, mark: 0, table: markBase, priority: lastPriority } },
   ];
@@ -57,15 +57,15 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
 
 /**
  * In a task's namespace, leads the published port to the task's own port and blocks everything else on the ingress
- * network (reference: network-data-plane 8.4). Connections from one of our nodes are marked, because the client can
- * be anywhere, and answers are routed back to that node.
+ * network (reference: network-data-plane 8.4). Connections from one of our nodes are marked, because the client can be
+ * anywhere, and answers are routed back to that node.
  *
- * A routing rule cannot do that, because `ip rule add` puts a VPN's rules in front of all others. So an answer has the
+ * A routing rule cannot do that, because `ip rule add` puts a VPN's rules in front of all others. So a response has the
  * node's return address as its destination while it is routed, which the local table knows, and the client's again
  * afterwards. It gets the mark too, so that wg-quick does not overwrite the connection's with its own.
  *
- * Answers over UDP and SCTP would use whatever source address leads to the client, which connection tracking would
- * not recognise. So callers are remembered, and answered from the called address.
+ * Answers over UDP and SCTP would use whatever source address leads to the client, which connection tracking would not
+ * recognise. So callers are remembered, and answered from the called address.
  *
  * A port that is translated to itself leaves no mark on a connection, so such ports have their own set.
  *

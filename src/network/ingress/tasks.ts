@@ -49,7 +49,7 @@ export class MeshTasks implements AsyncDisposable {
       clock: deps.clock,
       apply: (id, signal) => this.#programEntries(id, signal),
       onRefused: (endpoint, error) =>
-        deps.log.warn("cannot program the way back to a node, trying again", { endpoint, error }),
+        deps.log.warn("cannot program the return path to a node, trying again", { endpoint, error }),
       keysPerTurn: tasksPerTurn,
     });
   }

@@ -24,7 +24,7 @@ interface PoolContext {
   /** Routes of the host to other networks. They are avoided as long as another block is free. */
   readonly routed?: readonly Cidr[];
   readonly defaults: readonly DefaultPool[];
-  /** Whether networks of this driver get a gateway address if none was asked for. */
+  /** Whether networks of this driver get a gateway address if none was requested. */
   readonly hasGateway: (family: IpFamily) => boolean;
 }
 

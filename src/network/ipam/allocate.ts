@@ -84,7 +84,7 @@ function chooseAddress(
   options: {
     readonly wanted?: IpAddress;
     readonly last?: IpAddress;
-    /** Tells the free addresses that are only chosen if there is no other. */
+    /** Sets the free addresses that are only chosen if there is no other. */
     readonly isAvoided?: (address: IpAddress) => boolean;
   },
 ): IpAddress {
@@ -118,8 +118,8 @@ function takeWanted(use: AddressUse, wanted: IpAddress): IpAddress {
 }
 
 /**
- * The first free address between two. All addresses that it looks at, except the last, are taken. So the cost depends
- * on what is taken, not on the size of the pool.
+ * The first free address between two. All addresses that it checks, except the last, are taken. So the cost depends on
+ * what is taken, not on the size of the pool.
  */
 function firstFree(use: AddressUse, family: IpFamily, first: bigint, last: bigint): IpAddress | undefined {
   for (let value = first; value <= last; value++) {

@@ -22,7 +22,7 @@ function openIpam(): { readonly remote: RemoteIpam; readonly asked: readonly str
   return { remote: new RemoteIpam({ plugins, outbox, log: silentLog } as unknown as RemoteIpamDeps), asked: requested };
 }
 
-test("an address is asked for, told and given back in its own subnet", async () => {
+test("an address is requested, reported and given back in its own subnet", async () => {
   const { remote, asked: requested } = openIpam();
   const wanted = { ipv4: parseIp("10.2.0.9"), ipv6: undefined, mac: () => assert.fail("not asked for") };
   const { ipv4 } = await remote.requestAddresses({ ipam, pools }, wanted, signal);

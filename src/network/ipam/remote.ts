@@ -25,7 +25,7 @@ interface Capabilities {
   readonly requiresReplay: boolean;
 }
 
-/** The questions that plugins are asked when a network needs addresses. */
+/** The requests that plugins are asked when a network needs addresses. */
 interface RemotePools {
   readonly ipam: IpamSpec;
   readonly pools: readonly IpamPool[];
@@ -113,7 +113,7 @@ export class RemoteIpam {
     }
   }
 
-  /** Finds a subnet that overlaps with nothing on the host, unless the user asked for this one. */
+  /** Finds a subnet that overlaps with nothing on the host, unless the user requested this one. */
   async #subnet(
     requested: {
       readonly ipam: IpamSpec;
@@ -167,7 +167,7 @@ export class RemoteIpam {
     wanted: {
       readonly ipv4: IpAddress | undefined;
       readonly ipv6: IpAddress | undefined;
-      /** Makes a hardware address, for plugins that ask for one. */
+      /** Makes a hardware address, for plugins that request one. */
       readonly mac: () => MacAddress;
     },
     signal: AbortSignal,
@@ -195,7 +195,7 @@ export class RemoteIpam {
     }
   }
 
-  /** Tells plugins which addresses are in use, if they ask for it. Not awaited. */
+  /** Reports to plugins which addresses are in use, if they request it. Not awaited. */
   async replay(
     { ipam, pools }: RemotePools,
     inUse: readonly { readonly ipv4: Cidr | undefined; readonly ipv6: Cidr | undefined }[],
@@ -221,7 +221,7 @@ export class RemoteIpam {
     }
   }
 
-  /** Tells plugins which addresses are free, now or when they are back. */
+  /** Reports to plugins which addresses are free, now or when they are back. */
   async release(messages: readonly PluginMessage[]): Promise<void> {
     await this.#deps.outbox.post(messages);
   }

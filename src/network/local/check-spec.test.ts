@@ -8,7 +8,7 @@ import { checkSpec } from "./check-spec.ts";
 const withPool = (pool: Partial<IpamPoolSpec>) =>
   testSpec("n", { ipam: { driver: "default", options: {}, pools: [{ auxiliary: {}, ...pool }] } });
 
-test("checkSpec() names every fault of a pool on a line of its own", () => {
+test("checkSpec() names every problem of a pool on a line of its own", () => {
   const spec = withPool({
     subnet: parseCidr("10.1.0.5/16"),
     ipRange: parseCidr("10.2.0.0/24"),

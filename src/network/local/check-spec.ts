@@ -25,7 +25,7 @@ export function checkSpec(spec: NetworkSpec): void {
   if (lines.length > 0) throw new EngineError("invalid", `invalid network config:\n${lines.join("\n")}`);
 }
 
-/** Every fault of one pool, in the reference engine's words and order (reference: network-data-plane 15). */
+/** Every problem of one pool, in the reference engine's words and order (reference: network-data-plane 15). */
 function poolErrors(pool: IpamPoolSpec, spec: NetworkSpec): readonly string[] {
   const { subnet } = pool;
   if (subnet === undefined) {

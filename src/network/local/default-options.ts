@@ -10,7 +10,7 @@ const enableKeys = { ipv4: "com.docker.network.enable_ipv4", ipv6: "com.docker.n
  * Pure.
  */
 export function withDefaultOptions(spec: NetworkSpec, defaults: NetworksConfig["networkOptions"]): NetworkSpec {
-  // A configuration-only network has no options except those that were asked for.
+  // A configuration-only network has no options except those that were requested.
   const more = spec.configFrom === undefined ? (defaults[spec.driver] ?? {}) : {};
   const options = { ...more, ...spec.options };
   return {

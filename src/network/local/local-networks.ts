@@ -37,7 +37,7 @@ interface LocalNetworksDeps {
   /** Releases what containers that no longer exist still hold. */
   readonly releaseDead: () => Promise<void>;
   readonly remote: RemoteNetworks;
-  /** Tells the host's firewall that the bridges have changed. */
+  /** Notifies the host's firewall that the bridges have changed. */
   readonly bridgesChanged: (signal: AbortSignal) => Promise<void>;
 }
 
@@ -131,7 +131,7 @@ export class LocalNetworks {
       return network;
     } catch (error) {
       if (driver.remote === undefined) await driver.removeNetwork(network, new AbortController().signal);
-      // A plugin that refused to create the network need not be told that it is gone.
+      // A plugin that refused to create the network need not be notified that it is gone.
       await remote.forget(network, { isWithDriver: !(error instanceof PluginRefusal) });
       throw error;
     }

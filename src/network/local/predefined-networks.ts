@@ -71,7 +71,7 @@ export class PredefinedNetworks {
     }
   }
 
-  /** Removes a network's objects. The kernel room must know them first, because an earlier process has made them. */
+  /** Removes a network's objects. The kernel module must know them first, because an earlier process has made them. */
   async #drop(network: Network, signal: AbortSignal): Promise<void> {
     const driver = this.#deps.driver(network.spec.driver);
     await driver.ensureNetwork(network, signal);

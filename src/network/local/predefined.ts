@@ -83,7 +83,7 @@ function defaultPool({ own, fixed, auxiliary }: FamilyConfig): readonly IpamPool
 }
 
 /**
- * The bridge that gives containers on overlays a way out. Created when needed, unless the user has made it
+ * The bridge that gives containers on overlays an egress route. Created when needed, unless the user has made it
  * (reference: network-data-plane 8.7).
  */
 export const gatewayBridgeSpec: NetworkSpec = {

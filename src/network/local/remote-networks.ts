@@ -48,7 +48,7 @@ export class RemoteNetworks {
     return this.#drivers.driver(name);
   }
 
-  /** Finishes what the previous process had begun. Then tells plugins what they missed, in the background. */
+  /** Finishes what the previous process had begun. Then sends plugins what they missed, in the background. */
   async load(): Promise<void> {
     const { catalogue, log } = this.#deps;
     await this.#drivers.load();
@@ -72,11 +72,11 @@ export class RemoteNetworks {
     } catch (error) {
       if (this.#ended.signal.aborted) return;
       const fields = { network: spec.name, plugin: spec.ipam.driver, error: messageOf(error) };
-      this.#deps.log.warn("could not tell an IPAM plugin which addresses are in use", fields);
+      this.#deps.log.warn("cannot send an IPAM plugin the addresses in use", fields);
     }
   }
 
-  /** Deletes the network's record and, in the same commit, stores the messages that tell its plugins. */
+  /** Deletes the network's record and, in the same commit, stores the messages that notify its plugins. */
   async forget(network: Network, options: { readonly isWithDriver: boolean } = { isWithDriver: true }): Promise<void> {
     const { spec, pools, id } = network;
     const callsDriver = options.isWithDriver && !this.#deps.isBuiltIn(spec.driver);
@@ -107,7 +107,7 @@ export class RemoteNetworks {
     return this.#ipam.release(releasePools({ ipam: spec.ipam, pools }));
   }
 
-  /** The messages that tell plugins which addresses are free. Call `deliver` after they are committed. */
+  /** The messages that report to plugins which addresses are free. Call `deliver` after they are committed. */
   releaseChanges(endpoints: readonly Endpoint[]): Draft {
     const messages = endpoints.flatMap((endpoint) => {
       const network = this.#deps.catalogue.network(endpoint.networkId);

@@ -39,7 +39,7 @@ interface OutboxDeps {
 /** Messages that are not on disk yet. */
 export interface Draft {
   readonly changes: readonly Change[];
-  /** Tells the plugins, now or when they are back. Call it after the changes are committed. */
+  /** Notifies the plugins, now or when they are back. Call it after the changes are committed. */
   deliver(): Promise<void>;
 }
 
@@ -48,7 +48,7 @@ const firstPauseMs = 1000;
 const maxRetryDelayMs = 60_000;
 
 /**
- * Messages about released resources, stored until delivered. So a plugin hears of them even if it was away when a
+ * Messages about released resources, stored until delivered. So a plugin learns of them even if it was away when a
  * container stopped or the host restarted. Each plugin gets them in order. A message that it refuses is logged and
  * dropped.
  */
@@ -129,7 +129,7 @@ export class Outbox {
       await this.#deps.plugins.call(plugin, method, body, errorField, this.#ended.signal, { retryForMs: 0 });
     } catch (error) {
       if (this.#ended.signal.aborted || hasCode(error, "unavailable") || hasCode(error, "not-found")) return false;
-      this.#deps.log.warn("a plugin refused what it was told", { plugin, method, error: messageOf(error) });
+      this.#deps.log.warn("a plugin refused a request", { plugin, method, error: messageOf(error) });
     }
     return true;
   }
@@ -139,10 +139,10 @@ export class Outbox {
     const next = Math.min(Math.max(pauseMs, firstPauseMs) * 2, maxRetryDelayMs);
     const attempt = () => {
       this.#deliver(plugin, next).catch((error: unknown) =>
-        this.#deps.log.error("could not tell a plugin what waits for it", { plugin, error }),
+        this.#deps.log.error("cannot send a plugin its queued requests", { plugin, error }),
       );
     };
-    if (pauseMs > 0) this.#deps.log.debug("a plugin is away, and is told later", { plugin, pauseMs });
+    if (pauseMs > 0) this.#deps.log.debug("a plugin is unavailable; its requests are queued", { plugin, pauseMs });
     this.#timers.set(plugin, this.#deps.clock.after(pauseMs, attempt));
   }
 

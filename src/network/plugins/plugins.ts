@@ -65,9 +65,8 @@ export class Plugins {
   /**
    * One call. Repeated with growing pauses if the plugin cannot be reached or the connection breaks.
    *
-   * @param errorField The field with the error in its answer: `Err` (network) or `Error` (IPAM).
-   * @throws {MethodMissing}, {PluginRefusal} with the plugin's own words, {EngineError} `unavailable` when it is
-   * away.
+   * @param errorField The field with the error in its response: `Err` (network) or `Error` (IPAM).
+   * @throws {MethodMissing}, {PluginRefusal} with the plugin's own words, {EngineError} `unavailable` when it is away.
    */
   async call(
     name: string,
@@ -154,7 +153,7 @@ export class Plugins {
   }
 }
 
-/** The object of an answer; an empty body is an empty object. */
+/** The object of a response; an empty body is an empty object. */
 function parseResponse({ body }: PluginResponse): object | undefined {
   if (body.trim() === "") return {};
   try {

@@ -32,7 +32,7 @@ function connection(port: number): Promise<ReturnType<typeof connect>> {
 
 const skip = process.getuid?.() === 0 ? false : "needs root";
 
-test("ten thousand silent connections to one port: those who talk stay, and new ones reach every port", {
+test("ten thousand silent connections to one port: those that send stay, and new ones reach every port", {
   skip,
   timeout: 120_000,
 }, async (t) => {

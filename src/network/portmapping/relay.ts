@@ -34,7 +34,7 @@ export function startRelay(options: {
     target.on("data", () => clients.touch(server, client, "container"));
     client.on("close", () => {
       clients.remove(server, client);
-      // One that was ended to make room has not said goodbye to the container.
+      // One that was ended to make space has not said goodbye to the container.
       if (!client.readableEnded) target.destroy();
     });
     client.pipe(target);

@@ -27,7 +27,7 @@ export function startUdpRelay(options: {
 }): Relay {
   const { to, log } = options;
   const server = createSocket(`udp${options.family}`);
-  /** The clients, least recently heard first. */
+  /** The clients, least recently active first. */
   const clients = new Map<string, Client>();
   const forget = (key: string) => {
     const client = clients.get(key);

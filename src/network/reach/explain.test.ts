@@ -82,7 +82,7 @@ test("explainFirewall() names the chains that decide, and those that only seem t
   );
 });
 
-test("explainFirewall() tells whether input rules count", () => {
+test("explainFirewall() reports whether input rules count", () => {
   const input = chain({ hook: "input", name: "nft inet filter input", hasOurRule: false });
   assert.deepEqual(
     reported({ chains: [input] }).filter((line) => /outside|warning/.test(line)),

@@ -24,8 +24,8 @@ interface FactsOptions {
 }
 
 /**
- * Reads everything that decides who reaches a published port. This only happens on request, because it looks at the
- * whole host.
+ * Reads everything that decides who reaches a published port. This only happens on request, because it checks the whole
+ * host.
  */
 export async function firewallFacts(options: FactsOptions, signal: AbortSignal): Promise<FirewallFacts> {
   const { chains, obeysInput, directRouting } = options;

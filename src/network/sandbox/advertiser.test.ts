@@ -33,7 +33,7 @@ function world() {
   return { said: output, pass, begin, advertiser, endpoint };
 }
 
-test("an address is told three times, a second apart", () => {
+test("an address is announced three times, a second apart", () => {
   const { said: output, pass, begin } = world();
   begin();
   assert.equal(output.length, 1);
@@ -54,7 +54,7 @@ test("options say how often and how soon, and what an older network has in them 
   assert.deepEqual(record({ [count]: "many", [ms]: "1" }), [3, 1000, 1000]);
 });
 
-test("an endpoint that leaves is told of no more", () => {
+test("an endpoint that leaves is reported no more", () => {
   const { said: output, pass, begin, advertiser, endpoint } = world();
   begin();
   advertiser.stop(endpoint.id);

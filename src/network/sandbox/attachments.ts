@@ -30,7 +30,7 @@ export interface AttachmentsDeps {
   readonly log: Log;
 }
 
-/** Finds the networks that a container asks for. Its places on the swarm's networks come from the manager. */
+/** Finds the networks that a container requests. Its places on the swarm's networks come from the manager. */
 export class Attachments {
   readonly #deps: AttachmentsDeps;
 

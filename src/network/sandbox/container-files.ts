@@ -59,7 +59,7 @@ function privateModeFiles(options: {
   };
   const embedded = attached.some(({ network }) => hasNames(network));
   const resolv = embedded ? embeddedResolvConf(input) : plainResolvConf(input);
-  // Nothing leaves an internal network, so questions do not leave it either (reference: network-data-plane 7.4).
+  // Nothing leaves an internal network, so queries do not leave it either (reference: network-data-plane 7.4).
   const isInternal = attached.every(({ network }) => network.spec.internal);
   return {
     hosts: hostsFile({

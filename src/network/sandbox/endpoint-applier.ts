@@ -172,7 +172,7 @@ export class EndpointApplier implements Disposable {
     );
   }
 
-  /** Tells plugins whether their endpoint is the sandbox's way out, and which ports are published. */
+  /** Notifies plugins whether their endpoint is the sandbox's egress route, and which ports are published. */
   async #updateExternalConnectivity(
     live: LiveSandbox,
     attached: readonly Attached[],

@@ -26,7 +26,7 @@ export class EndpointNames {
 
   /**
    * Announces the names of an endpoint, here and, on a swarm network, everywhere. For a task that has started but does
-   * not serve yet, only tasks of its service hear them. `all`: the sandbox's endpoints.
+   * not serve yet, only tasks of its service resolve them. `all`: the sandbox's endpoints.
    */
   announce({ endpoint, network }: Attached, all: readonly Attached[]): void {
     const ipv6 = endpoint.ipv6?.address;

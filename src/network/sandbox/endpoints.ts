@@ -43,12 +43,14 @@ export class SandboxEndpoints {
     this.#deps = deps;
   }
 
-  /** The endpoints of a sandbox: kept ones as they are, new ones with addresses, and the way out if one is needed. */
+  /**
+   * The endpoints of a sandbox: kept ones as they are, new ones with addresses, and the egress route if one is needed.
+   */
   async plan(live: LiveSandbox, resolved: readonly Resolved[], signal: AbortSignal): Promise<readonly Attached[]> {
     const networks = resolved.map(({ network }) => network);
     const planned: Attached[] = [];
     const taken = resolved.flatMap(({ kept }) => (kept === undefined ? [] : [kept]));
-    // Plugins decide later whether the way out stays. Until then its interface's name is reserved.
+    // Plugins decide later whether the egress route stays. Until then its interface's name is reserved.
     const joined = resolved.map(({ network, kept }) => ({ network, endpoint: kept }));
     const mayNeedGateway = needsGatewayBridge(joined) || networks.some((network) => this.#isRemote(network));
     if (mayNeedGateway)
@@ -237,7 +239,7 @@ export class SandboxEndpoints {
         ? { ...assigned, gateway: undefined, gateway6: undefined }
         : assigned;
     }
-    // An overlay has no gateway; another endpoint is the way out (reference: network-data-plane 2.5).
+    // An overlay has no gateway; another endpoint is the egress route (reference: network-data-plane 2.5).
     const of = (family: 4 | 6) => attachment.addresses.find((cidr) => familyOf(cidr.address) === family);
     const ipv4 = of(4);
     return { ...noAddresses, ipv4, ipv6: of(6) ?? this.#overlayIpv6({ network, request }, ipv4) };

@@ -39,7 +39,7 @@ test("gatewayEndpoint() passes over a network that leads nowhere", () => {
   assert.equal(gatewayEndpoint([closed]), undefined);
 });
 
-test("needsGatewayBridge(): only for overlays without another way out", () => {
+test("needsGatewayBridge(): only for overlays without another egress route", () => {
   const inner = attached("overlay", {}, { internal: true });
   assert.equal(needsGatewayBridge([inner]), false);
   const overlay = testNetwork("o", { driver: "overlay" });
@@ -54,7 +54,7 @@ test("needsGatewayBridge(): only for overlays without another way out", () => {
   assert.equal(needsIt({ ...on({ parent: "eth0", ipvlan_mode: "l3" }, "ipvlan"), pools: [] }), false);
 });
 
-test("needsGatewayBridge(): a container that is older than its network's gateway keeps its way out", () => {
+test("needsGatewayBridge(): a container that is older than its network's gateway keeps its egress route", () => {
   const overlay = attached("overlay", {});
   const wire = attached("macvlan", { parent: "eth0" });
   const older = { ...wire, endpoint: { ...wire.endpoint, gateway: undefined } };

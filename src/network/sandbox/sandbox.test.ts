@@ -64,7 +64,7 @@ test("plainResolvConf() drops loopback servers, and falls back to public ones", 
   assert.match(plainResolvConf(alone).text, /nameserver 8\.8\.8\.8\nnameserver 8\.8\.4\.4\n/);
 });
 
-test("hostResolvConf() changes what was asked for, and keeps servers that only the host reaches", () => {
+test("hostResolvConf() changes what was requested, and keeps servers that only the host reaches", () => {
   const show = (overrides: Parameters<typeof hostResolvConf>[0]["overrides"]) =>
     hostResolvConf({ host, hostPath: "/etc/resolv.conf", overrides })
       .split("\n")
@@ -81,7 +81,7 @@ test("hostResolvConf() changes what was asked for, and keeps servers that only t
   ]);
 });
 
-test("remotePorts() tells a plugin of every exposed port once", () => {
+test("remotePorts() gives a plugin every exposed port once", () => {
   const tcp = { protocol: "tcp", containerPort: 80 } as const;
   const udp = { protocol: "udp", containerPort: 80 } as const;
   const published = { ...tcp, hostAddress: undefined, hostPortFirst: 8080, hostPortLast: 8080 };

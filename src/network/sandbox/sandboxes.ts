@@ -30,7 +30,7 @@ interface SandboxesDeps extends EndpointNamesDeps, AttachmentsDeps, SandboxEndpo
 
 /**
  * Sandboxes and the order in which their endpoints come and go. Opening, connecting, disconnecting and recovery all
- * end in `Settling`.
+ * end in `EndpointApplier`.
  */
 export class Sandboxes {
   readonly #deps: SandboxesDeps;
@@ -263,7 +263,7 @@ export class Sandboxes {
         .filter((a) => a.endpoint.request.task !== undefined && isChanging(a))
         .map((a): Attached => ({ ...a, endpoint: { ...a.endpoint, serving } }));
       await this.#deps.catalogue.saveEndpoints(changed.map(({ endpoint }) => endpoint)).catch((error: unknown) => {
-        // Tasks also stop while the disk is full, and their clients must hear of it first.
+        // Tasks also stop while the disk is full, and their clients must learn of it first.
         if (serving !== "draining") throw error;
         this.#deps.log.warn("cannot store that a task is stopping", { sandbox: sandboxId, error });
       });

@@ -12,11 +12,10 @@ export const balancerTableName = lateTablePrefix;
 const affinitySeed = "0x77656674";
 
 /**
- * The table in a sandbox's own namespace. Changes of services and tasks are set elements: `services` has the number
- * of slots of each virtual IP, `slots` the backend of each slot. Only the first packet of a connection is looked up.
- * Forwarded packets pass `prerouting`, so a container that routes for others balances for them too. This works for
- * all protocols, ping included. Only the destination is translated. Loopback traffic, such as DNS questions, is not
- * tracked.
+ * The table in a sandbox's own namespace. Changes of services and tasks are set elements: `services` has the number of
+ * slots of each virtual IP, `slots` the backend of each slot. Only the first packet of a connection is looked up.
+ * Forwarded packets pass `prerouting`, so a container that routes for others balances for them too. This works for all
+ * protocols, ping included. Only the destination is translated. Loopback traffic, such as DNS queries, is not tracked.
  */
 function tableOf(ip: "ip" | "ip6", { type, loopback }: { readonly type: string; readonly loopback: string }): NftTable {
   return {

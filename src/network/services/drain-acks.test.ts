@@ -32,8 +32,8 @@ function record(disabled: boolean, isWeft = true): RemoteName {
 const hourMs = 3_600_000;
 
 /**
- * Nodes that hear each other at once. Each has applied what it knows as soon as `release` is called. The others need a
- * stopping task until `finish` is called.
+ * Nodes whose records reach each other at once. Each has applied what it knows as soon as `release` is called. The
+ * others need a stopping task until `finish` is called.
  */
 function cluster(...names: readonly string[]) {
   const received = new Hub<{ readonly node: string; readonly endpoints: readonly string[] }>();

@@ -27,8 +27,8 @@ const ackLength = 16;
 const maxAcks = 48;
 
 /**
- * The state of a draining endpoint on this node: `new` if it has only been heard of, `needed` while somebody here still
- * uses it, `free` when the node may confirm.
+ * The state of a draining endpoint on this node: `new` if it has only been learned of, `needed` while somebody here
+ * still uses it, `free` when the node may confirm.
  */
 type Progress = "new" | "needed" | "free";
 
@@ -83,7 +83,7 @@ export class DrainAcks {
     this.#networks.delete(networkId);
   }
 
-  /** Tells other nodes that this one will confirm when it does not need their stopping tasks any more. */
+  /** Announces to other nodes that this one will confirm when it does not need their stopping tasks any more. */
   announce(networkId: string): void {
     const network = this.#networks.get(networkId);
     if (network !== undefined) this.#schedulePublish(networkId, network);
@@ -150,7 +150,7 @@ export class DrainAcks {
   /** Waits until new connections go elsewhere, then for each endpoint until nobody needs it. */
   async #release(networkId: string, network: DrainedNetwork): Promise<void> {
     const { inForce, diverted } = this.#deps;
-    // Other parts of this process hear of the change in this same turn.
+    // Other parts of this process learn of the change in this same turn.
     await new Promise(setImmediate);
     // Changes that arrived meanwhile are announced too, when they are in force.
     for (let published = -1; published !== network.draining.size; ) {

@@ -24,7 +24,7 @@ interface ServiceFollowersDeps {
   readonly inherited: InheritedState;
 }
 
-/** Tells followers which tasks there are, and lets stopping tasks wait for them. */
+/** Reports the tasks to followers, and lets stopping tasks wait for them. */
 export class ServiceFollowers {
   readonly #deps: ServiceFollowersDeps;
   readonly #followers = new Map<string, Set<ServiceFollower>>();

@@ -62,8 +62,8 @@ export function assignSlots(before: readonly IpAddress[], backends: readonly IpA
 }
 
 /**
- * All slots, in an order that depends on the latest backend. Newcomers get the slots that are looked at last. With the
- * same order each time, newcomers would take slots from each other and end up as neighbours.
+ * All slots, in an order that depends on the latest backend. New tasks get the slots that are checked last. With the
+ * same order each time, they would take slots from each other and end up as neighbours.
  */
 function* shuffledBy(latest: IpAddress, count: number): Generator<number> {
   let hash = 0;

@@ -42,8 +42,8 @@ export class SharedNetworks implements AsyncDisposable {
   /** Networks to be removed when their last container endpoint is gone. */
   readonly #doomed = new Set<string>();
   /**
-   * Networks that the manager has asked for since this process started. Others are kept for their containers until it
-   * asks for them again.
+   * Networks that the manager has requested since this process started. Others are kept for their containers until it
+   * requests them again.
    */
   readonly #requested = new Set<string>();
   /** Networks that are up. */
@@ -158,7 +158,7 @@ export class SharedNetworks implements AsyncDisposable {
   #reapOne(networkId: string, signal: AbortSignal): Promise<void> {
     return this.#mutex.run(networkId, async () => {
       const network = this.#deps.catalogue.network(networkId);
-      // The manager may have asked for the network in the meantime.
+      // The manager may have requested the network in the meantime.
       if (network !== undefined && !this.#requested.has(networkId)) await this.#forgetUnused(network, signal);
     });
   }

@@ -57,12 +57,12 @@ export interface AgentOptions {
   readonly remotes: Remotes;
   readonly connect: (peer: ManagerPeer) => ManagerConnection;
   readonly describe: () => NodeDescription;
-  /** The address that this node tells other nodes. */
+  /** The address that this node advertises to other nodes. */
   readonly advertiseAddress: IpAddress;
   readonly listener: AgentListener;
   /** The output of tasks on this node. */
   readonly logs: Pick<TaskLogs, "serve">;
-  /** Answers a manager's questions about this node. Without it the node does not listen for them. */
+  /** Answers a manager's requests about this node. Without it the node does not listen for them. */
   readonly handleQuery?: QueryHandler;
   /** Checks whether a manager's host is lost, and reports it. Undefined if nobody needs to know. */
   readonly managerHosts?: { readonly probe: HostProbe; readonly onChange: (gone: readonly string[]) => void };
@@ -208,7 +208,7 @@ export class Agent {
   }
 
   /**
-   * Ends the session and opens none until `stay`. Tells the manager, so that it need not wait for silence. Other
+   * Ends the session and opens none until `stay`. Notifies the manager, so that it need not wait for silence. Other
    * engines do not know this call (U13).
    */
   async leave(signal: AbortSignal): Promise<void> {
@@ -217,7 +217,7 @@ export class Agent {
     this.reconnect();
   }
 
-  /** Tells the manager that this process ends, and that the next one goes on with its tasks. */
+  /** Notifies the manager that this process ends, and that the next one goes on with its tasks. */
   async announceRestart(signal: AbortSignal): Promise<void> {
     await this.#announceExit(returningHeader, signal);
   }

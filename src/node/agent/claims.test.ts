@@ -51,7 +51,7 @@ test("a request for a fixed address waits until that is given back", async (t) =
   assert.equal(await claimed, undefined);
 });
 
-test("an attachment whose grant was not heard is given back when the container has stopped asking", async (t) => {
+test("an attachment whose grant did not arrive is given back when the container has stopped asking", async (t) => {
   const { claims, detached } = open(t);
   claims.setListed([]);
   {

@@ -3,14 +3,14 @@ import { cannotEncrypt } from "../../network/mod.ts";
 import { isEncrypted } from "../../swarm/state/encryption.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 
-/** How old the answer in the node's description may be. Checking can make the kernel search for modules. */
+/** How old the response in the node's description may be. Checking can make the kernel search for modules. */
 const cacheMs = 60_000;
 
 export interface EncryptionSupportOptions {
   /** Returns why this host's kernel cannot encrypt; undefined if it can. */
   readonly problem: () => string | undefined;
   readonly clock: Clock;
-  /** Called when the answer has changed. */
+  /** Called when the response has changed. */
   readonly onChange: () => void;
 }
 
@@ -23,7 +23,7 @@ export class EncryptionSupport {
     this.#options = options;
   }
 
-  /** Why this node cannot encrypt, for its description. The answer is at most a minute old. */
+  /** Why this node cannot encrypt, for its description. The response is at most a minute old. */
   get problem(): string | undefined {
     const { clock, problem } = this.#options;
     if (this.#cached === undefined || clock.now() - this.#cached.at >= cacheMs) {

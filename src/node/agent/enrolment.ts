@@ -133,7 +133,7 @@ async function obtainCertificate(
   }
 }
 
-/** Asks for the certificate; undefined if it is not ready yet. */
+/** Requests the certificate; undefined if it is not ready yet. */
 async function pollCertificate(
   client: ReturnType<typeof createClient<typeof NodeCA>>,
   wanted: { readonly nodeId: string; readonly csrPem: Uint8Array },

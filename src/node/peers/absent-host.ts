@@ -11,7 +11,7 @@ import type { IpAddress } from "../../base/ip.ts";
 //   is silent           says down         are hidden           go
 
 const checkIntervalMs = 1000;
-/** Probes in a row without an answer after which a host is silent. One may time out while we are busy. */
+/** Probes in a row without a response after which a host is silent. One may time out while we are busy. */
 const missesForSilence = 3;
 /** Without a manager's verdict, a host is given up after this much silence. */
 export const silentHostGraceMs = 40_000;

@@ -9,7 +9,7 @@ import type { SessionMessage } from "../../wire/gen/swarm_dispatcher_pb.ts";
  */
 const workerGraceMs = { weft: 90_000, dockerd: 15_000 } as const;
 
-/** Which nodes the leader has given up, as far as this node's session tells. Without a session, none. */
+/** Which nodes the leader has given up, as far as this node's session reports. Without a session, none. */
 export class DownNodes {
   readonly #clock: Clock;
   #session: { readonly since: Instant; readonly message: SessionMessage } | undefined;

@@ -102,7 +102,7 @@ describe("PeerTable", () => {
     assert.deepEqual(seen, ["192.168.1.10", undefined]);
   });
 
-  it("tells of a starting task in a table of our own, and of its end as soon as it serves", async () => {
+  it("reports a starting task in a table of our own, and of its end as soon as it serves", async () => {
     const { gossip, watchers, calls } = fakeGossip();
     const table = openPeerTable({ gossip: () => gossip, clock: systemClock, log: silentLog });
     await table.join("n");
@@ -135,7 +135,7 @@ describe("PeerTable", () => {
     assert.deepEqual(seen, ["e1 starts", "e1 serves", "e1 gone", "e1 starts", "e1 gone"]);
   });
 
-  it("tells a gossip that opens later everything that is in force", async () => {
+  it("gives a gossip that opens later everything that is in force", async () => {
     let current: Gossip | undefined;
     const table = openPeerTable({ gossip: () => current, clock: systemClock, log: silentLog });
     await table.join("n");
@@ -166,7 +166,7 @@ describe("PeerTable", () => {
     assert.deepEqual(calls, ["join n", "put overlay_peer_table n e1"]);
   });
 
-  it("tells whoever joins, and nobody else, that the gossip is closing", async () => {
+  it("notifies whoever joins, and nobody else, that the gossip is closing", async () => {
     const closed = () => {
       throw new Error("closed");
     };
@@ -229,7 +229,7 @@ describe("PeerTable", () => {
     assert.deepEqual(reported, ["n"]);
   });
 
-  it("keeps what an earlier gossip told until the next one has heard from the others, and not longer", async () => {
+  it("keeps what an earlier gossip delivered until the next one has synced with the others, and not longer", async () => {
     const open = (keys: readonly string[]) => {
       const joined = Promise.withResolvers<void>();
       const gossip = {

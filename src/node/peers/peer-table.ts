@@ -294,13 +294,13 @@ class GossipPeerTable implements NodePeerTable {
         // Closing the gossip also ends the wait for it.
         if (this.#options.gossip() === gossip && this.#syncWaits.delete(wait)) wait.listener();
       },
-      () => {}, // whoever joined is told
+      () => {}, // whoever joined is reported
     );
   }
 
   #put(table: string, networkId: string, key: string, value: Uint8Array, how: "put" | "amend" = "put"): void {
     this.#published.set(`${table}/${networkId}/${key}`, { table, networkId, key, value });
-    // Before the network is joined nobody would hear the record. `join` publishes it.
+    // Before the network is joined nobody would receive the record. `join` publishes it.
     if (this.#joined.has(networkId)) this.#options.gossip()?.[how](table, networkId, key, value);
   }
 

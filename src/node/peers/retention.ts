@@ -19,7 +19,10 @@ export class Retention implements Disposable {
   readonly #watches = new Map<IpAddress, AbortController>();
   readonly #listeners = new DisposableStack();
   #isJudging = false;
-  /** Whether the records are worth a snapshot. An empty one would tell the next process that there are no others. */
+  /**
+   * Whether the records are worth a snapshot. An empty one would make the next process believe that there are no
+   * others.
+   */
   #isInformed: boolean;
   #saving: Disposable | undefined;
   #savedCount = 0;

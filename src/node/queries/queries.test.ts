@@ -9,7 +9,7 @@ import { NodeQueries } from "../../manager/control/node-queries.ts";
 import { Questions } from "../../wire/gen/questions_pb.ts";
 import { serveQueries } from "./serve-queries.ts";
 
-describe("questions to nodes", () => {
+describe("queries to nodes", () => {
   const { signal } = new AbortController();
   const open = () => {
     const questions = new NodeQueries({ random: seededRandom(1), clock: systemClock });
@@ -51,7 +51,7 @@ describe("questions to nodes", () => {
     await assert.rejects(serving);
   });
 
-  it("take no answer of another node", async () => {
+  it("take no response of another node", async () => {
     const { questions } = open();
     const requested = questions.listen("a", signal);
     const first = requested.next();

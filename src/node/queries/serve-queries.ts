@@ -3,12 +3,12 @@ import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { Questions } from "../../wire/gen/questions_pb.ts";
 
-/** Answers one question. It only reads, and its answer holds no secret. */
+/** Answers one query. It only reads, and its answer holds no secret. */
 export type QueryHandler = (text: string, signal: AbortSignal) => Promise<string>;
 
 const queryTimeoutMs = 10_000;
 
-/** Answers a manager's questions until the session ends. Other engines' managers have none. */
+/** Answers a manager's queries until the session ends. Other engines' managers have none. */
 export async function serveQueries(
   transport: Transport,
   { handleQuery, log }: { readonly handleQuery: QueryHandler; readonly log: Log },
@@ -25,8 +25,8 @@ export async function serveQueries(
   };
   try {
     for await (const { id, text } of client.listen({}, { signal })) {
-      // Several questions are answered at the same time.
-      reply(id, text).catch((error: unknown) => log.debug("a question of a manager has no answer", { error }));
+      // Several queries are answered at the same time.
+      reply(id, text).catch((error: unknown) => log.debug("cannot respond to a manager's query", { error }));
     }
   } catch (error) {
     if (!isUnserved(error)) throw error;

@@ -27,6 +27,6 @@ function isOf({ task, status }: StoredTask, { id, spec }: ContainerRecord): bool
   const known = runtimeStatus.case === "container" ? runtimeStatus.value.containerId : "";
   if (known !== "") return id === known;
   // A container's id is stored when it is started. Before that its place on a network identifies it, which no user can
-  // ask for.
+  // request.
   return spec.labels[taskLabel] === task.id && spec.endpoints.some((at) => at.task?.serviceId === task.serviceId);
 }

@@ -25,7 +25,7 @@ function open(records: TaskRecords) {
   return { dependencies, heard: received };
 }
 
-test("proxies hear of routes and nothing else, and know the services again after a restart", async () => {
+test("proxies learn of routes and nothing else, and know the services again after a restart", async () => {
   const records = new TaskRecords({ store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)) });
   const first = open(records);
   const items = [config, secret, route(WeftRoute_Kind.SERVICE, "web"), route(WeftRoute_Kind.CERTIFICATE, "cert")];

@@ -16,7 +16,7 @@ export interface Payload {
 
 export type DependencyKind = "secret" | "config";
 
-/** Is told what this node's HTTP proxies must know. Its methods are quick and do not throw. */
+/** Receives what this node's HTTP proxies must know. Its methods are quick and do not throw. */
 export interface RouteListener {
   /** @param data undefined if the manager takes it back. */
   readonly receive: (kind: "service" | "certificate", id: string, data: Uint8Array | undefined) => void;

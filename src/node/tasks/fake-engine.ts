@@ -26,7 +26,7 @@ export class FakeEngine {
   /** The mounts of every container. */
   mounts: readonly Partial<MountPoint>[] = [];
   startFailure: Error | undefined;
-  /** The error of the network room when a container runs. */
+  /** The error of the network module when a container runs. */
   activateFailure: Error | undefined;
   stopCode = 143;
 

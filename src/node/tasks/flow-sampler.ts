@@ -5,7 +5,7 @@ import type { TrafficFlow, TrafficRow } from "../../swarm/swarm.ts";
 /** The most connections to report for one owner on one network. The busiest count. */
 const maxFlows = 200;
 
-/** One container's connections at its last look. */
+/** One container's connections at its last check. */
 interface Sample {
   readonly atMs: number;
   /** The bytes that its interfaces had moved by then. */
@@ -20,14 +20,15 @@ interface OwnedFlow extends TrafficFlow {
 }
 
 /**
- * The longest time for one look: a hundredth of the time between two. The kernel walks a table of all connections for
+ * The longest time for one check: a hundredth of the time between two. The kernel walks a table of all connections for
  * each container.
  */
 const budgetMs = 20;
 
 /**
- * Finds out who talks to whom, from look to look. Only containers whose interfaces have moved something are read again.
- * If there are many, each look reads a part of them: those whose last look is the oldest.
+ * Finds out which containers have connections with whom, from sample to sample. Only containers whose interfaces have
+ * moved something are read again. If there are many, each check reads a part of them: those whose last check is the
+ * oldest.
  */
 export class FlowSampler {
   readonly #usage: Pick<ContainerUsage, "connections">;
@@ -94,8 +95,8 @@ export function ownerOf({ task, containerId }: Pick<ContainerTraffic, "task" | "
 const endedMs = 60_000;
 
 /**
- * Compares two looks at a container's connections. Pure.
- * @param seconds the time since `before`; undefined at the first look, when no rate is known.
+ * Compares two samples of a container's connections. Pure.
+ * @param seconds the time since `before`; undefined at the first check, when no rate is known.
  */
 export function flowsOf(
   before: readonly ContainerConnection[],
@@ -124,7 +125,7 @@ export function flowsOf(
   });
 }
 
-/** Adds the talks of a service's containers up, and puts them into its rows. Pure. */
+/** Adds the connections of a service's containers up, and puts them into its rows. Pure. */
 export function withFlows(rows: readonly TrafficRow[], flows: readonly OwnedFlow[]): readonly TrafficRow[] {
   const key = ({ owner, network }: { readonly owner: string; readonly network: string }) => `${owner} ${network}`;
   const spoken = Map.groupBy(flows, key);

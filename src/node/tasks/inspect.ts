@@ -7,7 +7,7 @@ type Json = Readonly<Record<string, unknown>>;
 
 /**
  * `HostConfig` of a task for `docker inspect`, as if a client had created the container. `mounts` are those that the
- * user asked for; `init` is undefined if the user did not set it.
+ * user requested; `init` is undefined if the user did not set it.
  */
 export function rawHostConfig(
   host: ContainerSpec["host"],

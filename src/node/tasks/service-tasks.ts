@@ -243,7 +243,7 @@ export class ServiceTasks {
     scope.run(`task-${id}`, async (signal) => {
       try {
         await runner.run(signal);
-        // This does not wait for the store's answer, which may be an error. A later assignment is another run.
+        // This does not wait for the store's response, which may be an error. A later assignment is another run.
         this.#runners.delete(id);
         await records.deleteTask(id);
       } catch (error) {

@@ -164,7 +164,7 @@ test("the log driver: the service's, else the cluster's, else the daemon's", () 
   ]);
 });
 
-test("inspect shows the init that was asked for, not what the daemon gives", () => {
+test("inspect shows the init that was requested, not what the daemon gives", () => {
   const shown = (init?: boolean) => made(init === undefined ? {} : { init }).spec.rawHostConfig?.["Init"];
   assert.deepEqual([shown(), shown(false), shown(true)], [undefined, false, true]);
 });

@@ -87,7 +87,7 @@ async function reported(
 
 const many = Array.from({ length: 500 }, (_, index) => `line ${index}`);
 
-test("every line of every task is told, each task's in their order", async () => {
+test("every line of every task is reported, each task's in their order", async () => {
   const lines = await reported({ a: many, b: ["only"], c: [] }, { follow: false });
   assert.deepEqual(
     lines.filter((line) => line.startsWith("a")),
@@ -96,7 +96,7 @@ test("every line of every task is told, each task's in their order", async () =>
   assert.equal(lines.length, many.length + 1);
 });
 
-test("tasks without a log, or without a line, end what is told", { timeout: 120_000 }, async () => {
+test("tasks without a log, or without a line, end what is reported", { timeout: 120_000 }, async () => {
   assert.deepEqual(await reported({ none: [] }, { follow: false, unreadable: "none" }), []);
   assert.deepEqual(await reported({ none: [], a: ["one"], b: [] }, { follow: false, unreadable: "none" }), ["a one"]);
 });

@@ -56,7 +56,7 @@ export class TaskLogs {
         this.#publish(client, message, anySignal(until, closed.signal))
           .catch((error: unknown) => {
             if (!closed.signal.aborted && !until.aborted)
-              this.#options.log.info("cannot tell the lines of tasks", { subscription: message.id, error });
+              this.#options.log.info("cannot send the logs of tasks", { subscription: message.id, error });
           })
           .finally(() => {
             if (open.get(message.id) === closed) open.delete(message.id);

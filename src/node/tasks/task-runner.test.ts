@@ -119,7 +119,7 @@ test("from accepted to finished, with Docker's messages", async () => {
   stop.abort();
 });
 
-test("a running task tells that a volume has other options than it asks for", async () => {
+test("a running task reports that a volume has other options than it requests", async () => {
   const { until, stop } = world(testTask(), (fake) => {
     fake.mounts = [{ name: "plain" }, { name: "data", isOtherwiseMade: true }];
   });
@@ -128,7 +128,7 @@ test("a running task tells that a volume has other options than it asks for", as
   stop.abort();
 });
 
-test("what fails behind its start ends its container before it is told", async () => {
+test("what fails behind its start ends its container before it is reported", async () => {
   const {
     fake,
     until,
@@ -193,7 +193,7 @@ test("what cannot be prepared is rejected, with the reason", async () => {
   noImage.stop.abort();
 });
 
-test("a rejected task tells when what it lacked is here: its image, and a directory of the host", async () => {
+test("a rejected task reports when what it lacked is here: its image, and a directory of the host", async () => {
   const directory = mkdtempSync(join(tmpdir(), "we-lacks-"));
   try {
     const source = join(directory, "a/b");
@@ -223,7 +223,7 @@ test("a rejected task tells when what it lacked is here: its image, and a direct
   }
 });
 
-test("a task that waits for its start tells when a container gives its port free", async () => {
+test("a task that waits for its start reports when a container gives its port free", async () => {
   const endpoint = { ports: [{ publishMode: PortConfig_PublishMode.HOST, publishedPort: 8080, targetPort: 80 }] };
   const {
     fake,
@@ -333,7 +333,7 @@ test("stopped while its image is still coming", async () => {
   stop.abort();
 });
 
-test("after a restart of the daemon: goes on with what runs, tells what ended, does nothing over again", async () => {
+test("after a restart of the daemon: goes on with what runs, reports what ended, does nothing over again", async () => {
   const task = testTask();
   const first = world(task);
   await first.until(TaskState.RUNNING);

@@ -102,7 +102,7 @@ export class TaskRunner {
   #imageRemark: string | undefined;
   #isGraceless = false;
 
-  /** @param known `isNewHere`: this node has no record of the task, whatever state its manager tells. */
+  /** @param known `isNewHere`: this node has no record of the task, whatever state its manager reports. */
   constructor(context: RunnerContext, known: StoredTask & { readonly isNewHere?: boolean }) {
     const { task, status, isNewHere = false } = known;
     this.#context = context;
@@ -219,7 +219,7 @@ export class TaskRunner {
   }
 
   /**
-   * Tells the manager when this host has what a rejected task lacked, so that the manager replaces it at once.
+   * Notifies the manager when this host has what a rejected task lacked, so that the manager replaces it at once.
    * Otherwise it does so after a delay.
    */
   async #reportUnblocked(signal: AbortSignal): Promise<void> {
@@ -366,7 +366,7 @@ export class TaskRunner {
     });
   }
 
-  /** Ends the task. When this returns, its container does not run, and the manager will be told. */
+  /** Ends the task. When this returns, its container does not run, and the manager will be notified. */
   async #shutDown(signal: AbortSignal): Promise<void> {
     if (this.isOver) return;
     await this.#endContainer(signal);

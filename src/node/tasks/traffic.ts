@@ -5,7 +5,7 @@ import { FlowSampler, ownerOf, withFlows } from "./flow-sampler.ts";
 
 export const trafficPeriodMs = 2000;
 
-/** This host's traffic, every two seconds. Reads nothing while nobody asks for the next one. */
+/** This host's traffic, every two seconds. Reads nothing while nobody requests the next one. */
 export async function* measureTraffic(
   usage: Pick<ContainerUsage, "traffic" | "connections">,
   clock: Clock,

@@ -10,7 +10,7 @@ import type { QueryHandler } from "../queries/serve-queries.ts";
 
 const query = JSON.stringify({ kind: "underlay" });
 
-/** Adds the managers' question about this host's tunnels to those that a node answers. */
+/** Adds the managers' request about this host's tunnels to those that a node answers. */
 export function withTunnelQueries(here: () => HostTunnels | undefined, other: QueryHandler): QueryHandler {
   return async (text, signal) => (text === query ? JSON.stringify(here() ?? null) : await other(text, signal));
 }

@@ -7,9 +7,9 @@ import { connectToManager } from "../../swarm/connection.ts";
 import { hostOf } from "../../swarm/host-of.ts";
 import type { Directory, Member } from "../../underlay/mod.ts";
 
-// A door is a `host:port` by which a node reaches a manager from outside the tunnels.
+// A join address is a `host:port` by which a node reaches a manager from outside the tunnels.
 
-/** The addresses of the doors' hosts. Names that cannot be resolved are left out. */
+/** The addresses of their hosts. Names that cannot be resolved are left out. */
 export async function resolveJoinHosts(joinAddresses: readonly string[]): Promise<readonly IpAddress[]> {
   const found = await Promise.all(
     joinAddresses.map((address) => lookup(hostOf(address), { all: true }).catch(() => [])),
@@ -17,7 +17,10 @@ export async function resolveJoinHosts(joinAddresses: readonly string[]): Promis
   return [...new Set(found.flat().flatMap(({ address }) => tryParseIp(address) ?? []))];
 }
 
-/** Opens a connection for WireGuard's datagrams. All doors are tried at once, and the first to this manager is kept. */
+/**
+ * Opens a connection for WireGuard's datagrams. All join addresses are tried at once, and the first to this manager is
+ * kept.
+ */
 export async function connectForDatagrams(
   manager: Member,
   known: {

@@ -45,7 +45,7 @@ type Offer = MessageInitShape<typeof UnderlayOfferSchema>;
 const callMs = 15_000;
 /** A join waits this long for a tunnel to a manager, and then goes on without one. */
 const firstTunnelMs = 8000;
-/** How often the doors' names are resolved again while no manager is reached. */
+/** How often the names in join addresses are resolved again while no manager is reached. */
 const resolveEveryMs = 5000;
 
 /** This node's part in the swarm's tunnels. It lasts while the node changes its role or its address. */
@@ -127,7 +127,7 @@ export class NodeUnderlay implements AsyncDisposable {
       if (open === undefined) return;
       const problem = open.tunnels.fault || this.#subnetProblem(open.directory);
       if (problem !== "") {
-        await enter({ fault: problem }).catch(() => {}); // it answers with the same fault
+        await enter({ fault: problem }).catch(() => {}); // it answers with the same problem
         throw new EngineError(
           "unsupported",
           `cannot join, because this swarm connects its hosts by WireGuard tunnels: ${problem}`,
@@ -279,7 +279,7 @@ export class NodeUnderlay implements AsyncDisposable {
   async #resolve(joinAddresses: readonly string[]): Promise<void> {
     const { clock } = this.#options;
     if (clock.now() - this.#resolvedAt < resolveEveryMs) return;
-    // A name server that does not answer gets one question at a time.
+    // A name server that does not answer gets one request at a time.
     this.#resolvedAt = Number.POSITIVE_INFINITY;
     const found = await resolveJoinHosts(joinAddresses);
     this.#resolvedAt = clock.now();
@@ -288,7 +288,7 @@ export class NodeUnderlay implements AsyncDisposable {
     this.refresh();
   }
 
-  /** Tells a manager this node's key and addresses, if they have changed. */
+  /** Sends a manager this node's key and addresses, if they have changed. */
   async #offer(): Promise<void> {
     const node = this.#owner.node();
     if (node === undefined || this.#open?.tunnels.fault !== "") return;

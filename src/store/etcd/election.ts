@@ -189,7 +189,7 @@ export class Election {
     return decode(value) === this.#options.name && lease !== this.#lease?.id;
   }
 
-  /** Tries to become the leader. The watch tells who has won. */
+  /** Tries to become the leader. The watch reports who has won. */
   async #stand(signal: AbortSignal): Promise<void> {
     const { client, name, isCandidate, clock } = this.#options;
     if (this.#lease === undefined || !isCandidate()) return;

@@ -211,7 +211,7 @@ export class SharedStore implements Store {
   async #copyAll(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { prefix, local, ownKey } = this.#options;
     // Everything is read, because changes from before the watch may be compacted. This also corrects the copy after a
-    // fault.
+    // problem.
     const { revision, entries } = await client.list(prefix, { signal, timeoutMs: readMs });
     if (revision < this.#copied) throw new EngineError("unavailable", "this member of etcd is behind");
     const shared = new Map(entries.map((entry) => [decode(entry.key), entry.value]));
@@ -262,7 +262,7 @@ export class SharedStore implements Store {
   }
 
   /**
-   * Writes the changes in one transaction. If the answer is lost it is tried again, which is safe because the
+   * Writes the changes in one transaction. If the response is lost it is tried again, which is safe because the
    * transaction cannot succeed twice.
    */
   async #write(client: EtcdClient, term: bigint, changes: readonly Change[]): Promise<bigint> {

@@ -99,7 +99,7 @@ async function sign(reply: unknown, where = [url], trust = authority.certificate
 }
 
 describe("an external CA", () => {
-  it("is shown the manager's certificate, told the subject and names, and its certificate is taken", async () => {
+  it("is shown the manager's certificate, sent the subject and names, and its certificate is taken", async () => {
     const signed = await sign({ success: true, result: { certificate: "PEM" }, errors: [], messages: [] });
     assert.equal(text(signed), "PEM");
     assert.ok(requested.isKnown);
@@ -123,7 +123,7 @@ describe("an external CA", () => {
     await assert.rejects(externalCas.check(dead, authority.certificatePem, signal), /it cannot be reached/);
   });
 
-  it("fails with the reason: another root, a refusal, an answer that is too long or none", async () => {
+  it("fails with the reason: another root, a refusal, a response that is too long or none", async () => {
     const other = await createAuthority(sources);
     const foreign = /its certificate is not signed by the swarm's root CA/;
     await assert.rejects(sign({}, [url], other.certificatePem), foreign);
@@ -148,7 +148,7 @@ describe("an external CA", () => {
 
 describe("what an external CA has signed", () => {
   const now = new Date();
-  it("is taken for the key, names and root that were asked for, and nothing else", async () => {
+  it("is taken for the key, names and root that were requested, and nothing else", async () => {
     const { csrPem, chainPem } = await issue(authority);
     const rootPem = authority.certificatePem;
     verifySignedNode(chainPem, { csrPem, identity, rootPem }, now);

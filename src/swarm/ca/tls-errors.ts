@@ -10,7 +10,7 @@ const foreignCodes: ReadonlySet<string> = new Set([
   "CERT_SIGNATURE_FAILURE",
 ]);
 
-/** Whether a connection failed because the other side has another authority. Looks at the error and its causes. */
+/** Whether a connection failed because the other side has another authority. Checks the error and its causes. */
 export function isForeignCertificate(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   if (error instanceof ForeignChain) return true;

@@ -11,7 +11,7 @@ const clientAuth = "1.3.6.1.5.5.7.3.2";
 /**
  * Checks an external CA's certificate for a node against the request.
  *
- * @throws {EngineError} `unavailable` with the fault.
+ * @throws {EngineError} `unavailable` with the problem.
  */
 export function verifySignedNode(
   certificatePem: Uint8Array,
@@ -37,7 +37,7 @@ export function verifySignedNode(
 /**
  * Checks a new root that an external CA has signed with the current root.
  *
- * @throws {EngineError} `unavailable` with the fault.
+ * @throws {EngineError} `unavailable` with the problem.
  */
 export function verifyCrossSigned(
   crossSignedPem: Uint8Array,

@@ -27,7 +27,9 @@ export interface EnableRequest {
   readonly authority: AuthorityRequest | null | undefined;
 }
 
-/** Creates or changes a set of proxies, with its account and the trust of nodes. Repeating it mends an interruption. */
+/**
+ * Creates or changes a set of proxies, with its account and the trust of nodes. Repeating it repairs an interruption.
+ */
 export async function enableProxies(swarm: Manager, request: EnableRequest): Promise<ProxySettings> {
   const { before, constraints, authority } = request;
   const control = swarm.control();
@@ -39,8 +41,8 @@ export async function enableProxies(swarm: Manager, request: EnableRequest): Pro
   const { thumbprint } = account;
   const settings: ProxySettings = { ...request.settings, ...(thumbprint !== undefined && { thumbprint }) };
   const spec = withChoice(proxyService(settings, constraints), account.choice);
-  // The nodes that are there when HTTP routing is turned on are trusted. Those that join later are not, because they may
-  // use a stolen token. The service tells that this was done, so it is written afterwards.
+  // The nodes that are there when HTTP routing is turned on are trusted. Those that join later are not, because they
+  // may use a stolen token. The service reports that this was done, so it is written afterwards.
   const newlyTrusted = (await hasTrustedNodes(control)) ? [] : (await swarm.nodes()).filter((node) => !isTrusted(node));
   await labelNodes(swarm, newlyTrusted, () => trustLabel.value);
   try {

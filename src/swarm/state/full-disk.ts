@@ -1,8 +1,8 @@
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 
 /**
- * The label of nodes whose disk has no room for more containers. Containers that run there stay. It is an engine label,
- * because every manager shows these.
+ * The label of nodes whose disk has no space for more containers. Containers that run there stay. It is an engine
+ * label, because every manager shows these.
  */
 export const fullDiskLabel = { name: "weft.disk", value: "full" } as const;
 

@@ -10,7 +10,7 @@ import { driverOf, vnisOf } from "./network-facts.ts";
 import { isIngress } from "./tasks.ts";
 
 /**
- * Converts a swarm network to the form that this host's network room uses.
+ * Converts a swarm network to the form that this host's network module uses.
  *
  * @throws {EngineError} `invalid` for invalid addresses from the manager.
  */

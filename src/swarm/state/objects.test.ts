@@ -81,7 +81,7 @@ describe("ObjectStore", () => {
     assert.ok(Math.max(...sizes) < 3_000_000, `commits of ${sizes.join(", ")} bytes`);
   });
 
-  it("tells a write of many changes when the rest belongs into the next", async () => {
+  it("notifies a write of many changes when the rest belongs into the next", async () => {
     const objects = await open(new MemoryStore());
     const ids = Array.from({ length: 2000 }, (_, i) => `n${i}`);
     let writes = 0;

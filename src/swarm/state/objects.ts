@@ -111,7 +111,7 @@ export class ObjectStore implements ClaimsView, Disposable {
   readonly #quarantine: AddressQuarantine;
   readonly #queue: PendingWrite[] = [];
   readonly #watching: Disposable;
-  /** The records that are being written, by key. They need not be decoded when the store tells of them. */
+  /** The records that are being written, by key. They need not be decoded when the store reports them. */
   #sent: ReadonlyMap<string, { readonly value: Uint8Array; readonly object: Objects[Kind] }> = new Map();
   #index: bigint;
   #draining = false;
@@ -147,7 +147,7 @@ export class ObjectStore implements ClaimsView, Disposable {
         if (parsed !== undefined)
           tables[parsed.kind].set(parsed.id, decodeRecord(parsed.kind, key, value, options.seal));
       }
-      // There is no pause here, so that the new store hears every later change.
+      // There is no pause here, so that the new store receives every later change.
       if (isOld) continue;
       const objects = new ObjectStore(options, tables, index);
       for (const { key } of entries) objects.#quarantine.observe(key, "put");

@@ -22,7 +22,7 @@ const attributesOf = (before: ReturnType<typeof service>, after: ReturnType<type
   swarmChangeOf({ kind: "service", id: "s", before, after })?.attributes;
 
 describe("swarmChangeOf()", () => {
-  it("tells creations and removals by name", () => {
+  it("reports creations and removals by name", () => {
     const after = create(SecretSchema, { id: "x", spec: { annotations: { name: "key" } } });
     const reported = { kind: "secret", id: "x", name: "key", attributes: {} } as const;
     assert.deepEqual(swarmChangeOf({ kind: "secret", id: "x", before: undefined, after }), {
@@ -44,7 +44,7 @@ describe("swarmChangeOf()", () => {
     assert.deepEqual(attributesOf(service(1n), service(1n)), {});
   });
 
-  it("tells how an update goes, the first state without one before it", () => {
+  it("reports how an update goes, the first state without one before it", () => {
     const { UPDATING, COMPLETED } = UpdateStatus_UpdateState;
     assert.deepEqual(attributesOf(service(1n), service(1n, UPDATING)), { "updatestate.new": "updating" });
     assert.deepEqual(attributesOf(service(1n, UPDATING), service(1n, COMPLETED)), {
@@ -54,7 +54,7 @@ describe("swarmChangeOf()", () => {
     assert.deepEqual(attributesOf(service(1n, COMPLETED), service(1n)), {});
   });
 
-  it("tells a node's state and availability, under its host name when it has no other", () => {
+  it("reports a node's state and availability, under its host name when it has no other", () => {
     const { READY, DOWN } = NodeStatus_State;
     const change = (before: ReturnType<typeof node>, after: ReturnType<typeof node>) =>
       swarmChangeOf({ kind: "node", id: "n", before, after });
@@ -64,7 +64,7 @@ describe("swarmChangeOf()", () => {
     assert.equal(drained?.name, "host-1");
   });
 
-  it("tells a task's service, node and state", () => {
+  it("reports a task's service, node and state", () => {
     const task = (state: TaskState) =>
       create(TaskSchema, {
         ...{ id: "t", serviceId: "s", nodeId: "n", slot: 2n },

@@ -7,7 +7,7 @@ export function stateOf(task: Task): TaskState {
 }
 
 /**
- * The message of a node about a task that could not start, when the obstacle is gone. Managers of other releases
+ * The message of a node about a task that could not start, when the blocker is gone. Managers of other releases
  * recognise it, so the text must stay.
  */
 export const unblockedMessage = "what prevented the start is gone";

@@ -95,7 +95,7 @@ function fnv64a(bytes: Uint8Array): bigint {
 interface Pages {
   readonly file: Buffer;
   readonly pageSize: number;
-  /** A file has room for so many elements. More are found only if pages of a damaged file lead to each other. */
+  /** A file has space for so many elements. More are found only if pages of a damaged file lead to each other. */
   elementsLeft: number;
 }
 

@@ -33,7 +33,7 @@ test("names in Docker's files lead to no other directory", (t) => {
   assert.throws(() => writableLayerOf(root, "../x"), /regex|pattern/);
 });
 
-test("readContainers() tells which containers it cannot read, and reads the others", async (t) => {
+test("readContainers() reports which containers it cannot read, and reads the others", async (t) => {
   const file = (id: string) => ({
     ...{ ID: id, Name: "/web", Created: "2026-01-02T03:04:05Z", Config: {}, Image: `sha256:${hex("0")}`, State: {} },
   });

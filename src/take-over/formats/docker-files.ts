@@ -117,7 +117,7 @@ const network = z.looseObject({
 
 export type DockerNetwork = z.output<typeof network>;
 
-/** A subnet as it was asked for and as it was assigned. */
+/** A subnet as it was requested and as it was assigned. */
 export interface DockerPool {
   readonly asked: z.output<typeof storedPool>;
   readonly assigned: z.output<typeof poolData>;

@@ -85,7 +85,7 @@ test("the check says what comes, and what stops a take-over", async () => {
 
 test("madeSince() names what dockerd does not know, also changed services", async () => {
   using sample = openSample("28");
-  // The command asked for the defaults too, which are no part of the spec.
+  // The command requested the defaults too, which are no part of the spec.
   const { RollbackConfig: _r, UpdateConfig: _u, TaskTemplate, ...Spec } = sample.told.service[0].Spec;
   const { RestartPolicy: _p, ContainerSpec, ...template } = TaskTemplate;
   const { StopGracePeriod: _s, ...container } = ContainerSpec;
@@ -108,7 +108,7 @@ test("madeSince() names what dockerd does not know, also changed services", asyn
   assert.deepEqual(made, ["the changes of service web", "service late"]);
 });
 
-test("a demoted dockerd that still has a manager's certificate is told to wait", async () => {
+test("a demoted dockerd that still has a manager's certificate is asked to wait", async () => {
   using sample = openSample("20");
   rmSync(join(sample.directory, "raft"), { recursive: true });
   const [finding] = await swarmPart.check(hostOf(sample), forever);

@@ -85,7 +85,7 @@ export function Image({ name }: { readonly name: string }) {
 interface CellOf {
   readonly placed: Placed;
   readonly hue: number;
-  /** Whether there is room for the task's name. */
+  /** Whether there is space for the task's name. */
   readonly isNamed: boolean;
 }
 

@@ -14,7 +14,7 @@ export interface Line {
   readonly open: number;
   /** The number of connections that ended within the last minute. */
   readonly ended: number;
-  /** The number of connections that get no answer. */
+  /** The number of connections that get no response. */
   readonly silent: number;
   /** The flow log's records for these two ends. */
   readonly logged: readonly Flow[];

@@ -29,7 +29,7 @@ function see({ nodes = [nodeOf("n1", "loom")], services = [serviceOf("s1", "web"
 const problemsOf = (some: Some) =>
   findProblems(see(some), nowMs).map(({ severity, title, why: reason }) => `${severity}: ${title}. ${reason}`);
 
-test("nothing is said of a swarm where all runs, or that has just been told to run something", () => {
+test("nothing is said of a swarm where all runs, or that has just been asked to run something", () => {
   assert.deepEqual(problemsOf({ tasks: [taskOf("a", 1), taskOf("b", 2)] }), []);
   const starting = { CreatedAt: ago(5), Status: { State: "preparing" } };
   assert.deepEqual(problemsOf({ tasks: [taskOf("a", 1, starting), taskOf("b", 2, starting)] }), []);
@@ -70,7 +70,7 @@ test("a service whose tasks end says why, at once", () => {
   assert.deepEqual(problemsOf({ services: [serviceOf("s1", "web", 1)], tasks: [taskOf("c", 1), old] }), []);
 });
 
-test("a lost node is told once, with what was there, and before lesser things", () => {
+test("a lost node is reported once, with what was there, and before lesser things", () => {
   const nodes = [{ ...nodeOf("n2", "warp", "down"), UpdatedAt: ago(240) }, nodeOf("n1", "loom")];
   const services = [serviceOf("s1", "web", 2), serviceOf("s0", "api", 2)];
   const tasks = [
@@ -84,7 +84,7 @@ test("a lost node is told once, with what was there, and before lesser things", 
   assert.deepEqual(rest, []);
 });
 
-test("what the doctor found is told with its cure, but for what the page sees itself", () => {
+test("what the doctor found is shown with its remedy, but for what the page sees itself", () => {
   const finding = {
     severity: "error",
     evidence: ["sent 12, received 0"],

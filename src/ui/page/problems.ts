@@ -14,7 +14,7 @@ export interface Problem {
   readonly why: string;
   /** Instructions for when a single command is not enough. */
   readonly advice?: string;
-  /** A command that solves the problem or tells more about it; may be empty. */
+  /** A command that solves the problem or shows more about it; may be empty. */
   readonly command: string;
   readonly link: string;
 }

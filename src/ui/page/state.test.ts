@@ -23,7 +23,7 @@ function namesOf(task: ReturnType<typeof attachment>): readonly string[] {
   return indexOf(messages.reduce(applyMessage, emptyState)).members.map(({ name }) => name);
 }
 
-test("a container of another host has its name, and its id if the host has not told it", () => {
+test("a container of another host has its name, and its id if the host has not reported it", () => {
   assert.deepEqual(namesOf(attachment(["guest"])), ["guest on warp"]);
   assert.deepEqual(namesOf(attachment()), ["3f1c0d5be0a7 on warp"]);
 });

@@ -192,7 +192,7 @@ function currentOf(all: readonly Placed[]): readonly Placed[] {
     const isFirst = !taken.has(name);
     taken.add(name);
     if (condition === "ended") return false;
-    // A failed task that was not replaced still shows that its slot is empty. If it was told to end, there is no such
+    // A failed task that was not replaced still shows that its slot is empty. If it was asked to end, there is no such
     // slot any more.
     return condition === "failed" ? isFirst && task.desired !== "remove" : true;
   });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { flowOn, TrafficHistory } from "./traffic.ts";
 
-test("what the nodes tell is added up, and forgotten when one falls silent", () => {
+test("what the nodes report is added up, and forgotten when one falls silent", () => {
   const book = new TrafficHistory();
   assert.equal(book.step(0).isKnown, false);
   const row = { owner: "web", network: "front", received: 10, sent: 5 };

@@ -231,7 +231,7 @@ export interface ServiceTarget {
 /**
  * Encodes one SRV record for each target, with equal priority and weight (RFC 2782), and the targets' addresses in the
  * additional section. If targets exceed `limitBytes`, TC is set. Missing addresses do not set it, because the client
- * can ask for them.
+ * can request them.
  */
 export function encodeServices(
   query: Query,

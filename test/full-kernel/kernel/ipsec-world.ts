@@ -161,7 +161,7 @@ export function recordingLog(lines: string[]): Log {
   return log;
 }
 
-/** Two hosts with a cable between them, their outer addresses, and the means to look at what passes. */
+/** Two hosts with a cable between them, their outer addresses, and the means to check what passes. */
 export class Pair implements AsyncDisposable {
   readonly kernel: HostKernel & AsyncDisposable;
   readonly directory = mkdtempSync("/run/wk-pair-");

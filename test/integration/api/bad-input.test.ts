@@ -160,7 +160,7 @@ test("bad input", async (t) => {
     });
 
     await t.test(
-      "what is not there yet is refused in one sentence, and prune asks for nothing that is not there",
+      "what is not there yet is refused in one sentence, and prune requests nothing that is not there",
       async () => {
         const wrong: readonly (readonly [RegExp, ...string[]])[] = [
           [/not supported by this version/, "plugin", "rm", "ghost"],

@@ -3,8 +3,8 @@ import { execFile } from "node:child_process";
 import { test } from "node:test";
 import { type ApiFixture, openFixture } from "../../../src/api/fixture.ts";
 
-// These tests run the unmodified docker CLI against the API over rooms in memory. They check the words and formats that
-// it needs, without an engine.
+// These tests run the unmodified docker CLI against the API over modules in memory. They check the words and formats
+// that it needs, without an engine.
 
 interface Result {
   readonly code: number;

@@ -1,7 +1,7 @@
 // Runs the same docker commands on weftd and on a real dockerd 28, above all with wrong input and at the wrong moment.
 // Exit codes, errors and answers must be the same, field by field if they are JSON. Natural differences, and those
 // where ours is better on purpose, are listed with their reason in differential/tolerated.ts; any other difference is a
-// fault.
+// problem.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withDockerd } from "../../support/dockerd.ts";

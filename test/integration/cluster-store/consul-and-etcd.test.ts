@@ -271,7 +271,7 @@ test("hosts and stores that die", { skip: missingStore("consul"), timeout: 900_0
     );
 
     await t.test(
-      "a store that takes questions and answers none: an error within seconds, and traffic goes on",
+      "a store that takes requests and answers none: an error within seconds, and traffic goes on",
       async () => {
         store.freeze();
         const began = performance.now();

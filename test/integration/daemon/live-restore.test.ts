@@ -135,7 +135,7 @@ test("containers outlive weftd", async (t) => {
       await lab.ok(1, "rm", "-f", "half");
     });
 
-    await t.test("a daemon that dies while it cleans up after a container tells its code afterwards", async () => {
+    await t.test("a daemon that dies while it cleans up after a container reports its code afterwards", async () => {
       await end(lab, "SIGKILL");
       await start(lab, { WEFT_CRASH_AFTER: "task.remove" });
       const pid = await pidOf(lab);

@@ -1,5 +1,5 @@
 // Tests that secrets are not revealed: at level debug, through a swarm's life and logins to registries, no token, key
-// or password is in the log, an event, an answer, an error, a dump of stacks, or a command line of ours.
+// or password is in the log, an event, a response, an error, a dump of stacks, or a command line of ours.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readdir, readFile } from "node:fs/promises";
@@ -53,7 +53,7 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
       const { code, output } = await run(2, "swarm", "join", "--token", bad, `${address}:2377`);
       assert.notEqual(code, 0, output);
     }
-    // These requests have other faults than their token, and the errors quote what was found.
+    // These requests have other problems than their token, and the errors quote what was found.
     for (const body of [
       `{"JoinToken": "${first}", "RemoteAddrs": 7}`,
       `{"JoinToken": ["${first}"], "RemoteAddrs": []}`,
@@ -70,7 +70,7 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
     await lab.ok(2, "swarm", "join", "--token", rotated, `${address}:2377`);
     const locked = await run(1, "swarm", "update", "--autolock=true");
     assert.equal(locked.code, 0, locked.output);
-    // This answer may contain the key, because the user asked for it.
+    // This response may contain the key, because the user requested it.
     told.pop();
     const key = await lab.ok(1, "swarm", "unlock-key", "-q");
     assert.match(key, /^SWMKEY-1-/);

@@ -64,7 +64,7 @@ test("weft doctor names what is wrong with a host", async (t) => {
       await set(1, "ip", "route", "add", "192.0.2.0/24", "dev", "lan2");
       await set(1, "sysctl", "-w", "net.ipv4.conf.eth0.rp_filter=1");
       await set(2, "ip", "addr", "add", "192.0.2.7/32", "dev", "lo");
-      // The strict check of source addresses also drops questions for hardware addresses.
+      // The strict check of source addresses also drops queries for hardware addresses.
       const mac = JSON.parse((await lab.inHost(1, "ip", "-j", "link", "show", "eth0")).stdout)[0].address as string;
       await set(2, "ip", "neigh", "replace", lab.host(1).address, "lladdr", mac, "dev", "eth0");
       const pings = ["ping", "-i", "0.2", "-I", "192.0.2.7", lab.host(1).address];
@@ -136,7 +136,7 @@ test("weft doctor names what is wrong with a host", async (t) => {
   });
 });
 
-/** Looks again if this machine was busy with something else. */
+/** Checks again if this machine was busy with something else. */
 async function soon<T extends { readonly tookMs: number }>(look: () => Promise<T>): Promise<T> {
   for (let i = 0; i < 5; i++) {
     const report = await look();

@@ -113,7 +113,7 @@ async function betweenContainers(t: TestContext, lab: TestLab): Promise<void> {
   const [one, two] = [lab.host(1), lab.host(2)];
   const expect = (from: string, to: string, code: string, says: RegExp) => blames(lab, [from, to], code, says);
 
-  await t.test("a container that asks for other names first", async () => {
+  await t.test("a container that requests other names first", async () => {
     await run(lab, 1, "asker", "cloth", "--dns-option", "ndots:5", "--dns-search", "corp.example");
     await expect("asker", "far", "WEFT104", /ndots:5 and search corp\.example\nexample\.com is first looked up as/);
     await lab.ok(1, "rm", "-f", "asker");

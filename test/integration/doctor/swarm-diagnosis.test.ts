@@ -124,7 +124,7 @@ async function onTheWay(t: TestContext, lab: TestLab): Promise<void> {
     await isWell(lab, "mover");
   });
 
-  await t.test("a container that gossip has not told of", () =>
+  await t.test("a container that gossip has not delivered", () =>
     onTheWire(lab, ["meta l4proto { tcp, udp } th dport 7946"], async () => {
       await run(lab, 2, "late");
       const codes = (await between(lab, "near", "late")).findings.map(({ code }) => code);

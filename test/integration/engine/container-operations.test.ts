@@ -148,7 +148,7 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     });
   });
 
-  test("a container that runs again tells when it ended before, over a restart of the daemon too", async () => {
+  test("a container that runs again reports when it ended before, over a restart of the daemon too", async () => {
     const { id } = await world.containers.create(
       specOf(["sh", "-c", "[ -e /ran ] && sleep 100; touch /ran"]),
       undefined,

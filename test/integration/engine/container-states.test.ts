@@ -100,7 +100,7 @@ test("a container's life", async (t) => {
       assert.equal((await lab.docker(1, "run", "--name", "never", "-p", "8099:80", "toolbox", "true")).code, 125);
       assert.equal(await inspect(lab, "never", "{{.State.Status}} {{.State.ExitCode}}"), "created 128");
       await lab.ok(1, "rm", "-f", "holder");
-      // The obstacle is gone, so the same container starts.
+      // The blocker is gone, so the same container starts.
       await lab.ok(1, "start", "-a", "never");
       assert.equal(await inspect(lab, "never", "{{.State.Status}} {{.State.ExitCode}}{{.State.Error}}"), "exited 0");
       await lab.ok(1, "rm", "never");

@@ -1,6 +1,6 @@
 // One gossip node as a process of its own, for tests that put it into a network namespace. It gets options as JSON in
-// the first argument, and commands as JSON arrays on standard input, one per line. Every answer, change and state is a
-// JSON line.
+// the first argument, and commands as JSON arrays on standard input, one per line. Every response, change and state is
+// a JSON line.
 import { createInterface } from "node:readline";
 import { systemClock } from "../../../src/base/clock.ts";
 import { parseIp } from "../../../src/base/ip.ts";

@@ -38,7 +38,7 @@ const alive = (gossip: Gossip) =>
     .map(({ name }) => name)
     .sort((a, b) => (a < b ? -1 : 1));
 
-/** Sends bytes and returns the answer. */
+/** Sends bytes and returns the response. */
 function say(address: string, bytes: Uint8Array, options: { readonly isOpen?: boolean } = {}): Promise<Buffer> {
   return new Promise((resolve) => {
     const got: Buffer[] = [];
@@ -246,7 +246,7 @@ test("a flood of rubbish: nobody is lost, others join, and memory stays bounded"
   );
   const { sent, opened } = JSON.parse(said) as { readonly sent: number; readonly opened: number };
   assert.ok(sent > 100 && opened > 130, said);
-  // On a busy machine an answer may be late. A suspicion is then refuted before others believe it.
+  // On a busy machine a response may be late. A suspicion is then refuted before others believe it.
   assert.deepEqual(
     bad.filter((line) => line.endsWith("dead")),
     [],

@@ -57,7 +57,7 @@ test("metrics", async (t) => {
     await cp(examples, directory, { recursive: true });
     const settings = (await readFile(`${directory}/prometheus.yml`, "utf8"))
       .replace("/run/weft/docker.sock", one.socket)
-      // The interval also limits how long an answer may take.
+      // The interval also limits how long a response may take.
       .replace("15s", "5s")
       .replace("30s", "1s");
     await writeFile(`${directory}/prometheus.yml`, settings);

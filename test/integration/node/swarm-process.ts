@@ -1,5 +1,5 @@
 // A node of ours for the swarm tests, with a real store, TLS and gossip in the namespace in which it is started. The
-// network room only records calls. It takes one JSON command per line on stdin and answers each with one line.
+// network module only records calls. It takes one JSON command per line on stdin and answers each with one line.
 import { createInterface } from "node:readline";
 import { systemClock } from "../../../src/base/clock.ts";
 import { parseCidr, parseIp } from "../../../src/base/ip.ts";

@@ -77,7 +77,7 @@ test("twelve hosts", async (t) => {
       assert.ok(new Set(seen).size > taskCount / 2, `${new Set(seen).size} tasks in ${seen.length} requests`);
     });
 
-    await t.test("fewer tasks: every host hears of it", async (part) => {
+    await t.test("fewer tasks: every host learns of it", async (part) => {
       const start = performance.now();
       await lab.ok(1, "service", "scale", "-d", "web=3");
       await Promise.all(

@@ -95,7 +95,7 @@ class Client {
     return new Client();
   }
 
-  /** The longest time without an answer, when the port answers again. */
+  /** The longest time without a response, when the port answers again. */
   async longestGapMs(host: WholeHost): Promise<number> {
     const now = Number(await host.ok("date +%s%3N"));
     const times = async () => (await host.ok("cat /run/answers")).split("\n").map(Number);

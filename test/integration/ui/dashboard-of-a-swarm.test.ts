@@ -31,7 +31,7 @@ test("a real swarm in a real browser", { skip: process.getuid?.() === 0 ? false 
       assert.equal(await page.locator(".rack .node").count(), 2);
     });
 
-    await t.test("traffic of both hosts is told", async () => {
+    await t.test("traffic of both hosts is reported", async () => {
       await page.waitForSelector(".traffic li a:text('web')");
       await page.getByRole("link", { name: "Nodes" }).click();
       await page.waitForFunction(() => {

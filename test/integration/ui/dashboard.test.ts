@@ -38,7 +38,7 @@ async function go(page: Page, route: string): Promise<void> {
   await page.waitForFunction((hash) => document.querySelector(`header nav a[href="#${hash}"][aria-current]`), route);
 }
 
-/** The faults against WCAG 2.2 AA that axe finds. */
+/** The problems against WCAG 2.2 AA that axe finds. */
 async function accessibilityFaults(page: Page): Promise<readonly string[]> {
   // axe is not added as a script element, because the page's policy refuses those.
   await page.evaluate(await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));

@@ -86,7 +86,7 @@ async function withDockerds(t: TestContext, { lab, internet, join, boxes }: Worl
   );
 
   await t.test(
-    "a host behind NAT and a dockerd are told at the join that they would not reach each other",
+    "a host behind NAT and a dockerd are reported at the join that they would not reach each other",
     async () => {
       await internet.setRouter("a", 3);
       await internet.putBehind(3, "a", 10);

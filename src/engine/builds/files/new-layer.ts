@@ -109,7 +109,7 @@ export class NewLayer {
     if (stat.nlink > 1) this.#linked.set(inode, target);
   }
 
-  /** Makes room for a file of this name. @throws {EngineError} `invalid` if there is a directory. */
+  /** Makes space for a file of this name. @throws {EngineError} `invalid` if there is a directory. */
   clear({ shown, path, lower }: Place, name: string): void {
     const existing = find([path, ...lower], name);
     if (existing?.stat.isDirectory() === true) {

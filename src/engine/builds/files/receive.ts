@@ -97,7 +97,7 @@ function describe({ mode, modifiedNs, size, linkName: target }: Stat): Described
   };
 }
 
-/** Gives as many bytes as are asked for, until the next call; undefined at the end. */
+/** Gives as many bytes as are requested, until the next call; undefined at the end. */
 function takeFrom(source: Source): (bytes: number) => Uint8Array | undefined {
   let buffer = new Uint8Array(64 << 10);
   return (bytes) => {

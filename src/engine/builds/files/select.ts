@@ -17,9 +17,9 @@ export interface Selection {
 /** A file or directory that an instruction names. */
 export interface Selected {
   readonly entry: Entry;
-  /** The path that was asked for, without patterns. */
+  /** The path that was requested, without patterns. */
   readonly path: string;
-  /** The last part of the path that was asked for, which may be a link's name; with `--parents` the whole path. */
+  /** The last part of the path that was requested, which may be a link's name; with `--parents` the whole path. */
   readonly name: string;
   /** Whether to leave out a path below, which is relative to the entry. */
   readonly isLeftOut: (path: string) => boolean;

@@ -81,7 +81,7 @@ export interface ImageSource {
   readonly kind: "image";
   /** As in the Dockerfile, or as a named context replaces it: a name, a digest or an id. */
   readonly name: string;
-  /** Empty if neither the Dockerfile nor the user asks for one. */
+  /** Empty if neither the Dockerfile nor the user requests one. */
   readonly platform: string;
 }
 

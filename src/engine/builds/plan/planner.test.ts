@@ -60,7 +60,7 @@ describe("planBuild()", () => {
     assert.throws(() => needed("tow"), { code: "invalid", message });
   });
 
-  it("asks for the images that it has to know, and for those that triggers need", () => {
+  it("requests the images that it has to know, and for those that triggers need", () => {
     const onBuild = { config: { OnBuild: ["COPY --from=two x y", "RUN a"] } };
     const ask = (text: string, known: Readonly<Record<string, object>>) => {
       const documentOf = ({ name }: ImageSource) => known[name] as Readonly<Record<string, unknown>> | undefined;

@@ -244,7 +244,7 @@ class OpenRepository implements Repository {
         },
         signal,
       );
-      // The token may have expired during a long pull, or the registry only asks for one here, so this is tried again
+      // The token may have expired during a long pull, or the registry only requests one here, so this is tried again
       // with a new one.
       if (response.status !== 401 || attempt > 0 || !isOwn || !ownOrigins.includes(response.origin)) return response;
       const challenge = response.headers["www-authenticate"];
@@ -254,7 +254,7 @@ class OpenRepository implements Repository {
   }
 }
 
-/** The error in a registry's answer. Reads the answer completely. */
+/** The error in a registry's response. Reads the answer completely. */
 export async function refusal(response: HttpResponse): Promise<RegistryError> {
   try {
     return decodeRegistryError(response.status, (await readAll(response, maxErrorBytes)).toString("utf8"));

@@ -16,7 +16,7 @@ export class RegistryError extends Error {
   }
 }
 
-/** A request got no answer. `retryable` says whether another attempt may succeed. */
+/** A request got no response. `retryable` says whether another attempt may succeed. */
 export class TransportError extends Error {
   readonly retryable: boolean;
 

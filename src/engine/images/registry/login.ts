@@ -8,7 +8,7 @@ import { HttpTransport, readAll } from "./transport.ts";
 
 const maxResponseBytes = 64 << 10;
 
-/** The answer to `docker login`. */
+/** The response to `docker login`. */
 export interface Login {
   readonly status: string;
   /** A token that replaces the password; empty if the registry has none. */
@@ -29,7 +29,7 @@ export function registryDomain(serverAddress: string): string {
  *
  * compat: dockerd's texts.
  *
- * @throws {EngineError} `unauthenticated` if they are refused, `internal` without an answer.
+ * @throws {EngineError} `unauthenticated` if they are refused, `internal` without a response.
  */
 export async function logIn(auth: RegistryAuth, options: RegistryOptions, signal: AbortSignal): Promise<Login> {
   const domain = registryDomain(auth.serverAddress);

@@ -88,7 +88,7 @@ export class HttpTransport implements Disposable {
   /**
    * Sends one request and follows redirects. Credentials are not sent to other origins.
    *
-   * @throws {TransportError} without an answer, in Go's words: `Get "https://…": dial tcp …`.
+   * @throws {TransportError} without a response, in Go's words: `Get "https://…": dial tcp …`.
    */
   async ask(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     let { url } = request;

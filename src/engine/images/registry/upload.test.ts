@@ -70,7 +70,7 @@ test("a layer that may not be mounted from another repository is uploaded", asyn
   }
 });
 
-test("a login that may only push is not stopped when it asks for a layer", async () => {
+test("a login that may only push is not stopped when it requests a layer", async () => {
   await withRegistry(strictRegistry({ refusesTokens: false, asked: [] }), async (repository) => {
     assert.equal(await hasBlob(repository, digest, signal), false);
   });

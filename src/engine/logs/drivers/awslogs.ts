@@ -89,7 +89,7 @@ function eventsOf(messages: readonly Message[], beginning: RegExp | undefined): 
   return events;
 }
 
-/** Returns a function that calls CloudWatch. It returns the faults that are expected, and throws the others. */
+/** Returns a function that calls CloudWatch. It returns the problems that are expected, and throws the others. */
 function callerOf(options: Options, context: SinkContext & { readonly client: HttpClient }) {
   const { clock, client } = context;
   const environment = context.environment();

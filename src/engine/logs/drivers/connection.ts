@@ -130,7 +130,7 @@ class LocalConnection implements Connection {
     for (const [index, packet] of packets.entries()) {
       if (index % 256 === 255) await nextTurn();
       let outcome = this.#datagrams.send(packet);
-      // Only a connected socket is told when the receiver has room again, and that would not survive its restart.
+      // Only a connected socket is notified when the receiver has space again, and that would not survive its restart.
       for (let waitMs = 1; outcome === "full"; waitMs = Math.min(2 * waitMs, 500)) {
         await this.#context.clock.sleep(waitMs, signal);
         outcome = this.#datagrams.send(packet);

@@ -31,7 +31,7 @@ export function openFluentd({ options, id, name, tag, attributes }: Destination,
         connection[Symbol.dispose]();
         connectedAt = clock.now();
       }
-      // A server reads a connection in order, so its answer to the last message stands for all.
+      // A server reads a connection in order, so its response to the last message stands for all.
       const chunk = wantsAck ? Buffer.from(newHexId(random).slice(0, 32), "hex").toString("base64") : undefined;
       const packets = messages.map((message, at) => packetOf(message, at === messages.length - 1 ? chunk : undefined));
       const socket = await connection.socket(outer);

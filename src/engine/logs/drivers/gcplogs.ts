@@ -89,7 +89,7 @@ function accountOf(environment: Environment): Account | undefined {
   );
 }
 
-/** Asks for an access token: with a signed claim as in RFC 7523, or with a user's refresh token. */
+/** Requests an access token: with a signed claim as in RFC 7523, or with a user's refresh token. */
 function tokenRequest(account: Account, now: Date): HttpRequest {
   const url = account["token_uri"] || "https://oauth2.googleapis.com/token";
   const post = (form: Record<string, string>): HttpRequest => {

@@ -13,7 +13,7 @@ const minMemoryBytes = 4n * 1024n * 1024n;
 /**
  * Checks that only need the spec, in swarmkit's order and words. Pure.
  *
- * @throws {ConnectError} for the first fault.
+ * @throws {ConnectError} for the first problem.
  */
 export function checkServiceSpec(spec: ServiceSpec): void {
   checkServiceName(spec.annotations?.name ?? "");

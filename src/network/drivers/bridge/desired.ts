@@ -155,8 +155,8 @@ export function ipv6Sysctls(name: string): readonly KernelObject[] {
   return [
     { kind: "sysctl", ns: "host", key: `net.ipv6.conf.${name}.disable_ipv6`, value: "0" },
     ignoreAdvertisements(name),
-    // The bridge sends neighbour questions from its link-local address, which must not first wait a second for
-    // duplicate detection.
+    // The bridge sends neighbour requests from its link-local address, which must not first wait a second for duplicate
+    // detection.
     { kind: "sysctl", ns: "host", key: `net.ipv6.conf.${name}.accept_dad`, value: "0" },
   ];
 }

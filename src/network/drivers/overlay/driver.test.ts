@@ -194,7 +194,7 @@ test("nothing is in the kernel before the first endpoint and after the last, and
   ]);
 });
 
-test("tunnels follow this host's address, with their entries, and the others are told", async () => {
+test("tunnels follow this host's address, with their entries, and the others are reported", async () => {
   let refusing = false;
   const {
     driver,

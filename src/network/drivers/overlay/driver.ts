@@ -159,7 +159,7 @@ class Overlays implements OverlayDriver {
   }
 
   /**
-   * After a change of this node's data path address, tunnels start at the new one and other hosts are told. The
+   * After a change of this node's data path address, tunnels start at the new one and other hosts are notified. The
    * kernel needs a new VXLAN device for this, so the entries move from the old one to the new one.
    */
   async #follow(installed: Installed, dataPath: DataPath, signal: AbortSignal): Promise<void> {
@@ -345,8 +345,8 @@ class Overlays implements OverlayDriver {
   }
 
   /**
-   * Tells the bridge where the endpoint is. Frames of a dying container elsewhere may teach it the old place again,
-   * and a new port forwards nothing until the kernel has noticed its carrier.
+   * Adds the endpoint's FDB entry to the bridge. Frames of a dying container elsewhere may teach it the old place
+   * again, and a new port forwards nothing until the kernel has noticed its carrier.
    */
   #announce(endpoint: Endpoint, namespacePath: string): Disposable {
     const timers = new DisposableStack();

@@ -1,5 +1,5 @@
 /**
- * Overlay networks: VXLAN between hosts. This room decides which namespaces, bridges, VXLAN devices, forwarding and
+ * Overlay networks: VXLAN between hosts. This module decides which namespaces, bridges, VXLAN devices, forwarding and
  * neighbour entries this host needs for its endpoints and their peers. `kernel/` applies them. Peers come from
  * `PeerTable`; the manager has assigned addresses and VNIs.
  */

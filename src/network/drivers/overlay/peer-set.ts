@@ -12,14 +12,14 @@ export type PeerKey =
 type LocalPeer = Omit<OverlayPeer, "vtep">;
 
 /**
- * Who has which address on a network, as far as this host knows. Two endpoints can have one address for a moment,
- * when a task has moved and its end is still being told. The first one told counts until it goes; an endpoint of this
- * host always counts first (reference: network-data-plane 2.6).
+ * Who has which address on a network, as far as this host knows. Two endpoints can have one address for a moment, when
+ * a task has moved and its end is still being gossiped. The first one received counts until it goes; an endpoint of
+ * this host always counts first (reference: network-data-plane 2.6).
  */
 export class PeerSet {
   readonly #remote = new Map<string, OverlayPeer>();
   readonly #local = new Map<string, LocalPeer>();
-  /** Endpoint ids by IP address, in the order in which they were told. */
+  /** Endpoint ids by IP address, in the order in which they were sent. */
   readonly #byIp = new Map<string, Set<string>>();
   readonly #byMac = new Map<MacAddress, Set<string>>();
   readonly #byHost = new Map<IpAddress, Set<string>>();

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import type { KernelObject } from "../../../kernel/mod.ts";
 
-/** Room for the permanent neighbour entries of all peers (reference: network-data-plane 2.7). */
+/** Space for the permanent neighbour entries of all peers (reference: network-data-plane 2.7). */
 const neighbourThresholds = { gc_thresh1: 8192, gc_thresh2: 49152, gc_thresh3: 65536 } as const;
 
 /**

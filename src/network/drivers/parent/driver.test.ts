@@ -163,7 +163,7 @@ test("join() makes the interface, leave() takes it; a parent that has gone is na
   });
 });
 
-test("parentAttachmentOf() tells who routes and who shares the parent's hardware address", () => {
+test("parentAttachmentOf() reports who routes and who shares the parent's hardware address", () => {
   const wire = (driver: "macvlan" | "ipvlan", options: NetworkSpec["options"]) =>
     parentAttachmentOf(network("n", driver, { parent: "eth0", ...options }));
   assert.deepEqual(wire("macvlan", {}), { isClosed: false, isRouted: false, sharesMac: false });

@@ -7,7 +7,7 @@ import { testEndpoint, testNetwork } from "../../testing.ts";
 import { createEndpointBody, createNetworkBody, decodeCapabilities, decodeEndpoint, decodeJoin } from "./codec.ts";
 import { endpointObjects } from "./driver.ts";
 
-test("createNetworkBody() tells pools with their gateway and kept addresses, and the user's options", () => {
+test("createNetworkBody() has pools with their gateway and kept addresses, and the user's options", () => {
   const network = testNetwork("n", { options: { shape: "round" }, internal: true });
   assert.deepEqual(createNetworkBody(network), {
     NetworkID: network.id,

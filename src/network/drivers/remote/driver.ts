@@ -72,7 +72,7 @@ export class RemoteDrivers {
       name,
       addresses: true,
       check() {},
-      // The plugin stores its networks itself, so it need not be told after a restart.
+      // The plugin stores its networks itself, so it need not be notified after a restart.
       ensureNetwork: async () => {},
       removeNetwork: async (network, signal) => {
         await this.#deps.outbox.deliver([name]);
@@ -184,7 +184,7 @@ export class RemoteDrivers {
   }
 
   /**
-   * compat: tells the driver of the gateway endpoint, with the ports, and again when it is not the gateway any more.
+   * compat: notifies the driver of the gateway endpoint, with the ports, and again when it is not the gateway any more.
    */
   async #setExternalConnectivity(
     name: string,
@@ -211,14 +211,14 @@ export class RemoteDrivers {
   async #readInfo(name: string, ids: object, signal: AbortSignal): Promise<void> {
     try {
       const info = await this.#deps.plugins.call(name, "NetworkDriver.EndpointOperInfo", ids, "Err", signal);
-      this.#deps.log.debug("a plugin told of an endpoint", { plugin: name, ...ids, info });
+      this.#deps.log.debug("a plugin described an endpoint", { plugin: name, ...ids, info });
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
-      this.#deps.log.debug("a plugin told nothing of an endpoint", { plugin: name, ...ids, error: error.message });
+      this.#deps.log.debug("a plugin did not describe an endpoint", { plugin: name, ...ids, error: error.message });
     }
   }
 
-  /** Moves the interface back to the host's namespace, before the plugin is told to remove it. */
+  /** Moves the interface back to the host's namespace, before the plugin is asked to remove it. */
   async #leave(endpoint: Endpoint, signal: AbortSignal): Promise<void> {
     await this.#deps.kernel.reconcile(`endpoint/${endpoint.id}`, [], signal);
     await this.#release([endpoint.id]);

@@ -16,7 +16,7 @@ async function reaches(lab: TestLab, from: string, to: string): Promise<boolean>
   return (await lab.docker(1, "exec", from, "ping", "-c1", "-W5", to)).code === 0;
 }
 
-/** Whether a container cannot reach another one. An answer would take no time, so this does not wait long for one. */
+/** Whether a container cannot reach another one. A response would take no time, so this does not wait long for one. */
 async function isApart(lab: TestLab, from: string, to: string): Promise<boolean> {
   return (await lab.docker(1, "exec", from, "ping", "-c1", "-W2", to)).code !== 0;
 }

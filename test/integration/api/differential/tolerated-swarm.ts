@@ -1,6 +1,6 @@
 import type { Tolerated } from "../../../support/same-commands.ts";
 
-/** Natural differences, and those where ours is better on purpose. Any other difference is a fault. */
+/** Natural differences, and those where ours is better on purpose. Any other difference is a problem. */
 export const tolerated: readonly Tolerated[] = [
   { line: /Version\.Index=/, why: "how many writes a swarm has seen" },
   { at: /\{\{\.Nonsense\}\}/, line: /expanding (hostname|env) failed/, why: "our words for a template that is wrong" },

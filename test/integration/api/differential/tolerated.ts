@@ -87,5 +87,5 @@ const better: readonly Tolerated[] = [
   { at: /images\/(toolbox\/tag|get|create)'|commit'$/, line: /./, why: "says which parameter is missing" },
 ];
 
-/** Natural differences, and those where ours is better on purpose. Any other difference is a fault. */
+/** Natural differences, and those where ours is better on purpose. Any other difference is a problem. */
 export const tolerated: readonly Tolerated[] = [...own, ...better];

@@ -163,7 +163,7 @@ RUN --mount=type=cache,target=/cache,id=woven ls /cache && rm /cache/new
     await ask("docker-compose", "-p", "built", "down");
   });
 
-  await t.test("commands are on the network that is named, with the hosts and limits that are asked for", async () => {
+  await t.test("commands are on the network that is named, with the hosts and limits that are requested", async () => {
     await ask("docker", "network", "create", "cloth");
     await ask("docker", "run", "-d", "--network", "cloth", "--name", "web", "toolbox", "sleep", "100000");
     const look = `FROM toolbox

@@ -65,7 +65,7 @@ test("BuildKit as a container", { skip: skipReason, timeout: 900_000 }, async (t
     await writeFile(join(context, "Dockerfile"), buildkitImage);
     await docker("build", "-t", "127.0.0.1:9/buildkit", ".");
 
-    await t.test("its container has the rights, the volume and the settings that buildx asks for", async () => {
+    await t.test("its container has the rights, the volume and the settings that buildx requests", async () => {
       await writeFile(join(context, "buildkitd.toml"), "debug = true\n");
       await docker(
         ...["buildx", "create", "--name", "own", "--driver", "docker-container", "--config", "buildkitd.toml"],

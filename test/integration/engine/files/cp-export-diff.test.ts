@@ -266,7 +266,7 @@ test("files of containers", async (t) => {
         await inside(lab, "run1", "rm -r /l /tmp/l");
       });
 
-      await t.test("diff tells what was changed, added and deleted", async () => {
+      await t.test("diff reports what was changed, added and deleted", async () => {
         await lab.ok(
           1,
           "run",

@@ -1,4 +1,4 @@
-// Tests archives that unpack to more than the disk has room for: they are refused before it is full, and nothing of
+// Tests archives that unpack to more than the disk has space for: they are refused before it is full, and nothing of
 // them stays.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

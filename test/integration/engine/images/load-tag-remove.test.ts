@@ -251,7 +251,7 @@ describe("Images without a registry", { timeout: 1_800_000 }, () => {
       assert.deepEqual(await world.images.remove(id, { ...used, force: true }), [{ deleted: id }]);
     });
 
-    it("tells of each change", async () => {
+    it("reports each change", async () => {
       world.events.length = 0;
       const id = await importTar(await makeTar({ told: "1" }), { reference: "told:1" });
       await world.images.tag("told:1", "told:2");

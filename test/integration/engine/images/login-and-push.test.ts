@@ -119,7 +119,7 @@ test("images go to a registry and come back", { timeout: 1_800_000 }, async (t) 
           assert.match(String(unknown["message"]), /manifest unknown/);
         });
 
-        await t.test("events tell of it", async () => {
+        await t.test("events report it", async () => {
           const now = Math.ceil(Date.now() / 1000) + 1;
           const seen = await ok(
             "events",

@@ -55,7 +55,7 @@ describe("platforms and mirrors", { timeout: 1_800_000 }, () => {
     await pushManifest(registry, Buffer.from(JSON.stringify(index)), { repository, tag: "1", mediaType });
   }
 
-  it("takes what --platform asks for, by variant too, and refuses what the index lacks", async () => {
+  it("takes what --platform requests, by variant too, and refuses what the index lacks", async () => {
     const amd64 = await makeImage([{ for: "amd64" }]);
     const arm64 = await makeImage([{ for: "arm64" }], { architecture: "arm64" });
     const [v6, v7] = [
@@ -95,7 +95,7 @@ describe("platforms and mirrors", { timeout: 1_800_000 }, () => {
     assert.deepEqual(found.platforms[2], { os: "linux", architecture: "arm", variant: "v6" });
   });
 
-  it("warns when an image of one platform is not of the one that was asked for, and tells what is foreign", async () => {
+  it("warns when an image of one platform is not of the one that was requested, and reports what is foreign", async () => {
     const image = await makeImage([{ only: "arm64" }], { architecture: "arm64" });
     await push(registry, image, { repository: "single", tag: "1" });
     const name = `${registry.host}/single:1`;

@@ -94,7 +94,7 @@ describe("registries' habits", { timeout: 600_000 }, () => {
     assert.deepEqual(storage.authorizations, []);
   });
 
-  it("does not log in where a storage asks for it", async () => {
+  it("does not log in where a storage requests it", async () => {
     const storage = await front({ tokenAnswer: (token) => ({ token }) });
     const { name } = await publish();
     await assert.rejects(pull(`${(await front({ blobsAt: storage })).host}/${name}`, habitLogin), /unauthorized/);

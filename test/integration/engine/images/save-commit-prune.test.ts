@@ -194,7 +194,7 @@ test("images, complete", { timeout: 1_800_000 }, async (t) => {
         });
       });
 
-      await t.test("--platform: what is here is not what is asked for", async () => {
+      await t.test("--platform: what is here is not what is requested", async () => {
         await fails(
           ["create", "--platform", "linux/arm64", "--pull", "never", "made:1"],
           /image with reference made:1 was found but does not match the specified platform: wanted linux\/arm64, actual: linux\/amd64/,

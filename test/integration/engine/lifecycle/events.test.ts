@@ -101,7 +101,7 @@ test("events", async (t) => {
       await lab.ok(1, "rm", "-f", "new");
     });
 
-    await t.test("by image, with or without its tag; prune tells what came of it", async () => {
+    await t.test("by image, with or without its tag; prune reports what came of it", async () => {
       await lab.ok(1, "tag", "toolbox:latest", "named:1");
       await lab.ok(1, "create", "--name", "other", "named:1");
       for (const image of ["named", "named:1"]) {

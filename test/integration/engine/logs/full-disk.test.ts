@@ -1,5 +1,5 @@
 // Tests a full disk: containers lose output but go on, their logs say what is missing, and logging begins again when
-// there is room.
+// there is space.
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
@@ -53,7 +53,7 @@ test("a full disk", async (t) => {
         await eventually("it has written all", 30_000, has("/done2"));
       });
 
-      await t.test("with room again the log goes on, and says that something is missing", async () => {
+      await t.test("with space again the log goes on, and says that something is missing", async () => {
         rmSync(`${place}/ballast`);
         await lab.ok(1, "exec", "writes", "true");
         await go("/go3");
@@ -64,7 +64,7 @@ test("a full disk", async (t) => {
         await lab.ok(1, "rm", "-f", "writes");
       });
 
-      await t.test("a disk with space but no room for another file stops no log, nor weftd", async () => {
+      await t.test("a disk with space but no space for another file stops no log, nor weftd", async () => {
         const part = (n: number) => `until [ -e /go${n} ]; do sleep 0.05; done; seq ${n}000 ${n}999;`;
         const script = `${part(1)} ${part(2)} until [ -e /go3 ]; do sleep 0.05; done; seq 1 1000000; touch /done3; sleep 1000`;
         const limits = ["--log-opt", "max-size=10k", "--log-opt", "max-file=2"];
@@ -99,7 +99,7 @@ test("a full disk", async (t) => {
       await command(["umount", "-l", place]);
     }
 
-    await t.test("of the records: containers come back when there is room, and can be stopped before", async () => {
+    await t.test("of the records: containers come back when there is space, and can be stopped before", async () => {
       const own = `${lab.host(1).dataRoot}/weft`;
       const log = () => readFileSync(lab.host(1).logFile, "utf8");
       // The end of the lab unmounts it.

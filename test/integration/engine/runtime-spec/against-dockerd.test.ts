@@ -1,6 +1,6 @@
 // Runs the same containers on weftd and on a real dockerd. What a process inside sees of its privileges, mounts,
 // devices and limits, and what inspect shows, are compared line by line. Natural differences are listed here with their
-// reason; any other difference is a fault.
+// reason; any other difference is a problem.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { withDockerd } from "../../../support/dockerd.ts";
@@ -87,7 +87,7 @@ const olderDocker: readonly Tolerated[] = [
 ];
 
 /**
- * Only a sample of the options, to save time. Sets with all capabilities are left out, because 20.10 asks for some that
+ * Only a sample of the options, to save time. Sets with all capabilities are left out, because 20.10 requests some that
  * a virtual machine may lack.
  */
 const olderSets = [

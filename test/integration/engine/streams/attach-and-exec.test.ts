@@ -53,7 +53,7 @@ describe("streams of containers over a private containerd", { skip, timeout: 1_8
     assert.equal((await text(replay.stdout)).length, big.length + 4);
   });
 
-  test("a prompt is cut by nobody who looks at it, and seen by whoever attaches", async () => {
+  test("a prompt is cut by nobody who checks it, and seen by whoever attaches", async () => {
     const script = "printf 'name? '; read name; echo hello $name";
     const spec = specOf(["sh", "-c", script], { openStdin: true, attachStdin: true });
     const { id } = await world.containers.create(spec, undefined, never);

@@ -157,7 +157,7 @@ test("mounts", async (t) => {
         } finally {
           await command(["umount", at("tree/below")]);
         }
-        /** Mounts something in a shared directory, as most are on a host, and tells whether a container sees it. */
+        /** Mounts something in a shared directory, as most are on a host, and reports whether a container sees it. */
         const seesLater = async (shared: string, option: string) => {
           await mkdir(`${shared}/late`, { recursive: true });
           await command(["mount", "--bind", shared, shared]);

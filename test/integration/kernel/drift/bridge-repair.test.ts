@@ -296,7 +296,7 @@ inOwnMachine(
   180_000,
 );
 
-/** Looks at something. While it is away, the look may fail. */
+/** Checks something. While it is away, the look may fail. */
 function safely(look: () => string): string {
   try {
     return look();

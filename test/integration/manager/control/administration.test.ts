@@ -153,7 +153,7 @@ test("a swarm is administered by the docker CLI", { timeout: 1_800_000 }, async 
       await refused(1, `node rm ${worker}`, `node ${worker} not found`);
     });
 
-    await t.test("all of it was told", async () => {
+    await t.test("all of it was reported", async () => {
       const told = (line: string) => eventually(`told: ${line}`, 5000, async () => events.lines.includes(line));
       const host = await lab.ok(2, "info", "--format", "{{.Name}}");
       for (const line of [

@@ -1,6 +1,6 @@
 // Tests the same requests about services, secrets, configs, nodes and the swarm on weftd and on a real dockerd 28:
 // status and words of each answer must be the same. Intended differences are listed here with their reason; any other
-// difference is a fault.
+// difference is a problem.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Dockerd, withDockerd } from "../../../support/dockerd.ts";

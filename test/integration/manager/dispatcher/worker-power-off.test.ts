@@ -54,7 +54,7 @@ test("a worker that dies, and one that only seems to", async (t) => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
     const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");
 
-    await t.test("a node joins with the availability that it asks for", async () => {
+    await t.test("a node joins with the availability that it requests", async () => {
       await lab.ok(2, "swarm", "join", "--token", token, manager);
       await lab.ok(3, "swarm", "join", "--token", token, "--availability", "drain", manager);
       assert.equal(await status(2), "Ready Active");
@@ -137,7 +137,7 @@ test("a worker that dies, and one that only seems to", async (t) => {
       },
     );
 
-    await t.test("logs of a service are told at once, with what is missing said where it is", async () => {
+    await t.test("logs of a service are sent at once, with what is missing said where it is", async () => {
       const start = performance.now();
       const { stdout, stderr, code } = await lab.docker(1, "service", "logs", "talks");
       assert.equal(code, 0);

@@ -29,7 +29,9 @@ const isDone = (change: Promise<void>) =>
     },
   );
 
-/** Fills a disk and keeps it full, because an etcd that ends can give back the room that it had reserved for its log. */
+/**
+ * Fills a disk and keeps it full, because an etcd that ends can give back the space that it had reserved for its log.
+ */
 async function keepFull(directory: string): Promise<AsyncDisposableStack> {
   const file = `${directory}/ballast`;
   const fill = () => command(["dd", "if=/dev/zero", `of=${file}`, "bs=1M", "oflag=append", "conv=notrunc"]);
@@ -108,7 +110,7 @@ test("three managers on unequal hosts", async (t) => {
       await hasAll(2);
     });
 
-    await t.test("its disk is full: the others work, and it is back when there is room", async () => {
+    await t.test("its disk is full: the others work, and it is back when there is space", async () => {
       await using ballast = await keepFull(dataRoot);
       await eventually("it is missed", 120_000, async () => {
         return (await isDone(change(1, 900_000))) && (await statusOf(lab, 3)) === "unreachable";

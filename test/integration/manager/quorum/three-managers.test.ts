@@ -111,7 +111,7 @@ describe("a swarm of three managers on the real etcd", () => {
 
   it("goes on when the leader stops, with all that was acknowledged", async () => {
     await first().restart(async () => {
-      // A manager that has not heard of the new leader would send its change to the old one, and get no answer.
+      // A manager that has not learned of the new leader would send its change to the old one, and get no response.
       await eventually("both see that another one leads, and that the first is unreachable", async () => {
         const seen = await Promise.all([second(), third()].map(standing));
         return seen.every((words) => /^1:1 .*Leader/.test(words));

@@ -1,4 +1,4 @@
-// Tests what services rarely ask for: generic resources, ranges of ports, ports that the swarm chooses, datagrams, and
+// Tests what services rarely request: generic resources, ranges of ports, ports that the swarm chooses, datagrams, and
 // members that become healthy by finding each other.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -214,7 +214,7 @@ test("generic resources, and ports of the mesh", async (t) => {
     };
 
     await t.test(
-      "members that are healthy once they have found each other do; who is none hears of them then",
+      "members that are healthy once they have found each other do; who is none learns of them then",
       async () => {
         // The IPv6 subnet comes first, but containers must get an address from the other one all the same.
         const subnets = ["--ipv6", "--subnet", "fd00:77::/64", "--subnet", "10.77.0.0/24"];

@@ -74,7 +74,7 @@ test("services get their places, addresses and ports, or the reason why not", { 
     });
 
     await t.test("ingress goes when nothing is published, and another one comes", async () => {
-      // The CLI asks for a confirmation.
+      // The CLI requests a confirmation.
       const remove = () =>
         command(["docker", "-H", `unix://${lab.host(1).socket}`, "network", "rm", "ingress"], { input: "y\n" });
       const { code, output } = await remove();

@@ -1,5 +1,5 @@
-// Tests which questions a container's resolver answers itself, which with nothing, and which it forwards (only then can
-// the answer be NXDOMAIN): a real dockerd 28 and weftd get the same questions.
+// Tests which queries a container's resolver answers itself, which with nothing, and which it forwards (only then can
+// the answer be NXDOMAIN): a real dockerd 28 and weftd get the same queries.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,7 +8,7 @@ import { withDockerd } from "../../../support/dockerd.ts";
 import { command, eventually, type Result, withLab } from "../../../support/lab.ts";
 
 const packet = JSON.stringify(import.meta.resolve("dns-packet"));
-/** An upstream server whose answers show that the question was forwarded. */
+/** An upstream server whose answers show that the query was forwarded. */
 const upstream = `
 const { decode, encode } = (await import(${packet})).default;
 const socket = (await import("node:dgram")).createSocket("udp4");
@@ -20,7 +20,7 @@ socket.on("message", (data, { address, port }) => {
 });
 socket.bind(53, () => console.log("listening"));
 `;
-/** A program that asks all questions, one after another, and prints a line for each. */
+/** A program that asks all queries, one after another, and prints a line for each. */
 const asker = `
 const { decode, encode } = (await import(${packet})).default;
 const { createSocket } = await import("node:dgram");
@@ -73,8 +73,8 @@ interface Engine {
 }
 
 /**
- * The answers to each question, for a container on a plain network and an overlay, and for one that is only on an
- * internal network.
+ * The answers to each query, for a container on a plain network and an overlay, and for one that is only on an internal
+ * network.
  */
 async function table({ namespace, docker, ok }: Engine, advertise: string): Promise<readonly string[]> {
   await ok("swarm", "init", "--advertise-addr", advertise);

@@ -137,7 +137,7 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
   ): Promise<DecodedPacket & { rcode: string }> {
     const query = packet(name, type);
     let answer: Buffer | undefined;
-    // The question is sent again, as every client does: a datagram may be lost while the socket's buffer is full.
+    // The query is sent again, as every client does: a datagram may be lost while the socket's buffer is full.
     if (transport === "udp") answer = (await overUdp(query, 2000)) ?? (await overUdp(query));
     else {
       const socket = connect();
@@ -308,7 +308,7 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
     assert.equal((await ask("d.example")).rcode, "SERVFAIL");
   });
 
-  test("an answer with another id or question is not taken", async () => {
+  test("an answer with another id or query is not taken", async () => {
     const fake = await openFake("127.0.0.27", (_q, query) => {
       const wrongId = respond(query, "192.0.2.66");
       wrongId.writeUInt16BE((query.readUInt16BE(0) + 1) & 0xffff, 0);
@@ -321,7 +321,7 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
     assert.deepEqual(data((await ask("example.net")).answers), ["192.0.2.9"]);
   });
 
-  test("each question has a source port and an id of its own", async () => {
+  test("each query has a source port and an id of its own", async () => {
     const seen: string[] = [];
     const socket = createSocket("udp4");
     await new Promise<void>((resolve) => socket.bind(0, "127.0.0.34", resolve));
@@ -436,7 +436,7 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
     socket.on("message", (answer) => {
       const decoded = dnsPacket.decode(answer) as DecodedPacket;
       assert.equal(decoded.type, "response");
-      // A changed query may ask for another name. Its answer must not have this name's address.
+      // A changed query may request another name. Its answer must not have this name's address.
       const [question] = decoded.questions ?? [];
       for (const a of decoded.answers ?? []) assert.equal(a.name.toLowerCase(), question?.name.toLowerCase());
     });

@@ -1,4 +1,4 @@
-// Tests the source ports of forwarded DNS questions, in a namespace that has fewer ports than open questions.
+// Tests the source ports of forwarded DNS queries, in a namespace that has fewer ports than open queries.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
@@ -18,7 +18,7 @@ const signal = new AbortController().signal;
 const skip = process.getuid?.() === 0 ? false : "needs root";
 const [ports, questions] = [32, 40];
 
-test("open questions never share a source port, and those that get none go to the next server", { skip }, async () => {
+test("open queries never share a source port, and those that get none go to the next server", { skip }, async () => {
   await using stack = new AsyncDisposableStack();
   const path = join(stack.use(mkdtempDisposableSync(join(tmpdir(), "weft-dns-"))).path, "sandbox");
   const namespace = { path };
@@ -44,7 +44,7 @@ test("open questions never share a source port, and those that get none go to th
   const range = `20000 ${20_000 + ports - 1}`;
   execFileSync("nsenter", [`--net=${path}`, "tee", "/proc/sys/net/ipv4/ip_local_port_range"], { input: range });
 
-  // Neither server answers, so all questions stay open. Each is counted where it arrives first.
+  // Neither server answers, so all queries stay open. Each is counted where it arrives first.
   const arrivals = new Map<string, number | "next">();
   const all = Promise.withResolvers<void>();
   const note = (query: Buffer, where: number | "next") => {

@@ -118,7 +118,8 @@ const guests = `ip netns add wn-vm; ip link add virbr0 type bridge; ip addr add 
 const gone =
   "ip link del eth1; ip link del virbr0 2>/dev/null; ip netns del wn-lan; ip netns del wn-vm 2>/dev/null; true";
 /**
- * Whether a ping is answered. One answer is enough; neighbours that have just come up take a moment to find each other.
+ * Whether a ping is answered. One response is enough; neighbours that have just come up take a moment to find each
+ * other.
  */
 function answers(inside: readonly string[], to: string, tries: number): boolean {
   for (let i = 0; i < tries; i++) {

@@ -1,4 +1,4 @@
-// Tests that `weft firewall` tells the truth: every answer of "yes" or "no" is tried with packets.
+// Tests that `weft firewall` tells the truth: every response of "yes" or "no" is tried with packets.
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";

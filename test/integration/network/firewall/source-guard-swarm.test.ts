@@ -1,5 +1,5 @@
-// Tests the source guard on docker_gwbridge, ingress and an overlay that asks for it. The node starts on a kernel without
-// bridge filtering, where every forgery succeeds, and then gets the guard while its tasks keep running.
+// Tests the source guard on docker_gwbridge, ingress and an overlay that requests it. The node starts on a kernel
+// without bridge filtering, where every forgery succeeds, and then gets the guard while its tasks keep running.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { macFromIpv4, parseCidr, parseIp } from "../../../../src/base/ip.ts";

@@ -29,7 +29,7 @@ function ipv6(): void {
     });
   const closeAll = (...tasks: readonly Task[]) => Promise.all(tasks.map((task) => world.close(task)));
 
-  test("are relayed to a service that has not asked for them, and the host does not forward IPv6", async () => {
+  test("are relayed to a service that has not requested them, and the host does not forward IPv6", async () => {
     const task = await run(world.host(1), { ...six, directIpv6: false });
     assert.equal((await call6(world.host(2))).client, entryOf(world.host(2)));
     assert.deepEqual(world.hosts.filter(forwards), []);

@@ -45,7 +45,7 @@ r.sendto(bytes.fromhex("${message}"), ("ff02::1", 0, 0, s.if_nametoindex("eth0")
 interface Line extends Disposable {
   readonly task: string;
   readonly client: string;
-  /** Sends a text, and returns the answer. */
+  /** Sends a text, and returns the response. */
   say(text: string): Promise<string>;
   /** Sends a text, or bytes and then the end. Returns how many bytes come until the other side closes. */
   drain(text: string | Uint8Array): Promise<number>;

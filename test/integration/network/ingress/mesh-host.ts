@@ -180,7 +180,7 @@ async function perform(message: ToHost): Promise<Omit<FromHost & { kind: "done" 
 }
 
 process.on("message", (message: ToHost) => {
-  // Failures are part of the answer, so nothing is left to reject.
+  // Failures are part of the response, so nothing is left to reject.
   void perform(message).then(
     (result) => tell({ kind: "done", id: message.id, ...result }),
     (error: unknown) => tell({ kind: "done", id: message.id, error: messageOf(error) }),

@@ -203,7 +203,7 @@ export class MeshWorld implements AsyncDisposable {
     await this.settled();
   }
 
-  /** Runs a task of a service. `ready` is called before other nodes are told of it. */
+  /** Runs a task of a service. `ready` is called before other nodes are notified of it. */
   async task(host: Host, service: ServiceShape, ready?: (task: Task) => Promise<unknown>): Promise<Task> {
     const described = this.describe(host, service);
     const { path } = await host.ask({ kind: "open", request: described.request });

@@ -17,7 +17,7 @@ test("a service's ports", { skip: process.getuid?.() === 0 ? false : "needs root
     await formSwarm(lab);
     await t.test("one answers as long as a task has it, whatever others of the service have", () => changePorts(lab));
     await lab.ok(1, "service", "rm", "web");
-    await t.test("SRV questions tell where tasks listen, by a port's name and number", () => askForPorts(lab));
+    await t.test("SRV queries tell where tasks listen, by a port's name and number", () => askForPorts(lab));
   });
 });
 
@@ -34,7 +34,7 @@ async function changePorts(lab: TestLab): Promise<void> {
     assert.equal(Object.keys(bodies).length, tasks, "who answered");
   };
 
-  // The update stops half-way for as long as the test looks at it.
+  // The update stops half-way for as long as the test checks it.
   const update = ["--update-parallelism", "2", "--update-delay", "1h", "--update-monitor", "100ms"];
   // Without a health check, a task gets requests as soon as it runs, a moment before nginx listens.
   const health = ["--health-cmd", "curl -sf http://127.0.0.1/", "--health-interval", "500ms"];
@@ -72,7 +72,7 @@ async function changePorts(lab: TestLab): Promise<void> {
   assertNoneFailed(finished, 4);
 }
 
-/** Asks for ports with dig, from a container on another host than the tasks. */
+/** Requests ports with dig, from a container on another host than the tasks. */
 async function askForPorts(lab: TestLab): Promise<void> {
   await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "front");
   const create = (...options: readonly string[]) =>

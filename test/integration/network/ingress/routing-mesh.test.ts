@@ -128,7 +128,7 @@ function mesh(): void {
       );
     });
 
-    test("weft firewall tells who reaches it", async () => {
+    test("weft firewall reports who reaches it", async () => {
       const { report } = await world.host(2).ask({ kind: "firewall" });
       const found = report?.ports.filter(({ container }) => container === "service web").map(({ publish }) => publish);
       assert.ok(found?.includes("0.0.0.0:8080/tcp") && found.includes("0.0.0.0:8053/udp"), JSON.stringify(found));

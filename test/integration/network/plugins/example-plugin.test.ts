@@ -21,9 +21,9 @@ interface Plugin {
   readonly name: string;
   start(): Promise<void>;
   stop(): Promise<void>;
-  /** The methods that were called, in order, without those that only greet and ask for abilities. */
+  /** The methods that were called, in order, without those that only greet and request abilities. */
   calls(): readonly string[];
-  /** The ports of containers that the plugin was told, for each endpoint. */
+  /** The ports of containers that the plugin was sent, for each endpoint. */
   exposed(): readonly unknown[];
   state(): { networks: object; endpoints: object; pools: Record<string, { readonly taken: readonly string[] }> };
 }
@@ -147,7 +147,7 @@ test("the example plugin is driven by weftd as by dockerd", async () => {
   });
 });
 
-/** If a plugin refuses to remove a network, the user hears of it. dockerd forgets the network all the same. */
+/** If a plugin refuses to remove a network, the user learns of it. dockerd forgets the network all the same. */
 async function removalRefused({ ok, docker }: Engine, { name }: Plugin): Promise<void> {
   await ok("network", "create", "-d", name, "-o", "example.refuse=DeleteNetwork", "stuck");
   assert.match((await docker("network", "rm", "stuck")).output, /remote: DeleteNetwork was refused, as asked/);
@@ -155,7 +155,7 @@ async function removalRefused({ ok, docker }: Engine, { name }: Plugin): Promise
 }
 
 /**
- * The plugin is away while containers end and weftd is killed. Traffic goes on, and the plugin hears of everything
+ * The plugin is away while containers end and weftd is killed. Traffic goes on, and the plugin learns of everything
  * later.
  */
 async function awayAndBack(lab: TestLab, { ok, docker }: Engine, plugin: Plugin): Promise<void> {

@@ -165,7 +165,7 @@ test("published ports", async (t) => {
       await lab.ok(1, "rm", "-f", "thousand");
     });
 
-    await t.test("weft firewall tells of every published port, as text and as JSON", async () => {
+    await t.test("weft firewall reports every published port, as text and as JSON", async () => {
       await run(lab, "told", "-p", "18080:80", "-p", "127.0.0.1:18081:80");
       const environment = { ...process.env, DOCKER_HOST: `unix://${lab.host(1).socket}` };
       const weft = new URL("../../../../weft", import.meta.url).pathname;

@@ -394,7 +394,7 @@ inOwnMachine(
         await world.room.containers.recovered(new Set(requests.map(({ sandboxId }) => sandboxId)), signal);
         assert.deepEqual(map(), before, "others' tasks stay until they have been told again");
         assert.equal(await live.echo("taken over"), "taken over");
-        // Another node's task has ended in the meantime, and gossip tells of the others again.
+        // Another node's task has ended in the meantime, and gossip reports the others again.
         gossip.sync();
         await until(
           async () => map()?.join(),

@@ -1,4 +1,4 @@
-// Tests services' tasks as containers: everything that a service can ask for, how tasks end, what survives weftd, and
+// Tests services' tasks as containers: everything that a service can request, how tasks end, what survives weftd, and
 // what is left behind.
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -79,7 +79,7 @@ test("tasks of services", async (t) => {
   await withLab("wtasks", 1, async (lab) => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
 
-    await t.test("a container has all that its service asks for", async () => {
+    await t.test("a container has all that its service requests", async () => {
       await pipe(lab, secret, "secret", "create", "word", "-");
       const template = '{{.Node.Hostname}} {{.Task.Slot}} {{secret "word"}} {{env "A"}}';
       await pipe(lab, template, "config", "create", "--template-driver", "golang", "conf", "-");

@@ -127,7 +127,7 @@ async function underDockerd(t: import("node:test").TestContext, lab: TestLab, do
     },
   );
 
-  await t.test("dockerd manages, we run: why a task failed is told", async () => {
+  await t.test("dockerd manages, we run: why a task failed is reported", async () => {
     await createOn(manager, "fails", "--restart-condition", "none", image, "sh", "-c", "exit 3");
     await eventually("the reason", 20_000, async () => {
       return /task: non-zero exit \(3\)/.test(

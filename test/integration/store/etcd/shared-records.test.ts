@@ -131,7 +131,7 @@ describe("a store that two hosts share", () => {
   });
 });
 
-it("a host that connects anew goes on knowing who leads, and hears of the next leader", async () => {
+it("a host that connects anew goes on knowing who leads, and learns of the next leader", async () => {
   const directory = await mkdtemp(join(tmpdir(), "weft-etcd-"));
   const onRemoved = () => assert.fail("nobody removed it");
   try {

@@ -139,7 +139,7 @@ function runningAt({ dataRoot, socket }: Dockerd): DockerHost {
   return { root: dataRoot, get, unlockKey: undefined };
 }
 
-/** Waits until the container `client` gets an answer from each task of `web`. */
+/** Waits until the container `client` gets a response from each task of `web`. */
 async function reachAll(docker: Docker, count: number): Promise<void> {
   const answers = new Set<string>();
   await eventually(`${count} tasks answer`, 60_000, async () => {

@@ -139,7 +139,7 @@ test("keys of another swarm that go by the same numbers take the place of the ot
   assert.deepEqual(world.security(), settledFor(b, 10));
 });
 
-test("after a restart the states stay until the keys are known and the networks have heard of their peers, then what is old goes", async () => {
+test("after a restart the states stay until the keys are known and the networks have learned of their peers, then what is old goes", async () => {
   await using world = await EncryptedWorld.open();
   world.driver.setKeys(keysAt(10));
   await world.join(one, 5);

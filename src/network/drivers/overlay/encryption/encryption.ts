@@ -102,14 +102,14 @@ export class Encryption {
    * Refuses an endpoint that could not communicate, before anything is created. An endpoint from before a restart is
    * taken over without keys: existing states still work, and the guards stop all other frames.
    *
-   * @throws {EngineError} `unsupported` if the host cannot encrypt, `unavailable` if no manager tells the keys.
+   * @throws {EngineError} `unsupported` if the host cannot encrypt, `unavailable` if no manager sends the keys.
    */
   async admit(network: Network, endpoint: Endpoint, namespacePath: string, signal: AbortSignal): Promise<void> {
     const dataPath = this.#deps.dataPath();
     const problem = this.#deps.kernel.securityProblem("host", dataPath && familyOf(dataPath.address));
     if (problem !== undefined) throw cannotEncrypt(network.spec.name, problem);
     if (this.#ring !== undefined || this.#isThere(namespacePath, endpoint.interfaceName)) return;
-    // During a start nobody has told the keys yet. Endpoints that cannot be created now are asked for again later.
+    // During a start nobody has sent the keys yet. Endpoints that cannot be created now are requested again later.
     if (this.#isRecovered) {
       const late = this.#deps.clock.timeout(keysWaitMs);
       await withSignal(this.#haveKeys.promise, AbortSignal.any([signal, late])).catch(() => signal.throwIfAborted());
@@ -138,8 +138,8 @@ export class Encryption {
   }
 
   /**
-   * Removes old states once the keys are known and gossip has told all peers. Until then living containers use them;
-   * without such containers they go at once. Never rejects.
+   * Removes old states once the keys are known and gossip has delivered all peers. Until then living containers use
+   * them; without such containers they go at once. Never rejects.
    */
   sweepIfDue(): Promise<void> {
     if (this.#isSwept || !this.#isRecovered || this.#closed.signal.aborted) return Promise.resolve();
@@ -214,7 +214,7 @@ const keysWaitMs = 5000;
 
 const sweepRetryMs = 15_000;
 
-/** The answer of a host that cannot encrypt: what the kernel lacks, and what to do about it. */
+/** The response of a host that cannot encrypt: what the kernel lacks, and what to do about it. */
 export function cannotEncrypt(networkName: string, problem: string): EngineError {
   const remedy =
     'load the missing module here, run it on another node, or use a network made without "--opt encrypted"';

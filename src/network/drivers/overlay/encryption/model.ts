@@ -14,7 +14,7 @@ export interface EncryptionKey {
 export interface EncryptionReport {
   /** Why this host cannot encrypt, in words for users; undefined if it can. */
   readonly fault: string | undefined;
-  /** Tags of the known keys, oldest first; the second one sends. Empty until the manager has told them. */
+  /** Tags of the known keys, oldest first; the second one sends. Empty until the manager has sent them. */
   readonly keyTags: readonly number[];
   /** When the keys arrived, in milliseconds since 1970. */
   readonly keysSinceMs: number | undefined;

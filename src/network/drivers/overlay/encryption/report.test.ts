@@ -49,7 +49,7 @@ async function report(
 
 const reasonOf = async (...args: Parameters<typeof report>) => (await report(...args)).networks[0]?.peers[0]?.reason;
 
-test("a peer's states, key and packets are told, and what guards stopped of the network alone", async () => {
+test("a peer's states, key and packets are reported, and what guards stopped of the network alone", async () => {
   const { networks } = await report([
     sending({ packets: 7n, bytes: 700n }),
     ...receiving({ packets: 5n, unauthentic: 2, replayed: 1, outsideWindow: 1 }),
@@ -64,7 +64,7 @@ test("a peer's states, key and packets are told, and what guards stopped of the 
   assert.deepEqual([found?.unauthentic, found?.replayed], [2n, 2n]);
 });
 
-test("what a peer lacks is told in words", async () => {
+test("what a peer lacks is explained", async () => {
   const all = [sending(), ...receiving()];
   assert.equal(await reasonOf(all), undefined);
   assert.match(

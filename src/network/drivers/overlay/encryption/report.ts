@@ -135,6 +135,6 @@ export interface SecuredNetwork {
   readonly network: Network;
   readonly security: NetworkSecurity;
   readonly isUp: boolean;
-  /** Whether gossip has told everything about the network and old entries are gone. */
+  /** Whether gossip has delivered everything about the network and old entries are gone. */
   readonly isSynced: boolean;
 }

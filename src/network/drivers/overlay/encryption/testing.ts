@@ -129,7 +129,7 @@ export class EncryptedWorld implements AsyncDisposable {
     await this.settle();
   }
 
-  /** Gossip tells of a remote endpoint, or that it is gone. */
+  /** Gossip reports a remote endpoint, or that it is gone. */
   async setPeer(net: Network, id: string, vtep: IpAddress | undefined, last = 0): Promise<void> {
     const address = { address: parseIp(`${net.pools[0]?.subnet.address.replace(/0$/, "")}${last}`), prefix: 24 };
     const peer: OverlayPeer | undefined = vtep && { endpointId: id, address, mac: macFromIpv4(address.address), vtep };

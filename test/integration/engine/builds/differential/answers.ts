@@ -1,6 +1,6 @@
-// Remembers what dockerd has answered, so that it is only asked again if the question or weftd's answer is another one.
-// answers.txt has a digest for each build: of dockerd's version, the base images, the served files, the case, and all
-// lines of the result that count.
+// Remembers what dockerd has answered, so that it is only asked again if the request or weftd's response is another
+// one. answers.txt has a digest for each build: of dockerd's version, the base images, the served files, the case, and
+// all lines of the result that count.
 import { createHash } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
@@ -24,7 +24,7 @@ export interface Response {
 export interface Answers {
   /** Whether dockerd has given exactly these lines for exactly this case. */
   has(answer: Response): boolean;
-  /** Notes an answer of dockerd in the place of its earlier one. */
+  /** Notes a response of dockerd in the place of its earlier one. */
   note(answer: Response): void;
   save(): Promise<void>;
 }

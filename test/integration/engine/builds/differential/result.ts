@@ -54,7 +54,10 @@ export async function imageLines(socket: string, name: string): Promise<readonly
 /** containerd counts the blocks of directories and small files too, and the graph drivers of dockerd do not. */
 const smallLayerBytes = 1_000_000;
 
-/** The files that every container has of its own, in the one that is made to look at the files, even if the image is empty. */
+/**
+ * The files that every container has of its own, in the one that is made to check the files, even if the image is
+ * empty.
+ */
 const ofContainer = /^(\.dockerenv|dev\/|proc\/|sys\/|etc\/(hostname|hosts|resolv\.conf|mtab)?$)/;
 
 /** Contexts have files of these years. Later times are those of commands, which no two builds share. */

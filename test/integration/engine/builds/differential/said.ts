@@ -46,7 +46,7 @@ export function buildxLines(text: string): readonly string[] {
     } else if (/^\d+\.\d+ /.test(progress)) others.push(progress.replace(/^\S+ /, "| "));
     else if (progress.startsWith("ERROR")) others.push(progress);
   }
-  // The client hears of a failure by two calls, and begins its message by the one that it handles first.
+  // The client learns of a failure by two calls, and begins its message by the one that it handles first.
   return textLines([...steps, ...others].join("\n").replace(": failed to run Build function: ", ": failed to solve: "));
 }
 

@@ -338,7 +338,7 @@ function connectAndKeep(kernel: Kernel, ns: Netns, to: { readonly ip: string; re
   };
 }
 
-/** Runs a command without blocking, because it may need an answer from this process. */
+/** Runs a command without blocking, because it may need a response from this process. */
 function run(command: string): Promise<string> {
   return new Promise((resolve) => {
     exec(command, { timeout: 5000 }, (_, stdout, stderr) => resolve(stdout + stderr));

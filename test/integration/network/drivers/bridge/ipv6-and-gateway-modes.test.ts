@@ -88,7 +88,7 @@ async function reach(kernel: Kernel, ns: Netns, to: { readonly ip: string; reado
   return answer;
 }
 
-/** Makes one call, for cases that should get no answer. */
+/** Makes one call, for cases that should get no response. */
 function attempt(kernel: Kernel, ns: Netns, to: { readonly ip: string; readonly port: number }) {
   return tcpCall(kernel, ns, { ...to, timeoutMs: 300 });
 }

@@ -26,7 +26,7 @@ export type ToHost = { readonly id: number } & (
     }
   /** The keys in hex, each with its Lamport time. */
   | { readonly kind: "keys"; readonly keys: readonly { readonly key: string; readonly time: number }[] }
-  /** `recovered`: all containers from before the restart have joined, and all networks have heard of their peers. */
+  /** `recovered`: all containers from before the restart have joined, and all networks have learned of their peers. */
   | { readonly kind: "recovered" | "report" | "heard" }
   /** Listens on a port of a container. `heard` returns what has arrived. */
   | { readonly kind: "listen"; readonly endpoint: Endpoint; readonly port: number }
@@ -141,7 +141,7 @@ async function perform(message: ToHost): Promise<string> {
 }
 
 process.on("message", (message: ToHost) => {
-  // Failures are part of the answer, so nothing is left to reject.
+  // Failures are part of the response, so nothing is left to reject.
   void perform(message).then(
     (output) => report({ kind: "done", id: message.id, output }),
     (error: unknown) => report({ kind: "done", id: message.id, error: messageOf(error) }),

@@ -287,7 +287,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
     },
   );
 
-  await t.test("rotations under load lose nothing, whichever node hears of them later by one", async () => {
+  await t.test("rotations under load lose nothing, whichever node learns of them later by one", async () => {
     await wire.forget();
     await using there = pingsFrom(one, a, b, { everyS: 0.05 });
     await using back = pingsFrom(two, b, a, { everyS: 0.05 });

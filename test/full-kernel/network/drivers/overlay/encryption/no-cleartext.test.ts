@@ -108,7 +108,7 @@ async function acrossHosts(t: TestContext, world: World): Promise<void> {
     await untilUnsecured(third, [first, second]);
   });
 
-  await t.test("the MTU leaves room for ESP: the largest packet crosses whole", async () => {
+  await t.test("the MTU leaves space for ESP: the largest packet crosses whole", async () => {
     const mtu = Number(await first.docker("exec", "one", "cat", "/sys/class/net/eth0/mtu"));
     await first.docker("exec", "one", "ping", "-c", "2", "-W", "5", "-s", String(mtu - 28), two);
     const fragments = (await wire.frames()).filter(({ isFragment }) => isFragment);
