@@ -32,9 +32,14 @@ async function inForce({ modules }: ApiFixture, name = "weft-http") {
 
 const ca = "https://ca.test/dir";
 const all = {
-  ...{ httpPort: 8080, httpsPort: 8443, log: "all", readsTraefik: true, trusted: ["10.0.0.0/8"] },
+  httpPort: 8080,
+  httpsPort: 8443,
+  log: "all",
+  readsTraefik: true,
+  trusted: ["10.0.0.0/8"],
   entryPoints: { internal: { port: 9000, address: "10.0.0.1" } },
-  ...{ constraints: ["node.labels.zone==inner"], authority: { directoryUrl: ca, email: "ops@a.test", rootPem: "PEM" } },
+  constraints: ["node.labels.zone==inner"],
+  authority: { directoryUrl: ca, email: "ops@a.test", rootPem: "PEM" },
 };
 
 test("what is not given to weft http enable stays as it is", async () => {
@@ -73,8 +78,11 @@ test("nodes that join after weft http enable get no proxy until a manager trusts
   const { swarm } = api.modules;
   const worker = (id: string) =>
     create(NodeSchema, {
-      ...{ id, role: NodeRole.WORKER, spec: { annotations: { labels: { zone: "a" } } } },
-      ...{ description: { engine: { labels: { "weft.http": "haproxy" } } }, status: { state: NodeStatus_State.READY } },
+      id,
+      role: NodeRole.WORKER,
+      spec: { annotations: { labels: { zone: "a" } } },
+      description: { engine: { labels: { "weft.http": "haproxy" } } },
+      status: { state: NodeStatus_State.READY },
     });
   const untrusted = async () => {
     const { nodes } = (await api.request("GET", "/weft/http")).json<{ nodes: { name: string; fault: string }[] }>();

@@ -28,8 +28,15 @@ test("a volume that was removed meanwhile is left out, and the rest is there", a
     await using _store = await openSqliteStore({ path: join(dataRoot, "weft/weft.db"), log: silentLog }, never);
     const nothing = { list: async () => [] };
     const deps = {
-      ...{ dataRoot, weftVersion: "1", hostname: "loom", clock: systemClock, random: systemRandom },
-      ...{ containers: { list: () => [] }, images: nothing, networks: nothing, volumes: { list: async () => volumes } },
+      dataRoot,
+      weftVersion: "1",
+      hostname: "loom",
+      clock: systemClock,
+      random: systemRandom,
+      containers: { list: () => [] },
+      images: nothing,
+      networks: nothing,
+      volumes: { list: async () => volumes },
       swarm: { info: () => ({ state: "inactive", controlAvailable: false }) },
     };
     const backups = openBackups(deps as unknown as BackupDeps);

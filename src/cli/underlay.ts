@@ -31,7 +31,9 @@ export const underlayCommands: readonly Command[] = [
     run: async ({ has, value }, signal) => {
       const number = (option: string) => (has(option) ? Number(value(option)) : undefined);
       const request = {
-        ...{ subnet: value("subnet"), port: number("port"), fallbackPort: number("fallback-port") },
+        subnet: value("subnet"),
+        port: number("port"),
+        fallbackPort: number("fallback-port"),
         allowsPartial: has("allow-partial") || undefined,
       };
       await callDaemon("/weft/underlay/enable", process.env, signal, request);

@@ -88,7 +88,9 @@ export class DockerdHosts implements AsyncDisposable {
           // serf throws out one of two members with the same name, and hosts may have the same name. So the address is
           // part of it.
           name: `weft-${address}`,
-          ...{ address, portHostOrder: port, handleQuery: (name, payload) => this.#handleQuery(name, payload) },
+          address,
+          portHostOrder: port,
+          handleQuery: (name, payload) => this.#handleQuery(name, payload),
           // Events need no handling, because the store has the same facts.
           onEvent: () => {},
           onMember: () => this.#reannounce(),

@@ -79,7 +79,15 @@ export async function openClusterStore(options: ClusterStoreOptions): Promise<Cl
   const claims = stack.use(
     new Claims(
       {
-        ...{ kv, keys, addresses, endpoints, connection, clock, random, log, claims: local.claims },
+        kv,
+        keys,
+        addresses,
+        endpoints,
+        connection,
+        clock,
+        random,
+        log,
+        claims: local.claims,
         host: advertise?.address ?? ("" as IpAddress),
         isLost: (host) => hosts.isLost(host),
         others: (networkId) => peerTable.endpointsOn(networkId),
@@ -101,13 +109,23 @@ export async function openClusterStore(options: ClusterStoreOptions): Promise<Cl
     host &&
     stack.use(
       new DockerdHosts({
-        ...{ address: host, scope, clock, random, log },
+        address: host,
+        scope,
+        clock,
+        random,
+        log,
         find: (networkId, address) => peerTable.find(networkId, address),
       }),
     );
   const peerTable: StorePeers = stack.use(
     new StorePeers({
-      ...{ claims, hosts, host, scope, clock, log, announcer: dockerds },
+      claims,
+      hosts,
+      host,
+      scope,
+      clock,
+      log,
+      announcer: dockerds,
       isAway: () => connection.isAway,
       follow: (networkId, onChange) => follow(keys.endpointsOf(networkId), onChange),
     }),
@@ -134,7 +152,16 @@ export async function openClusterStore(options: ClusterStoreOptions): Promise<Cl
     scope.keep("cluster-store-nodes", (signal) => nodes.run(signal));
     const { forgetAfterMs } = settings;
     const audit = new Audit({
-      ...{ kv, swaps, keys, addresses, endpoints, directory, hosts, forgetAfterMs, clock, log },
+      kv,
+      swaps,
+      keys,
+      addresses,
+      endpoints,
+      directory,
+      hosts,
+      forgetAfterMs,
+      clock,
+      log,
     });
     scope.keep("cluster-store-audit", (signal) => connection.keep((until) => audit.run(until), signal));
     scope.keep("cluster-store-hosts", (signal) => connection.keep((until) => hosts.run(until), signal));
@@ -149,7 +176,9 @@ async function openLocal({ store, seal, settings }: ClusterStoreOptions) {
   const copies = new Collection<KvEntry>({ store, seal, prefix: "cluster-store/copy", codec: copyCodec });
   const claims = new Collection<Claim>({ store, seal, prefix: "cluster-store/claim", codec: claimCodec });
   const home = new Collection<string>({
-    ...{ store, seal, prefix: "cluster-store/home" },
+    store,
+    seal,
+    prefix: "cluster-store/home",
     codec: { version: 1, upgrade: String },
   });
   // The addresses may change. The prefix distinguishes two clusters on one store.

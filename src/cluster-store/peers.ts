@@ -275,8 +275,14 @@ function nameOf({ id, address, host }: EndpointRecord, name: string, taskAliases
     taskAliases,
     address: address.address,
     owner: host,
-    ...{ serviceName: "", serviceId: "", virtualIp: undefined, serviceAliases: [], ingressPorts: [] },
-    ...{ disabled: false, isWeft: false, ...usualBalancing },
+    serviceName: "",
+    serviceId: "",
+    virtualIp: undefined,
+    serviceAliases: [],
+    ingressPorts: [],
+    disabled: false,
+    isWeft: false,
+    ...usualBalancing,
   };
 }
 

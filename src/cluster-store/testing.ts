@@ -47,7 +47,13 @@ export async function openTestHost(
   } as unknown as NodeNetworks;
   const open = () =>
     openClusterStore({
-      ...{ settings, store: disk, seal: noSeal, clock: systemClock, random: systemRandom, log, kv },
+      settings,
+      store: disk,
+      seal: noSeal,
+      clock: systemClock,
+      random: systemRandom,
+      log,
+      kv,
       environment: {},
       links: () => [{ name: "eth0", addresses: [parseCidr(`${address}/24`)] } as unknown as LinkInfo],
       isAnswering: async (host) => answering.has(host),
@@ -68,9 +74,19 @@ export async function openTestHost(
 
 export function overlaySpec(name: string, more: Partial<NetworkSpec> = {}): NetworkSpec {
   return {
-    ...{ name, driver: "overlay", scope: undefined, ipam: { driver: "default", options: {}, pools: [] } },
-    ...{ enableIpv4: true, enableIpv6: false, internal: false, attachable: false, ingress: false },
-    ...{ configOnly: false, configFrom: undefined, options: {}, labels: {} },
+    name,
+    driver: "overlay",
+    scope: undefined,
+    ipam: { driver: "default", options: {}, pools: [] },
+    enableIpv4: true,
+    enableIpv6: false,
+    internal: false,
+    attachable: false,
+    ingress: false,
+    configOnly: false,
+    configFrom: undefined,
+    options: {},
+    labels: {},
     ...more,
   };
 }

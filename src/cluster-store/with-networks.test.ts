@@ -21,15 +21,29 @@ async function openFullHost(kv: FakeKv, number: number) {
     await openFakeNetworks({ kernel, swarm: () => host.store.networks, peerTable: host.store.peerTable }, signal),
   );
   const request = (name: string, network: string): SandboxRequest => ({
-    ...{ sandboxId: Buffer.from(name.padEnd(32)).toString("hex"), containerId: name.padEnd(64, "0") },
-    ...{ containerName: name, hostname: name, domainname: "", mode: "private" },
+    sandboxId: Buffer.from(name.padEnd(32)).toString("hex"),
+    containerId: name.padEnd(64, "0"),
+    containerName: name,
+    hostname: name,
+    domainname: "",
+    mode: "private",
     endpoints: [
       {
-        ...{ network, ipv4: undefined, ipv6: undefined, mac: undefined, aliases: ["www"], links: [] },
-        ...{ driverOptions: {}, gatewayPriority: 0 },
+        network,
+        ipv4: undefined,
+        ipv6: undefined,
+        mac: undefined,
+        aliases: ["www"],
+        links: [],
+        driverOptions: {},
+        gatewayPriority: 0,
       },
     ],
-    ...{ dns: { servers: [], search: [], options: [] }, extraHosts: [], linkedHosts: [], publish: [], sysctls: {} },
+    dns: { servers: [], search: [], options: [] },
+    extraHosts: [],
+    linkedHosts: [],
+    publish: [],
+    sysctls: {},
     filesDirectory: directory,
   });
   return { ...room, kernel, request, [Symbol.asyncDispose]: () => stack.disposeAsync() };

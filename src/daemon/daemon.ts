@@ -96,7 +96,18 @@ function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, o
   // Each request requests the settings several times. A configuration is frozen, and SIGHUP brings another one.
   const settingsOf = new WeakMap<DaemonConfig, ReturnType<typeof apiSettings>>();
   return {
-    ...{ containers, images, builds, volumes, networks, swarm, backups, doctor, events, host, clock, recentLines },
+    containers,
+    images,
+    builds,
+    volumes,
+    networks,
+    swarm,
+    backups,
+    doctor,
+    events,
+    host,
+    clock,
+    recentLines,
     edge: modules.edge,
     flows: modules.flows,
     policy: modules.policy,

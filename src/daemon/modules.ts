@@ -107,7 +107,12 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     await openNetworks(
       {
         ...base,
-        ...{ kernel, socketStore, meter, execRoot, engineId, log: log("network") },
+        kernel,
+        socketStore,
+        meter,
+        execRoot,
+        engineId,
+        log: log("network"),
         config: config().networks,
         swarm: () => cluster.networks,
         peerTable: cluster.peerTable,
@@ -143,7 +148,9 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   const builds = stack.use(await openBuildModule(context, { images, containers, networks: network.containers }));
   outliving.some = () => containers.list().some(({ state }) => state.kind === "running");
   engine.resolve({
-    ...{ containers, images: withProxyImage(images), volumes },
+    containers,
+    images: withProxyImage(images),
+    volumes,
     filesDirectory: join(execRoot, "tasks"),
     defaults: () => containerDefaults(config()),
   });
@@ -153,16 +160,34 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
 
   const backupDependencies = { containerd: containerd.client, clock, random, log: log("backup") };
   const backups = openBackups({
-    ...{ ...backupDependencies, dataRoot, containers, images, volumes, networks, swarm, restart: options.restart },
-    ...{ weftVersion: packageVersion(), hostname: hostname() },
+    ...backupDependencies,
+    dataRoot,
+    containers,
+    images,
+    volumes,
+    networks,
+    swarm,
+    restart: options.restart,
+    weftVersion: packageVersion(),
+    hostname: hostname(),
     layers: new WrittenLayers({ ...backupDependencies, engineId }),
   });
   const flows = new SwarmFlows({ host: hostFlows, swarm, clock });
   const policy = new PolicyControl({ host: network.policy, swarm, networks, flows, clock });
   const doctor = stack.use(
     openDoctor({
-      ...{ node: hostname(), dataRoot, kernel, networks, swarm, clock, random, containers, log: log("doctor") },
-      ...{ runtimes: containerd.runtimes, examiner: network.examiner, gossip: () => swarm.gossip() },
+      node: hostname(),
+      dataRoot,
+      kernel,
+      networks,
+      swarm,
+      clock,
+      random,
+      containers,
+      log: log("doctor"),
+      runtimes: containerd.runtimes,
+      examiner: network.examiner,
+      gossip: () => swarm.gossip(),
       missingFiles: (until) => findMissingFiles({ containerd: containerd.client, containers, images, volumes }, until),
       dnsServers: () => config().networks.dns.servers,
       dataPath: () => swarm.networks.dataPath,
@@ -175,7 +200,16 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
 
   const owned = stack.move();
   return {
-    ...{ containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor, runtime: containerd },
+    containers,
+    images,
+    builds,
+    volumes,
+    networks,
+    swarm,
+    clusterStore,
+    backups,
+    doctor,
+    runtime: containerd,
     socketFiles,
     edge,
     flows,

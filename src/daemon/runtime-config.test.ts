@@ -9,10 +9,20 @@ const runtime = (json: object) =>
 
 test("daemon.json's defaults of containers", () => {
   assert.deepEqual(runtime({}), {
-    ...{ cgroupDriver: undefined, cgroupParent: "", cpuRealtimePeriodUs: 0, cpuRealtimeRuntimeUs: 0 },
-    ...{ cgroupNamespace: undefined, ipcMode: "private", ulimits: [], initPath: "" },
+    cgroupDriver: undefined,
+    cgroupParent: "",
+    cpuRealtimePeriodUs: 0,
+    cpuRealtimeRuntimeUs: 0,
+    cgroupNamespace: undefined,
+    ipcMode: "private",
+    ulimits: [],
+    initPath: "",
     cdiDirectories: ["/etc/cdi", "/var/run/cdi"],
-    ...{ noNewPrivileges: false, seccompProfile: "builtin", defaultRuntime: "runc", runtimes: {}, crun: undefined },
+    noNewPrivileges: false,
+    seccompProfile: "builtin",
+    defaultRuntime: "runc",
+    runtimes: {},
+    crun: undefined,
     stopTimeoutSeconds: 10,
   });
   const given = runtime({
@@ -30,10 +40,20 @@ test("daemon.json's defaults of containers", () => {
   });
   assert.deepEqual(given, {
     stopTimeoutSeconds: 10,
-    ...{ cgroupDriver: "systemd", cgroupParent: "mill.slice", cpuRealtimePeriodUs: 0, cpuRealtimeRuntimeUs: 0 },
-    ...{ cgroupNamespace: "host", ipcMode: "shareable", ulimits: [{ name: "nofile", soft: 1024, hard: 2048 }] },
-    ...{ initPath: "/opt/init", cdiDirectories: ["/opt/cdi"], noNewPrivileges: true, seccompProfile: "unconfined" },
-    ...{ defaultRuntime: "crun", runtimes: { crun: { path: "/usr/bin/crun" } }, crun: undefined },
+    cgroupDriver: "systemd",
+    cgroupParent: "mill.slice",
+    cpuRealtimePeriodUs: 0,
+    cpuRealtimeRuntimeUs: 0,
+    cgroupNamespace: "host",
+    ipcMode: "shareable",
+    ulimits: [{ name: "nofile", soft: 1024, hard: 2048 }],
+    initPath: "/opt/init",
+    cdiDirectories: ["/opt/cdi"],
+    noNewPrivileges: true,
+    seccompProfile: "unconfined",
+    defaultRuntime: "crun",
+    runtimes: { crun: { path: "/usr/bin/crun" } },
+    crun: undefined,
   });
   assert.deepEqual(runtime({ "cdi-spec-dirs": [""] }).cdiDirectories, []);
   assert.deepEqual(runtime({ "cdi-spec-dirs": [] }).cdiDirectories, []);

@@ -70,7 +70,12 @@ export class RunningProxy implements AsyncDisposable {
     const settings = settingsOfContainer(container.labels);
     this.#settings = settings;
     this.#haproxy = new Haproxy({
-      ...{ folder: container.folder, directory, settings, cookieKey: container.serviceId, innerSocket, clock },
+      folder: container.folder,
+      directory,
+      settings,
+      cookieKey: container.serviceId,
+      innerSocket,
+      clock,
       restart: () => process.kill(container.pid, "SIGHUP"),
       onLost: () => {
         log.warn("HAProxy has ended by itself and is started again", { container: container.id });

@@ -143,7 +143,8 @@ function checkedEntry(entry: Entry): { readonly entry?: Entry; readonly fault?: 
     return { fault: problemOf(entry, `TLS ends at the tasks, so this is not possible: ${requested}`) };
   }
   const kept: EntryOptions = {
-    ...{ passesTls: true, hasNoTls: true },
+    passesTls: true,
+    hasNoTls: true,
     ...(sticky !== undefined && { sticky }),
     ...(isByVirtualIp === true && { isByVirtualIp }),
     ...(outage !== undefined && { outage }),

@@ -94,7 +94,13 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     if (keeps) {
       const announce: Kernel["announce"] = (...args) => this.announce(...args);
       const kept = openSelfHealing({
-        ...{ appliers, namespaces: this.#namespaces, nft: this.#nft, clock, log, meter, announce },
+        appliers,
+        namespaces: this.#namespaces,
+        nft: this.#nft,
+        clock,
+        log,
+        meter,
+        announce,
       });
       this.#kept = kept;
       this.#units = kept.units;

@@ -81,7 +81,11 @@ export async function openRunningManager(
     },
   };
   const epochs: EpochMonitor = new EpochMonitor({
-    ...{ objects, nodeId, address, clock, log },
+    objects,
+    nodeId,
+    address,
+    clock,
+    log,
     alive: () => quorum.alive,
     leader: () => quorum.leader,
     ledForMs: () => quorum.ledForMs,
@@ -95,7 +99,12 @@ export async function openRunningManager(
   manager = resources.use(
     await Manager.open(
       {
-        ...{ objects, nodeId, credentials, clock, random, log },
+        objects,
+        nodeId,
+        credentials,
+        clock,
+        random,
+        log,
         listen: member.addresses.listen,
         advertise: address,
         leadership: quorum,
@@ -151,7 +160,12 @@ export async function openRunningManager(
   const leaderClient = new LeaderClient({ lead: opened.lead, objects, clock });
   const running = resources.move();
   return {
-    ...{ manager, control, quorum, epochs, leaderClient, own },
+    manager,
+    control,
+    quorum,
+    epochs,
+    leaderClient,
+    own,
     services: new LeaderServices(objects, here, leaderClient),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };

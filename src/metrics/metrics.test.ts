@@ -15,8 +15,16 @@ import { parseLinkCounts, TrafficSampler } from "./traffic.ts";
 
 const worker: MetricSources = {
   host: {
-    ...{ id: "", machine: "x86_64", kernelVersion: "", operatingSystem: "", osVersion: "12", weftVersion: "1" },
-    ...{ gitCommit: "", snapshotter: "overlayfs", cpus: 2, memoryBytes: 1024 },
+    id: "",
+    machine: "x86_64",
+    kernelVersion: "",
+    operatingSystem: "",
+    osVersion: "12",
+    weftVersion: "1",
+    gitCommit: "",
+    snapshotter: "overlayfs",
+    cpus: 2,
+    memoryBytes: 1024,
   },
   dockerVersion: "",
   events: { published: 3, listeners: 1 },
@@ -29,8 +37,17 @@ const worker: MetricSources = {
   },
   swarm: {
     info: () => ({
-      ...{ state: "inactive", nodeId: "", nodeAddress: "", controlAvailable: false, error: "" },
-      ...{ remoteManagers: [], aloneMs: 0, isLeaderless: false, nodes: 0, managers: 0, cluster: undefined },
+      state: "inactive",
+      nodeId: "",
+      nodeAddress: "",
+      controlAvailable: false,
+      error: "",
+      remoteManagers: [],
+      aloneMs: 0,
+      isLeaderless: false,
+      nodes: 0,
+      managers: 0,
+      cluster: undefined,
     }),
     certificatesEnd: () => ({ node: new Date(2_000_000_000_000), root: new Date(2_100_000_000_000) }),
     nodes: async () => [],
@@ -139,7 +156,11 @@ describe("a network's addresses", () => {
 
 describe("a network's traffic", () => {
   const counts = (network: string, receivedBytes: number) => ({
-    ...{ network, receivedBytes, receivedPackets: 1, sentBytes: 0, sentPackets: 0 },
+    network,
+    receivedBytes,
+    receivedPackets: 1,
+    sentBytes: 0,
+    sentPackets: 0,
   });
 
   it("grows by what is new, whoever comes and goes", () => {
@@ -158,7 +179,10 @@ describe("a network's traffic", () => {
   eth0:    1586      19    0    0    0     0          0         0      126       3    0    0    0     0       0          0
 `;
     assert.deepEqual(parseLinkCounts(text).get("eth0"), {
-      ...{ receivedBytes: 1586, receivedPackets: 19, sentBytes: 126, sentPackets: 3 },
+      receivedBytes: 1586,
+      receivedPackets: 19,
+      sentBytes: 126,
+      sentPackets: 3,
     });
     assert.deepEqual([...parseLinkCounts(text).keys()], ["lo", "eth0"]);
   });

@@ -49,11 +49,16 @@ test("the end of a host's certificate is that of the one that is served, also if
   ];
   const list = (all: readonly unknown[] = []) => Promise.resolve(all);
   const control = {
-    ...{ services: () => list(services), tasks: () => list(), configs: () => list(), secrets: () => list(secrets) },
+    services: () => list(services),
+    tasks: () => list(),
+    configs: () => list(),
+    secrets: () => list(secrets),
     secretData: async (id: string) => new Secret(new TextEncoder().encode(data.get(id))),
   };
   const swarm = {
-    ...{ info: () => ({ nodeId: "", controlAvailable: true }), nodes: () => list(), control: () => control },
+    info: () => ({ nodeId: "", controlAvailable: true }),
+    nodes: () => list(),
+    control: () => control,
     networks: { list: () => [{ id: "net", spec: { name: "front", driver: "overlay" } }], predefined: () => [] },
   };
   const sampler = new SwarmSampler(0);

@@ -73,7 +73,8 @@ export async function openFakeNetworks(options: FakeNetworksOptions, signal: Abo
       bridgeModule: { isLoaded: () => true, canLoad: () => true, load: async () => {} },
       forwardRule: async () => {},
       openDns: async () => ({
-        ...{ udpPort: 40053, tcpPort: 40054 },
+        udpPort: 40053,
+        tcpPort: 40054,
         handOver: async () => {},
         [Symbol.asyncDispose]: async () => {},
       }),

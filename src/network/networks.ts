@@ -196,7 +196,12 @@ export class HostNetworks implements Networks {
     return [
       ...own,
       ...others.map(({ endpointId, name, mac, address: ipv4 }) => ({
-        ...{ key: `ep-${endpointId}`, name, endpointId, mac, ipv4, ipv6: undefined },
+        key: `ep-${endpointId}`,
+        name,
+        endpointId,
+        mac,
+        ipv4,
+        ipv6: undefined,
       })),
     ];
   }

@@ -37,7 +37,7 @@ import { type NetworkInspector, openInspector } from "./inspector.ts";
 import { LocalNetworks } from "./local/local-networks.ts";
 import { PredefinedNetworks } from "./local/predefined-networks.ts";
 import { RemoteNetworks } from "./local/remote-networks.ts";
-import type { NetworkEvent } from "./model.ts";
+import type { Network, NetworkEvent } from "./model.ts";
 import { HostNetworks, type Networks } from "./networks.ts";
 import { HostNodeNetworks, type NodeNetworks } from "./node.ts";
 import type { NetworksOptions } from "./options.ts";
@@ -47,6 +47,10 @@ import { newNetworkPolicy, startNetworkPolicy } from "./policy-wiring.ts";
 import { HostPorts } from "./portmapping/host-ports.ts";
 import { reportFirewall } from "./reach/report.ts";
 import { NetworkRecovery } from "./recovery.ts";
+import { Attachments } from "./sandbox/attachments.ts";
+import { EndpointApplier } from "./sandbox/endpoint-applier.ts";
+import { EndpointNames } from "./sandbox/endpoint-names.ts";
+import { SandboxEndpoints } from "./sandbox/endpoints.ts";
 import { Sandboxes } from "./sandbox/sandboxes.ts";
 import { connectsHosts } from "./scope.ts";
 import { Balancers } from "./services/balancers.ts";
@@ -100,6 +104,8 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   const { kernel, log, config, swarm, peerTable, clock, random, execRoot, meter = noMeter } = options;
   const hasIpv6 = options.hasIpv6 ?? hostHasIpv6();
   const netnsDirectory = join(execRoot, "netns");
+  /** Most components need some of these. */
+  const context = { kernel, catalogue, config, swarm, peerTable, clock, random, log, meter };
   const events = new Hub<NetworkEvent>();
   const mutex = new KeyedMutex();
   const known = new KnownNetworks(catalogue, swarm);
@@ -143,7 +149,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   ];
   const drivers = new Map(builtIn.map((driver) => [driver.name, driver]));
   const remote = new RemoteNetworks({
-    ...{ kernel, catalogue, clock, random, log },
+    ...context,
     store: options.store,
     seal: options.seal,
     directories: options.pluginDirectories ?? pluginDirectories,
@@ -159,7 +165,11 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   const forwardRule = new ForwardRuleReconciler({ chains: kernel.foreignChains, bridges, clock, log });
   const bridgesChanged = (signal: AbortSignal) => forwardRule.bridgesChanged(signal);
   const local = new LocalNetworks({
-    ...{ kernel, catalogue, clock, random, config, bridgeDefaults, driver, remote, bridgesChanged },
+    ...context,
+    bridgeDefaults,
+    driver,
+    remote,
+    bridgesChanged,
     engineId: options.engineId,
     all: () => known.all(),
     isNamed: (name) => known.named(name).length > 0,
@@ -175,7 +185,10 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   const followers = new ServiceFollowers({ services, inherited });
   const discovery = new Discovery({ names, services, balanced: () => balancers.settled() });
   const mesh = new NodeMesh({
-    ...{ kernel, catalogue, services, peerTable, inherited, hostPorts, clock, log },
+    ...context,
+    services,
+    inherited,
+    hostPorts,
     obeysInput: config.publishedPortsObeyInput,
     policy,
     relays: config.userlandProxy,
@@ -193,23 +206,33 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     log,
   };
   const egress = new EgressRoutes(egressDeps);
-  const sandboxes = new Sandboxes({
-    egress,
-    ...{ kernel, catalogue, remote, hostPorts, names, discovery, balancers, peerTable, swarm, config, clock, log },
-    ...{ random, netnsDirectory, hasIpv6 },
-    driverOf: (network) => driver(network.spec.driver),
-    settings,
-    meshTasks: mesh.tasks,
-    policy,
-    sourceGuard,
-    openDns: options.openDns ?? ((dnsOptions, signal) => openDnsServer(dnsDeps, dnsOptions, signal)),
-    findNetwork: (term) => known.tryFindFor(term),
-    isBeingRemoved: (id) => local.isBeingRemoved(id),
-    ensureGatewayBridge: (signal) => predefined.ensureGatewayBridge(signal),
-    emit: (event) => events.emit(event),
-  });
+  const driverOf = (network: Network) => driver(network.spec.driver);
+  const findNetwork = (term: string) => known.tryFindFor(term);
+  const ensureGatewayBridge = (signal: AbortSignal) => predefined.ensureGatewayBridge(signal);
+  const endpointNames = new EndpointNames({ names, discovery, peerTable });
+  const attachments = new Attachments({ catalogue, swarm, findNetwork, log });
+  const isBeingRemoved = (id: string) => local.isBeingRemoved(id);
+  const endpointDeps = { ...context, driverOf, remote, settings, hasIpv6 };
+  const endpoints = new SandboxEndpoints({ ...endpointDeps, isBeingRemoved, ensureGatewayBridge });
+  const sandboxDeps = { ...endpointDeps, hostPorts, balancers, egress, policy };
+  const applier = new EndpointApplier(
+    {
+      ...sandboxDeps,
+      names,
+      meshTasks: mesh.tasks,
+      sourceGuard,
+      openDns: options.openDns ?? ((dnsOptions, signal) => openDnsServer(dnsDeps, dnsOptions, signal)),
+      emit: (event) => events.emit(event),
+    },
+    { attachments, names: endpointNames },
+  );
+  const sandboxes: Sandboxes = new Sandboxes(
+    { ...sandboxDeps, netnsDirectory, findNetwork },
+    { names: endpointNames, attachments, endpoints, applier },
+  );
   const drainAcks = new DrainAcks({
-    ...{ services, peerTable, clock },
+    ...context,
+    services,
     isOwn: (id) => catalogue.endpoint(id) !== undefined,
     inForce: async (networkId) => {
       await balancers.inForce(networkId);
@@ -219,23 +242,54 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   });
   const tunnelGuard = new TunnelGuard(kernel, swarm);
   const shared = new SharedNetworks({
-    ...{ catalogue, overlay, discovery, drainAcks, peerTable, sandboxes, mesh, tunnelGuard, clock, log },
-    ensureGatewayBridge: (signal) => predefined.ensureGatewayBridge(signal),
+    ...context,
+    overlay,
+    discovery,
+    drainAcks,
+    sandboxes,
+    mesh,
+    tunnelGuard,
+    ensureGatewayBridge,
   });
   const node = new HostNodeNetworks({
+    ...context,
+    known,
+    overlay,
+    local,
+    shared,
+    services,
+    balancers,
+    drainAcks,
+    followers,
+    sandboxes,
+    mesh,
+    tunnelGuard,
+    mutex,
     policy,
-    ...{ catalogue, known, overlay, local, shared, services, balancers, drainAcks, followers, sandboxes, mesh },
-    ...{ tunnelGuard, mutex, clock },
     settings,
   });
   const recovery = new NetworkRecovery({
-    ...{ kernel, catalogue, names, inherited, sandboxes, node, shared, predefined, remote, overlay },
-    ...{ swarm, execRoot, clock, log },
+    ...context,
+    names,
+    inherited,
+    sandboxes,
+    node,
+    shared,
+    predefined,
+    remote,
+    overlay,
+    execRoot,
     egressTable,
     socketStore: options.socketStore,
   });
   const networks = new HostNetworks({
-    ...{ catalogue, known, local, services, peerTable, swarm, driver, events, mutex, config, log },
+    ...context,
+    known,
+    local,
+    services,
+    driver,
+    events,
+    mutex,
     sandbox: (id) => sandboxes.sandbox(id),
     firewall: (signal) =>
       reportFirewall({ kernel, catalogue, config, bridgeDefaults, hostPorts, mesh, forwarding }, signal),
@@ -243,10 +297,16 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     sourceGuard,
   });
   const containers = new HostContainers({
-    ...{ kernel, catalogue, known, sandboxes, shared, recovery, swarm, events, config, meter },
+    ...context,
+    known,
+    sandboxes,
+    shared,
+    recovery,
+    events,
   });
   const examiner = openInspector({
-    ...{ kernel, catalogue, netnsDirectory, clock, random },
+    ...context,
+    netnsDirectory,
     remotePeers: (networkId) => overlay.remotePeers(networkId),
     sandbox: (id) => sandboxes.sandbox(id),
   });
@@ -275,8 +335,25 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     egressTable,
     egressGateways,
     floatingPorts,
-    ...{ networks, containers, node, examiner, options, catalogue, driver, forwarding, forwardRule, hasIpv6 },
-    ...{ predefined, remote, shared, recovery, mesh, drainAcks, balancers, sandboxes, hostPorts },
+    networks,
+    containers,
+    node,
+    examiner,
+    options,
+    catalogue,
+    driver,
+    forwarding,
+    forwardRule,
+    hasIpv6,
+    predefined,
+    remote,
+    shared,
+    recovery,
+    mesh,
+    drainAcks,
+    balancers,
+    sandboxes,
+    hostPorts,
     settings,
     policy,
   };

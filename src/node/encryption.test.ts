@@ -20,9 +20,19 @@ const signal = new AbortController().signal;
 const managerIp = "127.0.38.1";
 const workerIp = "127.0.38.2";
 const sealed: NetworkSpec = {
-  ...{ name: "sealed", driver: "overlay", scope: "swarm", ipam: { driver: "default", options: {}, pools: [] } },
-  ...{ enableIpv4: true, enableIpv6: false, internal: false, attachable: true, ingress: false, configOnly: false },
-  ...{ configFrom: undefined, options: { encrypted: "" }, labels: {} },
+  name: "sealed",
+  driver: "overlay",
+  scope: "swarm",
+  ipam: { driver: "default", options: {}, pools: [] },
+  enableIpv4: true,
+  enableIpv6: false,
+  internal: false,
+  attachable: true,
+  ingress: false,
+  configOnly: false,
+  configFrom: undefined,
+  options: { encrypted: "" },
+  labels: {},
 };
 const managerAddress = `${managerIp}:2377`;
 

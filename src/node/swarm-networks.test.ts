@@ -13,8 +13,11 @@ function networksOf(role: "manager" | "worker"): ClusterNetworks {
   const worker = { claims: new Claims({ detach: async () => {}, clock: systemClock, log: silentLog }) };
   const node = { worker, agent: { aloneMs: 19_999.5 }, signal } as unknown as ActiveNode;
   return new ClusterNetworks({
-    ...{ role: () => role, node: () => node, managing: () => undefined },
-    ...{ clock: systemClock, log: silentLog },
+    role: () => role,
+    node: () => node,
+    managing: () => undefined,
+    clock: systemClock,
+    log: silentLog,
   });
 }
 

@@ -137,10 +137,15 @@ function mountOf(
   const requested = host.mounts.find(({ target }) => target === mount.Destination);
   const type = ["bind", "volume", "tmpfs", "image"].find((known) => known === mount.Type) as MountSpec["type"];
   const spec: MountSpec = {
-    ...{ createSource: true, noCopy: false },
+    createSource: true,
+    noCopy: false,
     ...requested,
-    ...{ type, source: mount.Source, target: mount.Destination, readonly: !mount.RW },
-    ...{ propagation: mount.Propagation, mode: mount.Relabel },
+    type,
+    source: mount.Source,
+    target: mount.Destination,
+    readonly: !mount.RW,
+    propagation: mount.Propagation,
+    mode: mount.Relabel,
   };
   if (type !== "volume") return mountPointOf(spec, mount.Source, "", "");
   const source = volumes.get(mount.Name)?.mountpoint ?? join(dataRoot, "volumes", mount.Name, "_data");

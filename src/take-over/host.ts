@@ -106,7 +106,9 @@ export function contextOf(
     logOptions: {},
     init: settings.init,
     ulimits: Object.entries(settings["default-ulimits"]).map(([name, { Soft, Hard }]) => ({
-      ...{ name, soft: Soft, hard: Hard },
+      name,
+      soft: Soft,
+      hard: Hard,
     })),
     ipcMode: "private",
     cgroupNamespace: hasVersion2 ? "private" : "host",

@@ -11,7 +11,11 @@ const anonymousName = /^[0-9a-f]{64}$/;
 export function convertVolume(volume: DockerVolume, dataRoot: string): Volume {
   const { name, driver, labels, options, createdAt } = volume;
   return {
-    ...{ name, driver, labels, options, createdAt },
+    name,
+    driver,
+    labels,
+    options,
+    createdAt,
     mountpoint: join(dataRoot, "volumes", name, "_data"),
     anonymous: labels[anonymousLabel] !== undefined || anonymousName.test(name),
   };

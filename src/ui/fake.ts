@@ -76,7 +76,12 @@ export function serviceOf(id: string, name: string, replicas: number): DockerSer
 
 export function taskOf(id: string, slot: number, more: Partial<DockerTask> = {}): DockerTask {
   return {
-    ...{ ID: id, ServiceID: "s1", NodeID: "n1", Slot: slot, DesiredState: "running", Status: { State: "running" } },
+    ID: id,
+    ServiceID: "s1",
+    NodeID: "n1",
+    Slot: slot,
+    DesiredState: "running",
+    Status: { State: "running" },
     ...more,
   };
 }

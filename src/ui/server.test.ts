@@ -12,7 +12,12 @@ const files = await readPage();
 async function open() {
   const daemon = new FakeDaemon();
   const dashboard = await openDashboard({
-    ...{ daemon, files, host: "127.0.0.1", port: 0, isPortFree: false, tls: undefined },
+    daemon,
+    files,
+    host: "127.0.0.1",
+    port: 0,
+    isPortFree: false,
+    tls: undefined,
   });
   const { origin, hash } = new URL(dashboard.url);
   return { daemon, dashboard, origin, key: hash.slice("#key=".length) };

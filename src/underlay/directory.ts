@@ -40,12 +40,21 @@ export function decodeDirectory(message: UnderlayDirectory): Directory | undefin
   const usable = (texts: readonly string[]) =>
     [...new Set(texts)].flatMap((text) => tryParseIp(text) ?? []).filter((address) => isHostAddress(address, subnet));
   return {
-    ...{ subnet, port: settings.port, fallbackPort: settings.fallbackPort, dataPathPort, hasPlainNodes },
+    subnet,
+    port: settings.port,
+    fallbackPort: settings.fallbackPort,
+    dataPathPort,
+    hasPlainNodes,
     members: members.flatMap(({ nodeId, name, isDown, managerAddress, place: assignment }) => {
       if (assignment === undefined) return [];
       const { publicKey, number, relay, addresses, endpoints, seenAt } = assignment;
       return {
-        ...{ nodeId, name, number, relay, isDown, managerAddress },
+        nodeId,
+        name,
+        number,
+        relay,
+        isDown,
+        managerAddress,
         key: Buffer.from(publicKey).toString("hex"),
         address: tunnelAddress(subnet, number),
         kept: usable(addresses).filter((address) => familyOf(address) === 4),

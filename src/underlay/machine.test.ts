@@ -37,15 +37,15 @@ class World {
     const members = keys.map((key, at): Member => {
       const number = at + 1;
       return {
-        ...{
-          nodeId: `n${number}`,
-          name: `host${number}`,
-          number,
-          relay: number === 1 ? 1 : 0,
-          kept: [],
-          isDown: false,
-        },
-        ...{ address: tunnelAddress(subnet, number), endpoints: endpointsOf(number).map(parseIp), managerAddress: "" },
+        nodeId: `n${number}`,
+        name: `host${number}`,
+        number,
+        relay: number === 1 ? 1 : 0,
+        kept: [],
+        isDown: false,
+        address: tunnelAddress(subnet, number),
+        endpoints: endpointsOf(number).map(parseIp),
+        managerAddress: "",
         key: Buffer.from(publicKeyOf(key)).toString("hex"),
       };
     });

@@ -182,7 +182,11 @@ export class UnderlayMachine {
       known?.member.key === member.key
         ? known
         : {
-            ...{ member, allowed: [], found: undefined, busyAt: now, seesUs: undefined },
+            member,
+            allowed: [],
+            found: undefined,
+            busyAt: now,
+            seesUs: undefined,
             probeKey: probeKey(this.#privateKey, Buffer.from(member.key, "hex")),
             paths: new PeerPaths(),
             session: new Session(own.number < member.number),

@@ -12,7 +12,10 @@ export function reportPeers(machine: UnderlayMachine, now: Instant): readonly Pe
     const relay = peers.find((other) => other.member.relay === path?.relay)?.member.name;
     const answeredAt = paths.current?.answeredAt;
     return {
-      ...{ nodeId, name, isDown, address: kept.at(-1) ?? address },
+      nodeId,
+      name,
+      isDown,
+      address: kept.at(-1) ?? address,
       path: path === undefined ? "none" : path.kind === "fallback" ? "direct" : path.kind,
       via: (path?.kind === "relayed" ? relay : path?.kind === "tcp" ? "" : path?.text) ?? "",
       latencyMs: path === undefined ? null : Math.round(path.roundTripMs * 10) / 10,

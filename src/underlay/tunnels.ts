@@ -156,7 +156,10 @@ export class Tunnels implements AsyncDisposable {
     const { machine, own } = this.#running ?? {};
     const { directory } = this.#setting;
     return {
-      ...{ device: underlayDevice, runsIn: this.#device?.runsIn ?? null, fault: this.#problem, port: directory.port },
+      device: underlayDevice,
+      runsIn: this.#device?.runsIn ?? null,
+      fault: this.#problem,
+      port: directory.port,
       address: own?.address ?? "",
       isRelay: (own?.relay ?? 0) !== 0,
       isClosed: own !== undefined && isClosed({ directory, own, isChangingOver: this.#isChangingOver }),

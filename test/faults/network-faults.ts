@@ -10,7 +10,8 @@ const hostIsOff = /^nsenter: (cannot open|reassociate)|Cannot find device|No suc
 
 /** Scripts in a host's namespace that begin and end a fault. */
 const inHost = (name: string, begin: Script, end: Script): Fault => ({
-  ...{ name, part: "network" },
+  name,
+  part: "network",
   async begin(victim) {
     const { lab, host } = victim;
     const { code, output } = await lab.inHost(host.number, "sh", "-c", begin(victim));
@@ -31,7 +32,8 @@ const filtered = (name: string, rules: Script): Fault =>
 
 /** Scripts in the switch that begin and end a fault of a host's port. A host without power has none. */
 const atSwitch = (name: string, begin: (port: string) => string, end: (port: string) => string): Fault => ({
-  ...{ name, part: "network" },
+  name,
+  part: "network",
   async begin({ lab, host }) {
     const run = (script: string) =>
       command(["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`, "sh", "-c", script]);

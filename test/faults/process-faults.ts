@@ -62,14 +62,16 @@ async function restartWith(host: LabHost, environment: Readonly<Record<string, s
 
 const signals = Object.entries(programs).flatMap(([name, find]): readonly Fault[] => [
   {
-    ...{ name: `${name} killed`, part: "host" },
+    name: `${name} killed`,
+    part: "host",
     async begin({ host, random }) {
       send(pick([...(await find(host))], random), "SIGKILL");
       return () => revive(host);
     },
   },
   {
-    ...{ name: `${name} frozen`, part: "host" },
+    name: `${name} frozen`,
+    part: "host",
     async begin({ host, random }) {
       const pid = pick([...(await find(host))], random);
       send(pid, "SIGSTOP");
@@ -87,7 +89,8 @@ const steps = [
 ];
 
 const killedAtStep: Fault = {
-  ...{ name: "weftd killed after a step", part: "host" },
+  name: "weftd killed after a step",
+  part: "host",
   async begin({ host, random }) {
     // The step may come before weftd answers.
     await restartWith(host, { WEFT_CRASH_AFTER: `${pick(steps, random)}@${1 + random.below(5)}` }).catch(() => {});
@@ -99,7 +102,8 @@ const faketime = fileURLToPath(new URL("../../.weft/tools/faketime/usr/lib", imp
 
 /** All hosts share the kernel's clock, so a library changes the time of day for weftd alone. */
 const clockJumps: Fault = {
-  ...{ name: "clock jumps", part: "host" },
+  name: "clock jumps",
+  part: "host",
   async begin({ host, random }) {
     const file = join(dirname(host.pidFile), "clock");
     const [library = ""] = globSync(`${faketime}/**/libfaketimeMT.so.1`);
@@ -115,7 +119,8 @@ const clockJumps: Fault = {
 
 /** Memory that the programs have already is not counted, so they get these megabytes more. Then the kernel kills one. */
 const memoryShort: Fault = {
-  ...{ name: "memory short", part: "host" },
+  name: "memory short",
+  part: "host",
   async begin({ host, random }) {
     const bytes = `${4 + random.below(30)}M`;
     const limits = { v1: { "memory.limit_in_bytes": bytes }, v2: { "memory.max": bytes } };

@@ -32,7 +32,8 @@ async function container({ ledger, random, host }: Client, thing: string, state:
     ledger.note(thing, wanted, await callDocker(host, method, rest, body));
   if (state === gone) {
     const settings = {
-      ...{ RestartPolicy: { Name: "unless-stopped" }, NetworkMode: pick(["bridge", street], random) },
+      RestartPolicy: { Name: "unless-stopped" },
+      NetworkMode: pick(["bridge", street], random),
       PortBindings: { "80/tcp": [{ HostPort: "" }] },
     };
     const body = {

@@ -35,8 +35,16 @@ const alive = unhex(
   "0486ab496e6361726e6174696f6e01a44e6f6465a26131a441646472a4c0a8010aa4506f7274cd1f0aa44d657461a0a356736ea6010502000000",
 );
 const file: TarEntry = {
-  ...{ name: "dir/file", kind: "file", mode: 0o644, uid: 1, gid: 2, sizeBytes: 5, mtimeSeconds: 1e9, linkName: "" },
-  ...{ device: { major: 0, minor: 0 }, xattrs: new Map() },
+  name: "dir/file",
+  kind: "file",
+  mode: 0o644,
+  uid: 1,
+  gid: 2,
+  sizeBytes: 5,
+  mtimeSeconds: 1e9,
+  linkName: "",
+  device: { major: 0, minor: 0 },
+  xattrs: new Map(),
 };
 
 function decoder(name: string, samples: Target["samples"], parse: Target["parse"]): Target {
@@ -63,8 +71,14 @@ export const binaryTargets: readonly Target[] = [
     decodeLink,
     newLink({ type: "veth", name: "v0", mtuBytes: 1450, master: 5, peer: { namespaceFd: 9, name: "eth0", mac } }),
     newLink({
-      ...{ type: "vxlan", name: "x", mtuBytes: 1450, namespaceFd: 9, vni: 7 },
-      ...{ portHostOrder: 4789, outerFamily: 4, local: parseIp("10.0.0.1") },
+      type: "vxlan",
+      name: "x",
+      mtuBytes: 1450,
+      namespaceFd: 9,
+      vni: 7,
+      portHostOrder: 4789,
+      outerFamily: 4,
+      local: parseIp("10.0.0.1"),
     }),
   ),
   netlink(

@@ -59,11 +59,23 @@ function knowsAll(honest: readonly Host[]): boolean {
 }
 
 const event = (change: TableMessage["change"], node: Host, time: bigint, value = "a lie"): TableMessage => ({
-  ...{ kind: "table", change, time, node: node.name, networkId: "n", table, key: "ep0" },
-  ...{ value: Buffer.from(value), residualSeconds: change === "delete" ? 1800 : 0 },
+  kind: "table",
+  change,
+  time,
+  node: node.name,
+  networkId: "n",
+  table,
+  key: "ep0",
+  value: Buffer.from(value),
+  residualSeconds: change === "delete" ? 1800 : 0,
 });
 const aliveAt = (name: string, { endpoint }: Host, incarnation: number): Alive => ({
-  ...{ kind: "alive", node: name, ...endpoint, meta: new Uint8Array(), versions: [1, 5, 2, 0, 0, 0], incarnation },
+  kind: "alive",
+  node: name,
+  ...endpoint,
+  meta: new Uint8Array(),
+  versions: [1, 5, 2, 0, 0, 0],
+  incarnation,
 });
 
 const soon = 1_000_000n;

@@ -293,7 +293,10 @@ export class SimulatedHost {
       engine.resolve(this.engine.open({ networks: room.containers, store, filesDirectory: `${this.execRoot}/files` }));
     const tasks = hasServices
       ? openServiceTasks({
-          ...{ ...common, store, seal, scope: new Scope(common) },
+          ...common,
+          store,
+          seal,
+          scope: new Scope(common),
           engine: () => engine.promise,
           node: () => taskNodeOf(nodeId, undefined),
           ensureNetworks: (task, until) => worker.ensureNetworks(task, until),

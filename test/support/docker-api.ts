@@ -216,15 +216,15 @@ function nodeOf(at: number): DockerNode {
 
 function networkOf(name: string, at: number): DockerNetwork {
   return {
-    ...{
-      Id: idOf("net", at),
-      Name: name,
-      Created: ago(9000 - at),
-      Driver: "overlay",
-      Scope: "swarm",
-      Ingress: name === "ingress",
-    },
-    ...{ Attachable: at % 2 === 1, IPAM: { Config: [{ Subnet: `10.0.${at}.0/24` }] }, Options: {} },
+    Id: idOf("net", at),
+    Name: name,
+    Created: ago(9000 - at),
+    Driver: "overlay",
+    Scope: "swarm",
+    Ingress: name === "ingress",
+    Attachable: at % 2 === 1,
+    IPAM: { Config: [{ Subnet: `10.0.${at}.0/24` }] },
+    Options: {},
   };
 }
 
@@ -359,13 +359,12 @@ export function failingShop(): DockerWorld {
     };
   }
   world.findings.push({
-    ...{
-      code: "WEFT306",
-      severity: "warning",
-      node: "loom-1",
-      what: "the connection tracking table of loom-1 is nearly full",
-    },
-    ...{ evidence: ["236,000 of 262,144 used (90 %)"], remedy: "sysctl -w net.netfilter.nf_conntrack_max=524288" },
+    code: "WEFT306",
+    severity: "warning",
+    node: "loom-1",
+    what: "the connection tracking table of loom-1 is nearly full",
+    evidence: ["236,000 of 262,144 used (90 %)"],
+    remedy: "sysctl -w net.netfilter.nf_conntrack_max=524288",
   });
   return world;
 }

@@ -117,9 +117,18 @@ test("requestOf() takes what buildx sends, and refuses by name what it cannot do
   const given = { tags: ["x"], defaultUlimits: [{ name: "nofile", soft: 1, hard: 2 }] };
   const request = requestOf(
     {
-      ...{ filename: "./d/Dockerfile", target: "t", "build-arg:A": "b=c", "label:l": "m", "no-cache": "" },
-      ...{ "image-resolve-mode": "pull", "add-hosts": "a=1.2.3.4,b=::1", "force-network-mode": "none" },
-      ...{ "shm-size": "1024", ulimit: "core=0:0,nproc=5", "attest:provenance": "x", "vcs:source": "y" },
+      filename: "./d/Dockerfile",
+      target: "t",
+      "build-arg:A": "b=c",
+      "label:l": "m",
+      "no-cache": "",
+      "image-resolve-mode": "pull",
+      "add-hosts": "a=1.2.3.4,b=::1",
+      "force-network-mode": "none",
+      "shm-size": "1024",
+      ulimit: "core=0:0,nproc=5",
+      "attest:provenance": "x",
+      "vcs:source": "y",
     },
     given,
   );

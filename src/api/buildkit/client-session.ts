@@ -55,7 +55,9 @@ export class ClientSession implements BuildClient, Disposable {
   /** Opens a directory of the client: a stream of packets in both directions. */
   async files({ name, followed = [], excluded = [] }: WantedFiles): Promise<Duplex> {
     const headers = {
-      ...{ "content-type": "application/grpc+proto", te: "trailers", "dir-name": name },
+      "content-type": "application/grpc+proto",
+      te: "trailers",
+      "dir-name": name,
       ...listOf("followpaths", followed),
       ...listOf("exclude-patterns", excluded),
     };

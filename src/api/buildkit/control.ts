@@ -131,8 +131,13 @@ class BuildService {
     const times = { createdAt: timestampFromDate(cache.createdAt), lastUsedAt: timestampFromDate(cache.lastUsedAt) };
     return [
       create(UsageRecordSchema, {
-        ...{ id: cacheId, recordType: cacheType, description: cacheDescription, usageCount: 1n, ...times },
-        ...{ inUse: cache.isInUse, size: BigInt(cache.bytes) },
+        id: cacheId,
+        recordType: cacheType,
+        description: cacheDescription,
+        usageCount: 1n,
+        ...times,
+        inUse: cache.isInUse,
+        size: BigInt(cache.bytes),
       }),
     ];
   }

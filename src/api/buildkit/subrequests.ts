@@ -11,7 +11,9 @@ import {
 
 /** The names that BuildKit gives to the requests of `docker build --call`. */
 const subjects: Readonly<Record<string, Subject>> = {
-  ...{ "frontend.lint": "lint", "frontend.outline": "outline", "frontend.targets": "targets" },
+  "frontend.lint": "lint",
+  "frontend.outline": "outline",
+  "frontend.targets": "targets",
 };
 
 /** @throws {EngineError} `unsupported` for other requests. */
@@ -40,7 +42,11 @@ export function respondTo(
 
 function lint({ text, advice, fault: problem }: Description, filename: string): object {
   const warnings = advice.map(({ rule, text: detail, lines }) => ({
-    ...{ ruleName: rule, description: rules[rule], url: addressOf(rule), detail, location: locationOf(lines) },
+    ruleName: rule,
+    description: rules[rule],
+    url: addressOf(rule),
+    detail,
+    location: locationOf(lines),
   }));
   const location = problem instanceof DockerfileError ? locationOf(problem.lines) : {};
   const error = problem === undefined ? {} : { buildError: { message: messageOf(problem), location } };
@@ -50,7 +56,12 @@ function lint({ text, advice, fault: problem }: Description, filename: string): 
 function targets(text: string): readonly object[] {
   const { stages } = parseDockerfile(text);
   return stages.map(({ name, description, base, platform, lines, index }) => ({
-    ...{ name, description, base, platform, default: index === stages.length - 1, location: locationOf(lines) },
+    name,
+    description,
+    base,
+    platform,
+    default: index === stages.length - 1,
+    location: locationOf(lines),
   }));
 }
 
@@ -69,11 +80,13 @@ function outline({ plan, text }: Description): object {
   };
   const target = parseDockerfile(text).stages[stages.at(-1)?.index ?? 0];
   return {
-    ...{ name: target?.name, description: target?.description },
+    name: target?.name,
+    description: target?.description,
     args: parameters
       .toSorted((a, b) => (a.lines?.first ?? 0) - (b.lines?.first ?? 0))
       .map(({ name, value, description, lines }) => ({ name, value, description, location: locationOf(lines) })),
-    ...{ secrets: needed("secret"), ssh: needed("ssh") },
+    secrets: needed("secret"),
+    ssh: needed("ssh"),
   };
 }
 

@@ -116,7 +116,9 @@ export class TaskProgress {
     const { file = "", source = [] } = this.#dockerfile ?? {};
     const warning = {
       vertex: this.#digestOf(internalTask(`[internal] load build definition from ${posix.basename(file)}`)),
-      ...{ level: 1n, short: Buffer.from(`${rule}: ${text} (line ${lines.first})`), url: addressOf(rule) },
+      level: 1n,
+      short: Buffer.from(`${rule}: ${text} (line ${lines.first})`),
+      url: addressOf(rule),
       detail: [Buffer.from(rules[rule])],
       info: { filename: file, data: Buffer.from(source.join("\n")) },
       ranges: [{ start: { line: lines.first }, end: { line: lines.last } }],

@@ -59,8 +59,14 @@ async function buildCacheUsage({ builds }: ApiModules) {
   const times = { CreatedAt: cache.createdAt.toISOString(), LastUsedAt: cache.lastUsedAt.toISOString() };
   return [
     {
-      ...{ ID: cacheId, Type: cacheType, Description: cacheDescription, InUse: cache.isInUse, Shared: false },
-      ...{ Size: cache.bytes, ...times, UsageCount: 1 },
+      ID: cacheId,
+      Type: cacheType,
+      Description: cacheDescription,
+      InUse: cache.isInUse,
+      Shared: false,
+      Size: cache.bytes,
+      ...times,
+      UsageCount: 1,
     },
   ];
 }

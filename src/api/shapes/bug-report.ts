@@ -21,21 +21,37 @@ export async function bugReport(modules: ApiModules, signal: AbortSignal) {
     settings: { debug, dataRoot, execRoot, liveRestore, loggingDriver, cgroupDriver, addressPools, warnings },
     doctor: await doctor.examineHost([], signal),
     swarm: {
-      ...{ state, error, controlAvailable, nodeAddress, managers: remoteManagers.map(({ address }) => address) },
+      state,
+      error,
+      controlAvailable,
+      nodeAddress,
+      managers: remoteManagers.map(({ address }) => address),
       ...(controlAvailable ? await managed(modules) : {}),
     },
     networks: all.map(({ id, spec, scope, pools, vnis }) => ({
-      ...{ id, name: spec.name, driver: spec.driver, scope, vnis },
+      id,
+      name: spec.name,
+      driver: spec.driver,
+      scope,
+      vnis,
       subnets: pools.map(({ subnet }) => formatCidr(subnet)),
       endpoints: networks.endpoints(id).map(({ name, mac, ipv4, ipv6 }) => ({
-        ...{ name, mac, ipv4: ipv4 && formatCidr(ipv4), ipv6: ipv6 && formatCidr(ipv6) },
+        name,
+        mac,
+        ipv4: ipv4 && formatCidr(ipv4),
+        ipv6: ipv6 && formatCidr(ipv6),
       })),
       peers: networks.peers(id),
     })),
     firewall: await networks.firewall(signal),
     encryption: encryptionResponse(await networks.encryption(), now.getTime()),
     containers: containers.list().map(({ id, name, state: { kind }, spec, restartCount, health }) => ({
-      ...{ id, name, state: kind, health: health?.status, restartCount, image: spec.image },
+      id,
+      name,
+      state: kind,
+      health: health?.status,
+      restartCount,
+      image: spec.image,
       networkMode: spec.networkMode,
     })),
     log: recentLines.list(),
@@ -50,16 +66,30 @@ async function managed({ swarm }: ApiModules) {
   ]);
   return {
     nodes: nodes.map(({ id, description, status, spec }) => ({
-      ...{ id, name: description?.hostname, engine: description?.engine?.engineVersion },
-      ...{ state: status?.state, message: status?.message, address: status?.addr, availability: spec?.availability },
+      id,
+      name: description?.hostname,
+      engine: description?.engine?.engineVersion,
+      state: status?.state,
+      message: status?.message,
+      address: status?.addr,
+      availability: spec?.availability,
     })),
     services: services.map(({ id, spec, updateStatus }) => ({
-      ...{ id, name: spec?.annotations?.name, mode: spec?.mode.case, update: updateStatus?.message },
+      id,
+      name: spec?.annotations?.name,
+      mode: spec?.mode.case,
+      update: updateStatus?.message,
     })),
     tasks: tasks
       .filter(({ desiredState, status }) => desiredState <= TaskState.RUNNING || status?.err !== "")
       .map(({ id, serviceId, slot, nodeId, desiredState, status }) => ({
-        ...{ id, serviceId, slot: Number(slot), nodeId, desiredState, state: status?.state, error: status?.err },
+        id,
+        serviceId,
+        slot: Number(slot),
+        nodeId,
+        desiredState,
+        state: status?.state,
+        error: status?.err,
       })),
   };
 }

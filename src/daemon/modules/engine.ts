@@ -26,7 +26,10 @@ export function openImageStore(
   return openImages(
     {
       ...base,
-      ...{ dataRoot: config().dataRoot, containerd, engineId, log: log("images") },
+      dataRoot: config().dataRoot,
+      containerd,
+      engineId,
+      log: log("images"),
       // These are getters, because SIGHUP can change the values.
       get insecureRegistries() {
         return config().registry.insecureRegistries;
@@ -83,8 +86,13 @@ export async function openBuildModule(
   const { config } = options;
   const { dataRoot, execRoot } = config();
   return openBuilds({
-    ...{ images, networks, random: base.random, clock: base.clock, log: log("builds") },
-    ...{ directory: join(dataRoot, "builds"), execRoot },
+    images,
+    networks,
+    random: base.random,
+    clock: base.clock,
+    log: log("builds"),
+    directory: join(dataRoot, "builds"),
+    execRoot,
     runtime: await openRuntimeSettings(() => config().runtime, execRoot, log("builds")),
     environment: () => ({ ...process.env, ...config().registry.proxyEnvironment }),
     networkOf: (term) => {

@@ -43,7 +43,10 @@ export function openNode(
   return openSwarm(
     {
       ...base,
-      ...{ dataRoot, kernel: later.kernel, networks: later.networks, log: log("swarm") },
+      dataRoot,
+      kernel: later.kernel,
+      networks: later.networks,
+      log: log("swarm"),
       store: meteredStore(base.store, meter),
       engine: () => later.engine,
       openGossip: (gossipOptions: GossipOptions) =>
@@ -99,7 +102,10 @@ export async function openStoreOfCluster(
     throw new EngineError("conflict", `${text}: remove these settings, then leave the swarm`);
   }
   return openClusterStore({
-    ...{ ...base, settings, log: log("cluster-store"), environment: process.env },
+    ...base,
+    settings,
+    log: log("cluster-store"),
+    environment: process.env,
     links: () => modules.kernel.links("host"),
     networks: modules.networks,
   });

@@ -43,12 +43,24 @@ const node = {
 };
 const gossip = { withoutUdp: [], lost: [], withoutTcp: [], unreadable: [], late: { times: 1, worstMs: 900 } };
 const swarm: SwarmReadings = {
-  ...{ state: "active", error: "", aloneMs: 0, managers: ["10.30.10.111:2377"], isLeaderless: false },
-  ...{ nodes: [node], silent: [], dataPort: 4789, gossip },
+  state: "active",
+  error: "",
+  aloneMs: 0,
+  managers: ["10.30.10.111:2377"],
+  isLeaderless: false,
+  nodes: [node],
+  silent: [],
+  dataPort: 4789,
+  gossip,
 };
 const address = parseIp(node.address);
 const web = {
-  ...{ name: "web", driver: "bridge", subnets: [parseCidr("172.18.0.0/16")], members: 1, vnis: [], isEncrypted: false },
+  name: "web",
+  driver: "bridge",
+  subnets: [parseCidr("172.18.0.0/16")],
+  members: 1,
+  vnis: [],
+  isEncrypted: false,
   bridge: undefined,
   claims: [claim("c1", "172.18.0.2", "02:42:ac:12:00:02"), claim("c2", "172.18.0.3", "02:42:ac:12:00:03")],
 };
@@ -160,8 +172,13 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
       firewall: {
         chains: [
           {
-            ...{ hook: "forward", families: [4, 6], name: "nft inet filter forward", policy: "drop" },
-            ...{ hasOurRule: false, isEmpty: true, opening: "nft 'insert rule …'" },
+            hook: "forward",
+            families: [4, 6],
+            name: "nft inet filter forward",
+            policy: "drop",
+            hasOurRule: false,
+            isEmpty: true,
+            opening: "nft 'insert rule …'",
           },
         ],
       },

@@ -9,9 +9,15 @@ test("a container whose health check is switched off has none", async () => {
     const spec = { labels: {}, exposedPorts: [], ...(healthcheck && { healthcheck }) };
     const record = { id: "c1", name: "web", state: { kind: "created" }, spec } as unknown as ContainerRecord;
     const options = {
-      ...{ node: "host1", dataRoot: "/nowhere", clock: systemClock, kernel: { links: () => [] } },
-      ...{ containers: { list: () => [record] }, networks: { list: async () => [], sandbox: () => undefined } },
-      ...{ gossip: () => undefined, dataPath: () => undefined, swarm: { underlay: { here: () => undefined } } },
+      node: "host1",
+      dataRoot: "/nowhere",
+      clock: systemClock,
+      kernel: { links: () => [] },
+      containers: { list: () => [record] },
+      networks: { list: async () => [], sandbox: () => undefined },
+      gossip: () => undefined,
+      dataPath: () => undefined,
+      swarm: { underlay: { here: () => undefined } },
     };
     return (await describeHost(options as unknown as DescribeOptions, "web")).container?.health;
   };

@@ -12,31 +12,61 @@ const [hostA, hostB] = [parseIp("192.0.2.11"), parseIp("192.0.2.12")];
 
 type Endpoint = DescribedContainer["endpoints"][number];
 const endpoint = (address: typeof webIp, names: string[]): Endpoint => ({
-  ...{ network: "n1", networkName: "shop", driver: "overlay", address, names, isUp: true, mtuBytes: 1450 },
+  network: "n1",
+  networkName: "shop",
+  driver: "overlay",
+  address,
+  names,
+  isUp: true,
+  mtuBytes: 1450,
   service: { name: names[0] ?? "", virtualIp },
-  ...{ isEncrypted: false, isClosed: false, told: [{ owner: "m2", entries: 3, digest: "d3" }] },
+  isEncrypted: false,
+  isClosed: false,
+  told: [{ owner: "m2", entries: 3, digest: "d3" }],
 });
 const container = (name: string, address: typeof webIp): DescribedContainer => ({
-  ...{ id: name, name, isRunning: true, health: "none", endpoints: [endpoint(address, [name])] },
-  ...{ listeners: [{ address: any, port: 5432 }], exposed: [5432], overflows: 0 },
+  id: name,
+  name,
+  isRunning: true,
+  health: "none",
+  endpoints: [endpoint(address, [name])],
+  listeners: [{ address: any, port: 5432 }],
+  exposed: [5432],
+  overflows: 0,
   resolver: { ndots: 0, search: ["corp.example"] },
 });
 const clockMs = 1_800_000_000_000;
 const common = { dataPort: 4789, filtersBridged: false, vendor: "" };
 const from: End = {
-  ...{ ...common, node: "node-a", member: "m1", dataPath: hostA, addresses: [hostA, parseIp("172.31.0.1")] },
-  ...{ clockMs, container: container("web.1", webIp) },
+  ...common,
+  node: "node-a",
+  member: "m1",
+  dataPath: hostA,
+  addresses: [hostA, parseIp("172.31.0.1")],
+  clockMs,
+  container: container("web.1", webIp),
 };
 const to: End = {
-  ...{ ...common, node: "node-b", member: "m2", dataPath: hostB, addresses: [hostB] },
-  ...{ clockMs: clockMs + 900, container: container("db", dbIp) },
+  ...common,
+  node: "node-b",
+  member: "m2",
+  dataPath: hostB,
+  addresses: [hostB],
+  clockMs: clockMs + 900,
+  container: container("db", dbIp),
 };
 const frames = { out: 12, in: 12, strangers: [] };
 const refused = { damaged: 0, undecrypted: 0 };
 const open = { port: 5432, outcome: "open" } as const;
 const reach: Reach = {
-  ...{ resolved: [dbIp], way: { mac: "02:42:0a:00:03:07", host: hostB }, sealFault: null },
-  ...{ sent: [100, 1450], answered: [100, 1450], frames, refused, crowded: [] },
+  resolved: [dbIp],
+  way: { mac: "02:42:0a:00:03:07", host: hostB },
+  sealFault: null,
+  sent: [100, 1450],
+  answered: [100, 1450],
+  frames,
+  refused,
+  crowded: [],
   connections: [
     { address: dbIp, ...open },
     { address: virtualIp, ...open },
@@ -94,7 +124,8 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
     {
       ...onNetwork({ driver: "bridge" }),
       ...withTrip({ ...lost, frames: null }, { sizes: [], frames: null }),
-      ...{ from: { ...from, filtersBridged: true }, to: { ...to, node: "node-a", filtersBridged: true } },
+      from: { ...from, filtersBridged: true },
+      to: { ...to, node: "node-a", filtersBridged: true },
     },
     /the host's firewall sees them and drops them/,
   ],

@@ -228,8 +228,11 @@ async function tryTrip(
     const { ticket, port: probePort } = listeningSchema.parse(
       await b.send(
         {
-          ...{ kind: "listen", container: to.container.id, network: shared.to.network },
-          ...{ peer: near, from: shared.from.address },
+          kind: "listen",
+          container: to.container.id,
+          network: shared.to.network,
+          peer: near,
+          from: shared.from.address,
         },
         signal,
       ),
@@ -240,15 +243,15 @@ async function tryTrip(
     const reach = reachSchema.parse(
       await a.send(
         {
-          ...{
-            kind: "reach",
-            container: from.container.id,
-            network: shared.from.network,
-            peer: far,
-            ticket,
-            probePort,
-          },
-          ...{ address: shared.to.address, name: shared.to.names[0] ?? "", targets },
+          kind: "reach",
+          container: from.container.id,
+          network: shared.from.network,
+          peer: far,
+          ticket,
+          probePort,
+          address: shared.to.address,
+          name: shared.to.names[0] ?? "",
+          targets,
         },
         signal,
       ),

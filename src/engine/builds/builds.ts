@@ -302,9 +302,14 @@ class EngineBuilds implements Builds, AsyncDisposable {
       ([name, context]) => [name, "image" in context ? context : ("files" as const)] as const,
     );
     const wanted = {
-      ...{ target: request.target, arguments: request.arguments, platform: request.platform, labels: request.labels },
-      ...{ hostPlatform: hostPlatform(process.arch), contexts: new Map(contexts) },
-      ...{ isClassic: request.client === undefined, hasAllStages },
+      target: request.target,
+      arguments: request.arguments,
+      platform: request.platform,
+      labels: request.labels,
+      hostPlatform: hostPlatform(process.arch),
+      contexts: new Map(contexts),
+      isClassic: request.client === undefined,
+      hasAllStages,
       documentOf: (image: ImageSource) => sources.image(image)?.rawConfig,
     };
     for (;;) {

@@ -26,7 +26,9 @@ const list = z.array(
 export function cacheField(steps: readonly DoneStep[], below: number): Readonly<Record<string, unknown>> {
   let layer = below;
   const listed = steps.map(({ key, id, createdAt, layer: path }) => ({
-    ...{ key, id, createdAt },
+    key,
+    id,
+    createdAt,
     ...(path === undefined ? {} : { layer: layer++ }),
   }));
   return { [field]: listed };

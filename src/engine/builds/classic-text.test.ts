@@ -7,7 +7,10 @@ const lines = { first: 1, last: 1 };
 const task = (number: number, text: string): BuildTask => ({ id: text, title: text, step: { number, text, lines } });
 const [from, run, other, copy] = [task(1, "FROM a"), task(2, "RUN b"), task(3, "FROM c"), task(4, "COPY d e")];
 const output = (step: BuildTask, text: string | Buffer): BuildEvent => ({
-  ...{ kind: "output", task: step, stream: "stdout", data: Buffer.from(text) },
+  kind: "output",
+  task: step,
+  stream: "stdout",
+  data: Buffer.from(text),
 });
 
 function textOf(events: readonly BuildEvent[]): string {

@@ -13,7 +13,11 @@ test("a here-document's name leads nowhere but into the image", async () => {
     const work = join(root, "a/b");
     const names = ["plain", "../../../../out", "/sub/file"];
     const action = {
-      ...{ from: { kind: "context" }, sources: [], excluded: [], hasParents: false, isUnpacked: false },
+      from: { kind: "context" },
+      sources: [],
+      excluded: [],
+      hasParents: false,
+      isUnpacked: false,
       documents: names.map((name) => ({ name, content: name })),
     } as unknown as CopyAction;
     const digests = { of: async () => "" };

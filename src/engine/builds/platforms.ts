@@ -32,7 +32,8 @@ export async function buildPlatforms(
   const platformOf = (one: PlatformBuild) => parsePlatform(one.request.platform, host);
   const files = wanted.filter((output) => output !== "image" && output.form !== "oci");
   const each: Partial<BuildRequest> = {
-    ...{ tags: [], pushed: [] },
+    tags: [],
+    pushed: [],
     outputs: files.length < wanted.length ? ["image", ...files] : files,
   };
   const own = builds.find(

@@ -45,29 +45,62 @@ const settings = { config: {}, author: "" };
 const lines = { first: 1, last: 1 };
 
 const copy = (source: string, destination: string, from: Source = { kind: "context" }): CopyAction => ({
-  ...{ kind: "copy", from, sources: [source], documents: [], destination, owner: "", mode: "" },
-  ...{ hasParents: false, excluded: [], checksum: "", isGitKept: false, isUnpacked: false, isRemoteUnpacked: false },
+  kind: "copy",
+  from,
+  sources: [source],
+  documents: [],
+  destination,
+  owner: "",
+  mode: "",
+  hasParents: false,
+  excluded: [],
+  checksum: "",
+  isGitKept: false,
+  isUnpacked: false,
+  isRemoteUnpacked: false,
 });
 
 const stage = (index: number, from: Source, ...actions: readonly CopyAction[]): PlannedStage => ({
-  ...{ index, platform: "linux/amd64", base: from, start: settings },
+  index,
+  platform: "linux/amd64",
+  base: from,
+  start: settings,
   task: { id: `${index}.0`, title: "FROM", step: { number: 1, text: "FROM", lines } },
   steps: actions.map(
     (action, at): PlannedStep => ({
-      ...{ action, result: settings, createdBy: `COPY ${action.sources}` },
+      action,
+      result: settings,
+      createdBy: `COPY ${action.sources}`,
       task: { id: `${index}.${at + 1}`, title: "COPY", step: { number: 1, text: "COPY", lines } },
     }),
   ),
 });
 
 const request: BuildRequest = {
-  ...{ dockerfile: "Dockerfile", tags: [], arguments: {}, labels: {}, target: "", platform: "", networkMode: "none" },
-  ...{ extraHosts: [], shmBytes: 0, ulimits: [], cgroupParent: "", isCacheUsed: true, isPulled: false },
+  dockerfile: "Dockerfile",
+  tags: [],
+  arguments: {},
+  labels: {},
+  target: "",
+  platform: "",
+  networkMode: "none",
+  extraHosts: [],
+  shmBytes: 0,
+  ulimits: [],
+  cgroupParent: "",
+  isCacheUsed: true,
+  isPulled: false,
   limits: {
-    ...{ memoryBytes: 0, memorySwapBytes: 0, cpuShares: 0, cpuPeriodUs: 0, cpuQuotaUs: 0 },
-    ...{ cpusetCpus: "", cpusetMems: "" },
+    memoryBytes: 0,
+    memorySwapBytes: 0,
+    cpuShares: 0,
+    cpuPeriodUs: 0,
+    cpuQuotaUs: 0,
+    cpusetCpus: "",
+    cpusetMems: "",
   },
-  ...{ isSquashed: false, credentials: async () => undefined },
+  isSquashed: false,
+  credentials: async () => undefined,
 };
 
 /** Runs stages as a build does. Says which steps came from the cache. */

@@ -125,7 +125,8 @@ export class Stages {
       const isEmpty = done.step?.layer === undefined;
       const line: HistoryLine = {
         ...created,
-        ...{ created_by: step.createdBy, comment: "buildkit.dockerfile.v0" },
+        created_by: step.createdBy,
+        comment: "buildkit.dockerfile.v0",
         ...(isEmpty ? { empty_layer: true } : {}),
       };
       if (step.createdBy !== "") history = [...history, line];
@@ -285,8 +286,14 @@ export class Stages {
     await using opened = await openMounts(action.mounts, mountDeps, signal);
     const script = action.script === undefined ? [] : [await scriptMount(action.script, place)];
     const run = {
-      ...{ place, tree: await files.tree(), upper, request: this.#request, cgroupParent: this.#request.cgroupParent },
-      ...{ words: action.words, directory: action.directory, user: action.user },
+      place,
+      tree: await files.tree(),
+      upper,
+      request: this.#request,
+      cgroupParent: this.#request.cgroupParent,
+      words: action.words,
+      directory: action.directory,
+      user: action.user,
       environment: mergeEnv([defaultPath], action.proxies, action.environment, opened.environment),
       mounts: [...opened.mounts, ...script],
       overlays: opened.overlays,

@@ -22,7 +22,10 @@ function edited(spec: OciSpec, edits: DeviceEdits): OciSpec {
   const mounts = [
     ...spec.mounts.filter(({ destination }) => !mountPaths.has(destination)),
     ...edits.mounts.map(({ hostPath, containerPath, type, options }) => ({
-      ...{ destination: containerPath, source: hostPath, type: type ?? "", options },
+      destination: containerPath,
+      source: hostPath,
+      type: type ?? "",
+      options,
     })),
   ];
   const rules = devices.flatMap(({ type, major, minor }, index) => {

@@ -17,7 +17,11 @@ after(() => rmSync(root, { recursive: true }));
 
 const found = () => readCdiDevices([join(root, "etc"), join(root, "run"), join(root, "missing")]);
 const requested = (request: Partial<DeviceRequest>): DeviceRequest => ({
-  ...{ driver: "", count: 0, deviceIds: [], capabilities: [], options: {} },
+  driver: "",
+  count: 0,
+  deviceIds: [],
+  capabilities: [],
+  options: {},
   ...request,
 });
 

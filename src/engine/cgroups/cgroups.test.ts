@@ -140,11 +140,19 @@ const unified: Readonly<Record<string, string>> = {
 test("unifiedStatistics() reads version 2's files", () => {
   const { cpu, memory, pids, blkio } = unifiedStatistics((name) => unified[name], 1 << 30);
   assert.deepEqual(cpu, {
-    ...{ totalNs: 4_013_000, userNs: 1_337_000, kernelNs: 2_676_000, perCpuNs: undefined },
-    ...{ periods: 4, throttledPeriods: 2, throttledNs: 150_000 },
+    totalNs: 4_013_000,
+    userNs: 1_337_000,
+    kernelNs: 2_676_000,
+    perCpuNs: undefined,
+    periods: 4,
+    throttledPeriods: 2,
+    throttledNs: 150_000,
   });
   assert.deepEqual(memory, {
-    ...{ usageBytes: 1_540_096, maximumBytes: undefined, failures: 1, limitBytes: 67_108_864 },
+    usageBytes: 1_540_096,
+    maximumBytes: undefined,
+    failures: 1,
+    limitBytes: 67_108_864,
     details: { anon: 245_760, file: 1_048_576, inactive_file: 4096 },
   });
   assert.deepEqual(pids, { current: 2, limit: 50 });
@@ -194,8 +202,14 @@ test("/proc files: interfaces but for the loopback, and the host's processor tim
 `;
   assert.deepEqual(interfaceCounters(text), {
     eth0: {
-      ...{ rxBytes: 1086, rxPackets: 13, rxErrors: 1, rxDropped: 2 },
-      ...{ txBytes: 42, txPackets: 5, txErrors: 3, txDropped: 4 },
+      rxBytes: 1086,
+      rxPackets: 13,
+      rxErrors: 1,
+      rxDropped: 2,
+      txBytes: 42,
+      txPackets: 5,
+      txErrors: 3,
+      txDropped: 4,
     },
   });
   assert.equal(systemNs("cpu  1 2 3 4 5 6 7 8 9 10\ncpu0 1\n"), 28 * 10_000_000);

@@ -130,8 +130,14 @@ export function interfaceCounters(text: string): Readonly<Record<string, Interfa
     const n = rest.split(/\s+/).map(Number);
     const at = (index: number) => n[index] ?? 0;
     out[name] = {
-      ...{ rxBytes: at(0), rxPackets: at(1), rxErrors: at(2), rxDropped: at(3) },
-      ...{ txBytes: at(8), txPackets: at(9), txErrors: at(10), txDropped: at(11) },
+      rxBytes: at(0),
+      rxPackets: at(1),
+      rxErrors: at(2),
+      rxDropped: at(3),
+      txBytes: at(8),
+      txPackets: at(9),
+      txErrors: at(10),
+      txDropped: at(11),
     };
   }
   return out;

@@ -21,8 +21,13 @@ export function connectionsOf(
     const isServed = served.has(local.port);
     return [
       {
-        ...{ id, networkId, isServed, sentBytes, receivedBytes },
-        ...{ peer: remote.address, port: isServed ? local.port : remote.port },
+        id,
+        networkId,
+        isServed,
+        sentBytes,
+        receivedBytes,
+        peer: remote.address,
+        port: isServed ? local.port : remote.port,
         state: state === "opening" ? "silent" : state,
       },
     ];

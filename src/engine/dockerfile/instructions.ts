@@ -52,8 +52,11 @@ function readRun(statement: Statement, written: Written): RunInstruction {
   flags.mount.forEach(mountOrigin);
   return {
     ...written,
-    ...{ kind: "run", network, mounts: flags.mount },
-    ...{ command: readCommand(statement), documents: statement.documents },
+    kind: "run",
+    network,
+    mounts: flags.mount,
+    command: readCommand(statement),
+    documents: statement.documents,
   };
 }
 
@@ -80,10 +83,16 @@ function readCopy(statement: Statement, written: Written): CopyInstruction {
     ...written,
     kind: add === undefined ? "copy" : "add",
     sources: all.slice(0, -1).filter((source) => documentOf(source) === undefined),
-    ...{ documents: statement.documents, destination },
-    ...{ from: copy?.from ?? "", hasParents: copy?.parents === true },
-    ...{ owner: flags.chown ?? "", mode: flags.chmod ?? "", excluded: flags.exclude },
-    ...{ checksum: add?.checksum ?? "", isGitKept: add?.["keep-git-dir"], isUnpacked: add?.unpack },
+    documents: statement.documents,
+    destination,
+    from: copy?.from ?? "",
+    hasParents: copy?.parents === true,
+    owner: flags.chown ?? "",
+    mode: flags.chmod ?? "",
+    excluded: flags.exclude,
+    checksum: add?.checksum ?? "",
+    isGitKept: add?.["keep-git-dir"],
+    isUnpacked: add?.unpack,
   };
 }
 

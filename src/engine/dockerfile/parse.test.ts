@@ -72,16 +72,16 @@ describe("parseDockerfile()", () => {
   it("reads each instruction with its flags", () => {
     const run = { kind: "run", documents: [], mounts: [], network: "default" };
     const copy = {
-      ...{
-        kind: "copy",
-        documents: [],
-        from: "",
-        owner: "",
-        mode: "",
-        hasParents: false,
-        excluded: [],
-      },
-      ...{ checksum: "", isGitKept: undefined, isUnpacked: undefined },
+      kind: "copy",
+      documents: [],
+      from: "",
+      owner: "",
+      mode: "",
+      hasParents: false,
+      excluded: [],
+      checksum: "",
+      isGitKept: undefined,
+      isUnpacked: undefined,
     };
     const cases: readonly (readonly [string, object])[] = [
       ["run make  all ", { ...run, command: { shell: "make  all" } }],
@@ -90,22 +90,35 @@ describe("parseDockerfile()", () => {
       [
         `RUN --mount=type=cache,target=/a --mount="type=tmpfs,target=/b c" --network=none -- --x`,
         {
-          ...{ ...run, command: { shell: "--x" }, network: "none" },
+          ...run,
+          command: { shell: "--x" },
+          network: "none",
           mounts: ["type=cache,target=/a", "type=tmpfs,target=/b c"],
         },
       ],
       [
         "COPY --from=b --chown=1:2 --chmod=u+x --link --parents=true --exclude=*.a --exclude=b x y /z",
         {
-          ...{ ...copy, sources: ["x", "y"], destination: "/z", from: "b", owner: "1:2", mode: "u+x" },
-          ...{ hasParents: true, excluded: ["*.a", "b"] },
+          ...copy,
+          sources: ["x", "y"],
+          destination: "/z",
+          from: "b",
+          owner: "1:2",
+          mode: "u+x",
+          hasParents: true,
+          excluded: ["*.a", "b"],
         },
       ],
       [
         'ADD --checksum=sha256:a --keep-git-dir --unpack=false ["a b", "/c"]',
         {
-          ...{ ...copy, kind: "add", sources: ["a b"], destination: "/c" },
-          ...{ checksum: "sha256:a", isGitKept: true, isUnpacked: false },
+          ...copy,
+          kind: "add",
+          sources: ["a b"],
+          destination: "/c",
+          checksum: "sha256:a",
+          isGitKept: true,
+          isUnpacked: false,
         },
       ],
       [

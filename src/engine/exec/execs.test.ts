@@ -87,7 +87,12 @@ function memory({ env = [], ...spec }: Partial<ContainerSpec> = {}) {
     yieldNetwork: async () => {},
   });
   return {
-    ...{ container, execs, begin, processes, sizes, times },
+    container,
+    execs,
+    begin,
+    processes,
+    sizes,
+    times,
     async finish() {
       end.resolve({ exitStatus: 0 });
       await ended.promise;

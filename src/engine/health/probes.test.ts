@@ -13,8 +13,12 @@ import { Probes, type ProbesOptions } from "./probes.ts";
 
 test("a check that fails because a commit has frozen the container does not count", async () => {
   const healthcheck: HealthSpec = {
-    ...{ test: ["CMD", "check"], retries: 1, intervalMs: 1 },
-    ...{ timeoutMs: 0, startPeriodMs: 0, startIntervalMs: 0 },
+    test: ["CMD", "check"],
+    retries: 1,
+    intervalMs: 1,
+    timeoutMs: 0,
+    startPeriodMs: 0,
+    startIntervalMs: 0,
   };
   const record = { id: "c", state: { kind: "running", pid: 1, startedAt: "" }, spec: { healthcheck, host: {} } };
   const deps = { paths: { data: "/nowhere", exec: "/nowhere" }, clock: systemClock } as LiveContainerDeps;
@@ -93,7 +97,10 @@ async function unhealthyAfterMs(setByMs: number, ranForMs?: number): Promise<num
       Object.assign(container, { run: undefined });
     },
     emit: () => {},
-    ...{ meter: noMeter, clock, scope, log: silentLog },
+    meter: noMeter,
+    clock,
+    scope,
+    log: silentLog,
   };
   new Probes(options as unknown as ProbesOptions).follow(container, ranForMs !== undefined);
   const atMs = await unhealthy.promise;

@@ -76,7 +76,11 @@ export async function commitContainer(
     const createdAt = goTime(deps.clock.wall(), deps.random);
     const { author, comment } = options;
     const document = commitDocument(parent.document, {
-      ...{ config, author, comment, createdAt, createdBy },
+      config,
+      author,
+      comment,
+      createdAt,
+      createdBy,
       newDiffId: added?.diffId,
     });
     const layers = [...parent.layers, ...(added === undefined ? [] : [added.layer])];

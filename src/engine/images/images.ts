@@ -426,8 +426,16 @@ class OpenImages implements Images, AsyncDisposable {
   #localDeps() {
     const { containerd, clock, random, log } = this.#deps;
     return {
-      ...{ containerd, clock, random, log, catalog: this.#catalog, lease: this.#lease, platform: this.#platform },
-      ...{ unpacker: this.#unpacker, snapshotter: this.#unpacker.snapshotter, emit: this.#emit.bind(this) },
+      containerd,
+      clock,
+      random,
+      log,
+      catalog: this.#catalog,
+      lease: this.#lease,
+      platform: this.#platform,
+      unpacker: this.#unpacker,
+      snapshotter: this.#unpacker.snapshotter,
+      emit: this.#emit.bind(this),
     };
   }
 

@@ -109,7 +109,10 @@ async function onFullDisk(
 function recordOf(host: Partial<HostSpec>): ContainerRecord {
   const restartPolicy = { name: "no", maximumRetryCount: 0 };
   return {
-    ...{ id, name: "writes", mounts: [], restartCount: 0 },
+    id,
+    name: "writes",
+    mounts: [],
+    restartCount: 0,
     spec: { stopSignal: "", networkMode: "none", host: { autoRemove: false, links: [], restartPolicy, ...host } },
     state: { kind: "running", pid: 1, startedAt: new Date().toISOString(), finishedAt: "" },
   } as unknown as ContainerRecord;

@@ -44,7 +44,9 @@ test("recover() removes what this data root left half made, and nothing of anoth
     networks: { recovered: async () => {} },
     directory: new ContainerDirectory(),
     paths,
-    ...{ engineId: "this", clock: systemClock, log: silentLog },
+    engineId: "this",
+    clock: systemClock,
+    log: silentLog,
   } as unknown as Parameters<typeof recover>[0];
   try {
     await recover(context, new AbortController().signal);

@@ -67,10 +67,20 @@ function chosen(
 function expandTag(template: string, subject: LogSubject): string {
   const { id, name, imageId, imageName } = subject;
   const fields = {
-    ...{ ID: id.slice(0, 12), FullID: id, ContainerID: id, Name: name, ContainerName: `/${name}` },
-    ...{ ImageID: imageId.replace(/^sha256:/, "").slice(0, 12), ImageFullID: imageId, ContainerImageID: imageId },
-    ...{ ImageName: imageName, ContainerImageName: imageName, Command: subject.command },
-    ...{ ContainerLabels: new Map(Object.entries(subject.labels)), Hostname: subject.hostname, DaemonName: "docker" },
+    ID: id.slice(0, 12),
+    FullID: id,
+    ContainerID: id,
+    Name: name,
+    ContainerName: `/${name}`,
+    ImageID: imageId.replace(/^sha256:/, "").slice(0, 12),
+    ImageFullID: imageId,
+    ContainerImageID: imageId,
+    ImageName: imageName,
+    ContainerImageName: imageName,
+    Command: subject.command,
+    ContainerLabels: new Map(Object.entries(subject.labels)),
+    Hostname: subject.hostname,
+    DaemonName: "docker",
   };
   return expandTemplate(template, { fields, functions: tagFunctions });
 }

@@ -123,7 +123,9 @@ export class Forwarders implements AsyncDisposable {
 
   #orphanLog(id: string, { destination, maximumFiles }: About, rotations: number): ForwardedLog {
     return {
-      ...{ id, path: join(this.#directory, id, "log"), maximumFiles },
+      id,
+      path: join(this.#directory, id, "log"),
+      maximumFiles,
       rotations: () => rotations,
       destination: () => destination,
       isOpen: () => false,

@@ -446,7 +446,9 @@ test("attributes of a log: labels, variables and the tag, encoded as in a URL", 
     imageName: "nginx:1",
     labels: { a: "1", b: "x y", "org.c": "&=" },
     env: ["FOO=bar", "FO2=b=c", "OTHER"],
-    ...{ command: "sh", createdAt: "", hostname: "host" },
+    command: "sh",
+    createdAt: "",
+    hostname: "host",
   };
   assert.equal(logAttributes({}, subject), undefined);
   const attributes = logAttributes(

@@ -216,7 +216,11 @@ function resourcesOf(input: SpecInput): OciResources {
   const options = input.container.spec.host;
   const noLookup = () => ({ major: 0, minor: 0 });
   const mapped = (input.devices ?? []).map(({ type, major, minor, access }) => ({
-    ...{ allow: true, type, major, minor, access },
+    allow: true,
+    type,
+    major,
+    minor,
+    access,
   }));
   return {
     devices: options.privileged

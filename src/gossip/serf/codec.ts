@@ -121,7 +121,10 @@ export function decodeSerf(bytes: Uint8Array): SerfMessage | undefined {
       return { kind, time, node: fields.text("Node") };
     case "state":
       return {
-        ...{ kind, time, eventTime: fields.number("EventLTime"), queryTime: fields.number("QueryLTime") },
+        kind,
+        time,
+        eventTime: fields.number("EventLTime"),
+        queryTime: fields.number("QueryLTime"),
         events: fields.list("Events").flatMap((some) => {
           const at = some.number("LTime");
           return some

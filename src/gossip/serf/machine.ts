@@ -34,8 +34,14 @@ export type SerfOutput =
 
 export function createSerf(name: string): SerfNode {
   return {
-    ...{ name, time: 1, eventTime: 1, queryTime: 1, members: 1 },
-    ...{ events: new Map(), queries: new Map(), queue: new BroadcastQueue() },
+    name,
+    time: 1,
+    eventTime: 1,
+    queryTime: 1,
+    members: 1,
+    events: new Map(),
+    queries: new Map(),
+    queue: new BroadcastQueue(),
   };
 }
 

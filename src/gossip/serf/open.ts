@@ -77,8 +77,12 @@ class SerfEngine implements Serf {
     this.#serf = createSerf(name);
     this.#swim = createSwim(
       {
-        ...{ name, advertise: { address, portHostOrder }, delegateVersions, random: deps.random },
-        ...{ startedMs: deps.clock.wall().getTime(), isNameNew: false },
+        name,
+        advertise: { address, portHostOrder },
+        delegateVersions,
+        random: deps.random,
+        startedMs: deps.clock.wall().getTime(),
+        isNameNew: false,
         partsBudgetBytes: partsBudgetBytes(udpBudgetBytes, false),
         delegate: delegateOf(this.#serf),
       },

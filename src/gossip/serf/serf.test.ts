@@ -15,8 +15,14 @@ test("what serf 0.9.4 sends is read", () => {
     "70a75061796c6f6164a36e2078a4506f7274cd6d2aab52656c6179466163746f7200aa536f757263654e6f6465a6746865697273a754696d656f" +
     "7574ce3b9aca00";
   assert.deepEqual(decodeSerf(bytes(query)), {
-    ...{ kind: "query", time: 1, id: 0x286a92a6, address: bytes("7f000702"), port: 27_946, wantsAck: true },
-    ...{ name: "peerlookup", payload: plain("n x") },
+    kind: "query",
+    time: 1,
+    id: 0x286a92a6,
+    address: bytes("7f000702"),
+    port: 27_946,
+    wantsAck: true,
+    name: "peerlookup",
+    payload: plain("n x"),
   });
   // This is a list with gaps, as serf keeps it.
   const state =
@@ -24,7 +30,10 @@ test("what serf 0.9.4 sends is read", () => {
     "82a44e616d65a161a75061796c6f6164a162";
   const rest = "ab4c6566744d656d62657273c0a54c54696d6505aa51756572794c54696d6501ac5374617475734c54696d657380";
   assert.deepEqual(decodeSerf(bytes(state + rest)), {
-    ...{ kind: "state", time: 5, eventTime: 2, queryTime: 1 },
+    kind: "state",
+    time: 5,
+    eventTime: 2,
+    queryTime: 1,
     events: [{ time: 1, name: "a", payload: plain("b") }],
   });
   assert.equal(decodeSerf(bytes("08")), undefined);

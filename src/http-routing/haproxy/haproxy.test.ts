@@ -208,7 +208,9 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
       assert.deepEqual(await through({}), own);
       assert.deepEqual(await through(claims), { ...claims, "x-forwarded-for": "1.2.3.4, 127.0.0.1" });
       assert.deepEqual(await through({ "x-forwarded-proto": "https" }), {
-        ...{ ...own, "x-forwarded-proto": "https", "x-forwarded-port": "443" },
+        ...own,
+        "x-forwarded-proto": "https",
+        "x-forwarded-port": "443",
       });
     } finally {
       await behind[Symbol.asyncDispose]();

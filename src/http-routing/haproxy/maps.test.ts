@@ -9,7 +9,9 @@ test("a name is in the quick maps unless something leads elsewhere from it", () 
   const entry = (host: string, path = "/"): Entry => ({ hosts: [host], path, network: "net", port: 80, options: {} });
   const entries = ["plain.example", "secure.example", "*.example", "moved.example"].map((host) => entry(host));
   const service: RoutedService = {
-    ...{ id: "shop", name: "shop", createdMs: 1 },
+    id: "shop",
+    name: "shop",
+    createdMs: 1,
     entries: [...entries, entry("moved.example", "/api")],
     redirects: [{ host: "moved.example", path: "/old", to: "https://plain.example", status: 301 }],
   };

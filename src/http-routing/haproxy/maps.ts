@@ -47,13 +47,15 @@ export function mapsOf(
     return new Map([...all].filter(([route]) => !route.startsWith("*") && !hosts.has(hostOf(route))));
   };
   return {
-    ...{ routes, plainRoutes },
+    routes,
+    plainRoutes,
     quickPlain: quick(plainRoutes, [...secure.keys()], redirected("http:")),
     quickSecure: quick(routes, redirected("https:")),
     names: new Map([...table.backends.values()].map((backend) => [slotOf(backend), nameOf(backend)])),
     automatic: new Map([...table.automatic].map((host) => [host, "1"])),
     redirects: table.redirects,
-    ...{ secure, passed },
+    secure,
+    passed,
   };
 }
 

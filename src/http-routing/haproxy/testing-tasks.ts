@@ -64,7 +64,10 @@ export async function startTestTask(name: string, address: string, options: Test
   await listen();
   if (options.isLate === true) await refuse();
   return {
-    ...{ server: { name, address, port }, held: held.promise, listen, refuse },
+    server: { name, address, port },
+    held: held.promise,
+    listen,
+    refuse,
     release: () => released.resolve(),
     closeConnections: (is) => {
       isClosing = is;

@@ -42,10 +42,16 @@ export async function startTestProxy(): Promise<TestProxy> {
   closeSync(root);
   while (!(await isListening(port))) await sleep(20);
   return {
-    ...{ directory, port, securePort },
+    directory,
+    port,
+    securePort,
     open: (settings = {}, connectionLimits) =>
       new Haproxy({
-        ...{ folder, directory, cookieKey: "key", innerSocket, clock: systemClock },
+        folder,
+        directory,
+        cookieKey: "key",
+        innerSocket,
+        clock: systemClock,
         settings: { ...defaultSettings, ...settings },
         ...(connectionLimits !== undefined && { crowdLimits: connectionLimits }),
         restart: () => child.kill("SIGHUP"),

@@ -26,7 +26,11 @@ test("an authority asks the proxy and gives a certificate", { skip }, async () =
   const { directoryUrl, rootPem, records } = await startTestAuthority(
     {
       directory: proxy.directory,
-      ...{ address: "127.0.0.1", named: "127.0.0.1", httpPort: proxy.port, enter: [], isListening },
+      address: "127.0.0.1",
+      named: "127.0.0.1",
+      httpPort: proxy.port,
+      enter: [],
+      isListening,
       macKeys: { "customer-1": macKey },
       ports: [await freePort(), await freePort(), await freePort(), await freePort()],
     },

@@ -158,7 +158,10 @@ function open(): Buffers {
   return {
     native,
     address: Number(header.address),
-    ...{ headers, lengths, peers: new Uint8Array(peer.view), data: new Uint8Array(data.view) },
+    headers,
+    lengths,
+    peers: new Uint8Array(peer.view),
+    data: new Uint8Array(data.view),
   };
 }
 

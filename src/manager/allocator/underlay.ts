@@ -100,7 +100,10 @@ export function underlayAddressFor(
   if (isJoining && !keeps) checkHidden(endpoints, living, settings);
   const source = tryParseIp(seenFrom);
   return create(UnderlayPlaceSchema, {
-    ...{ publicKey, endpoints, addresses: keeps ? wanted : [], relay: before?.relay ?? 0 },
+    publicKey,
+    endpoints,
+    addresses: keeps ? wanted : [],
+    relay: before?.relay ?? 0,
     number: before?.number ?? freeNumber(assignments),
     seenAt: source === undefined || contains(subnet, source) ? (before?.seenAt ?? "") : source,
   });
@@ -181,7 +184,10 @@ export function membersOf(nodes: readonly Node[], managers: ReadonlyMap<string, 
     if (assignment === undefined) return [];
     const addresses = assignment.addresses.filter((address) => owners.get(address) === id);
     return create(UnderlayMemberSchema, {
-      ...{ nodeId: id, name: namesOf([node]), isDown: isDown(node), managerAddress: managers.get(id) ?? "" },
+      nodeId: id,
+      name: namesOf([node]),
+      isDown: isDown(node),
+      managerAddress: managers.get(id) ?? "",
       place: { ...assignment, addresses },
     });
   });

@@ -123,7 +123,10 @@ export class Control {
       }
       const weftEpoch = cluster.weftEpoch + 1n;
       draft.put("cluster", {
-        ...{ ...cluster, weftEpoch, weftEpochBy: nodeId, weftFormerManagers: former },
+        ...cluster,
+        weftEpoch,
+        weftEpochBy: nodeId,
+        weftFormerManagers: former,
         ...(!hadLeader && { weftEpochAt: timestampFromMs(draft.nowMs) }),
       });
     });

@@ -5,7 +5,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
-import { type NodeQueryResponse, type NodeQuery, NodeQuerySchema } from "../../wire/gen/questions_pb.ts";
+import { type NodeQuery, type NodeQueryResponse, NodeQuerySchema } from "../../wire/gen/questions_pb.ts";
 
 /** How long a node may take to answer. Only nodes with problems need more than a second. */
 const responseTimeoutMs = 6000;

@@ -3,7 +3,13 @@ import { test } from "node:test";
 import { type AssessedReport, decideEpoch } from "./epochs.ts";
 
 const reported = (nodeId: string, epoch: bigint, by = "", isRemoved = false): AssessedReport => ({
-  ...{ epoch, by, isRemoved, demotedIndex: 0n, isDemoted: false, aloneMs: 0, isDoubtful: false },
+  epoch,
+  by,
+  isRemoved,
+  demotedIndex: 0n,
+  isDemoted: false,
+  aloneMs: 0,
+  isDoubtful: false,
   manager: { nodeId, address: `${nodeId}:2377` },
 });
 const own = { epoch: 1n, by: "one" };

@@ -4,7 +4,7 @@ import { Code, ConnectError, type HandlerContext, type ServiceImpl } from "@conn
 import { EngineError } from "../../base/errors.ts";
 import { isNotProcessed } from "../../swarm/rpc-errors.ts";
 import { Leader, RefusalSchema } from "../../wire/gen/leader_pb.ts";
-import type { LegacyResponseSchema, LegacyRequest } from "../../wire/gen/managers_pb.ts";
+import type { LegacyRequest, LegacyResponseSchema } from "../../wire/gen/managers_pb.ts";
 import { type LeaderRouter, notLeading } from "../control/leader-router.ts";
 import { indexHeader } from "./leader-transport.ts";
 import { decodeLegacyRequest, encodeLegacyResponse } from "./legacy-calls.ts";

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { join } from "node:path";
 import { KeyedMutex } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
@@ -6,26 +7,41 @@ import { EngineError, runAll } from "../../base/errors.ts";
 import { shortId } from "../../base/ids.ts";
 import type { Cidr } from "../../base/ip.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
+import type { Catalogue } from "../catalogue/catalogue.ts";
 import { tryFindNetwork } from "../catalogue/lookup.ts";
 import type { RemoteNetworks } from "../local/remote-networks.ts";
 import type { Endpoint, EndpointRequest, Network, Sandbox, SandboxRequest } from "../model.ts";
 import type { Balancers } from "../services/balancers.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
-import { Attachments, type AttachmentsDeps, keep, type Resolved } from "./attachments.ts";
+import { type Attachments, keep, type Resolved } from "./attachments.ts";
 import { balancerRequest } from "./balancer-request.ts";
 import { initialObjects } from "./desired.ts";
-import { EndpointApplier, type EndpointApplierDeps } from "./endpoint-applier.ts";
-import { EndpointNames, type EndpointNamesDeps } from "./endpoint-names.ts";
-import { SandboxEndpoints, type SandboxEndpointsDeps } from "./endpoints.ts";
+import type { EndpointApplier, EndpointApplierDeps } from "./endpoint-applier.ts";
+import type { EndpointNames } from "./endpoint-names.ts";
+import type { SandboxEndpoints } from "./endpoints.ts";
 import type { Attached } from "./gateway.ts";
 import { attachedOf, isImplicitGateway, type LiveSandbox, newLiveSandbox, withOwner } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
 
-interface SandboxesDeps extends EndpointNamesDeps, AttachmentsDeps, SandboxEndpointsDeps, EndpointApplierDeps {
+interface SandboxesDeps
+  extends Pick<
+    EndpointApplierDeps,
+    "kernel" | "config" | "driverOf" | "hostPorts" | "egress" | "policy" | "clock" | "log"
+  > {
+  readonly catalogue: Catalogue;
   readonly remote: RemoteNetworks;
   readonly balancers: Balancers;
   readonly settings: Pick<SettingsTable, "get" | "changes">;
   readonly netnsDirectory: string;
+  readonly findNetwork: (term: string) => Network | undefined;
+}
+
+/** Each of these does one part of an endpoint's life. */
+interface EndpointSteps {
+  readonly names: EndpointNames;
+  readonly attachments: Attachments;
+  readonly endpoints: SandboxEndpoints;
+  readonly applier: EndpointApplier;
 }
 
 /**
@@ -44,12 +60,12 @@ export class Sandboxes {
   readonly #reconfiguring: KeyedLoop<string>;
   readonly #listening = new DisposableStack();
 
-  constructor(deps: SandboxesDeps) {
+  constructor(deps: SandboxesDeps, steps: EndpointSteps) {
     this.#deps = deps;
-    this.#names = new EndpointNames(deps);
-    this.#attachments = new Attachments(deps);
-    this.#endpoints = new SandboxEndpoints(deps);
-    this.#applier = new EndpointApplier(deps, { attachments: this.#attachments, names: this.#names });
+    this.#names = steps.names;
+    this.#attachments = steps.attachments;
+    this.#endpoints = steps.endpoints;
+    this.#applier = steps.applier;
     this.#reconfiguring = new KeyedLoop({
       clock: deps.clock,
       apply: (id, signal) => this.#mutex.run(id, () => this.#reconfigure(id, signal)),

@@ -6,7 +6,14 @@ import { FlowSampler, flowsOf, withFlows } from "./flow-sampler.ts";
 
 const db = parseIp("10.0.1.9");
 const connection = (id: string, more: Partial<ContainerConnection> = {}): ContainerConnection => ({
-  ...{ id, networkId: "net", peer: db, port: 5432, isServed: false, state: "open", sentBytes: 100, receivedBytes: 0 },
+  id,
+  networkId: "net",
+  peer: db,
+  port: 5432,
+  isServed: false,
+  state: "open",
+  sentBytes: 100,
+  receivedBytes: 0,
   ...more,
 });
 const talk = {

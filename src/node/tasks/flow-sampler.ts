@@ -67,7 +67,9 @@ export class FlowSampler {
       const seconds = before === undefined ? undefined : (nowMs - before.atMs) / 1000;
       const flows = flowsOf(before?.connections ?? [], connections, seconds);
       samples.set(id, {
-        ...{ atMs: nowMs, movedBytes, connections },
+        atMs: nowMs,
+        movedBytes,
+        connections,
         talks: flows.map((flow) => ({ ...flow, owner: ownerOf(first) })),
       });
       // Each read takes up to some milliseconds, so everything else gets its turn in between.
@@ -117,9 +119,15 @@ export function flowsOf(
     const { networkId: network, peer, port, isServed } = first;
     return [
       {
-        ...{ network, peer, port, isServed },
-        ...{ open: count("open"), ended: count("ended"), silent: count("silent") },
-        ...{ received: rate("receivedBytes"), sent: rate("sentBytes") },
+        network,
+        peer,
+        port,
+        isServed,
+        open: count("open"),
+        ended: count("ended"),
+        silent: count("silent"),
+        received: rate("receivedBytes"),
+        sent: rate("sentBytes"),
       },
     ];
   });
@@ -150,8 +158,14 @@ function addUp(flows: readonly OwnedFlow[]): readonly TrafficFlow[] {
     const { peer, port, isServed } = first;
     return [
       {
-        ...{ peer, port, isServed, open: sum("open"), ended: sum("ended"), silent: sum("silent") },
-        ...{ received: sum("received"), sent: sum("sent") },
+        peer,
+        port,
+        isServed,
+        open: sum("open"),
+        ended: sum("ended"),
+        silent: sum("silent"),
+        received: sum("received"),
+        sent: sum("sent"),
       },
     ];
   });

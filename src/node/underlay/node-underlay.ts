@@ -244,7 +244,10 @@ export class NodeUnderlay implements AsyncDisposable {
     const { openTunnels } = this.#options;
     if (directory === undefined || openTunnels === undefined) return;
     const tunnels = await openTunnels({
-      ...{ nodeId: record.nodeId, privateKey: record.privateKey, isChangingOver, setting: this.#settingOf(directory) },
+      nodeId: record.nodeId,
+      privateKey: record.privateKey,
+      isChangingOver,
+      setting: this.#settingOf(directory),
       connect: async (manager, signal) => {
         const credentials = this.#owner.node()?.credentials ?? this.#joiner;
         if (credentials === undefined) throw new Error("this node has no certificate at the moment");

@@ -67,14 +67,20 @@ describe("swarmChangeOf()", () => {
   it("reports a task's service, node and state", () => {
     const task = (state: TaskState) =>
       create(TaskSchema, {
-        ...{ id: "t", serviceId: "s", nodeId: "n", slot: 2n },
+        id: "t",
+        serviceId: "s",
+        nodeId: "n",
+        slot: 2n,
         serviceAnnotations: { name: "web" },
         status: { state },
       });
     const [before, after] = [task(TaskState.RUNNING), task(TaskState.FAILED)];
     const place = { service: "s", node: "n" };
     assert.deepEqual(swarmChangeOf({ kind: "task", id: "t", before, after }), {
-      ...{ kind: "task", action: "update", id: "t", name: "web.2" },
+      kind: "task",
+      action: "update",
+      id: "t",
+      name: "web.2",
       attributes: { ...place, "state.old": "running", "state.new": "failed" },
     });
     const removed = swarmChangeOf({ kind: "task", id: "t", before, after: undefined });

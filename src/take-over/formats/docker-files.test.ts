@@ -35,7 +35,12 @@ test("names in Docker's files lead to no other directory", (t) => {
 
 test("readContainers() reports which containers it cannot read, and reads the others", async (t) => {
   const file = (id: string) => ({
-    ...{ ID: id, Name: "/web", Created: "2026-01-02T03:04:05Z", Config: {}, Image: `sha256:${hex("0")}`, State: {} },
+    ID: id,
+    Name: "/web",
+    Created: "2026-01-02T03:04:05Z",
+    Config: {},
+    Image: `sha256:${hex("0")}`,
+    State: {},
   });
   const root = rootWith(t, {
     [`containers/${hex("1")}/config.v2.json`]: JSON.stringify(file(hex("1"))),

@@ -175,11 +175,17 @@ export async function readVolumes(root: string): Promise<readonly DockerVolume[]
   );
   return [
     ...known.map(({ Name, Driver, Labels, Options }) => ({
-      ...{ name: Name, driver: Driver || "local", labels: Labels, options: Options },
+      name: Name,
+      driver: Driver || "local",
+      labels: Labels,
+      options: Options,
       createdAt: createdAt(join(directory, Name)),
     })),
     ...others.map((name) => ({
-      ...{ name, driver: "local", labels: {}, options: {} },
+      name,
+      driver: "local",
+      labels: {},
+      options: {},
       createdAt: createdAt(join(directory, name)),
     })),
   ];

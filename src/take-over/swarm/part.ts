@@ -36,7 +36,10 @@ export const swarmPart: Part = {
     const { keyPem } = openNodeKey(member.keyFile, docker.unlockKey);
     const { chainPem, rootPem, addresses, dataPathPort, managers } = member;
     const kept: ImportedMember = {
-      ...{ nodeId, role, addresses, managers },
+      nodeId,
+      role,
+      addresses,
+      managers,
       ...(dataPathPort !== undefined && { dataPathPort }),
       credentials: { keyPem, chainPem, rootPem },
     };

@@ -7,12 +7,31 @@ import { TrafficHistory } from "./traffic.ts";
 
 const at = (address: string) => [{ network: "net", address }];
 const service = (id: string, address: string) => ({
-  ...{ id, name: id, stack: "", mode: "replicated" as const, replicas: 1, image: "", ports: [], networks: at(address) },
-  ...{ update: "", updateMessage: "", createdMs: 0 },
+  id,
+  name: id,
+  stack: "",
+  mode: "replicated" as const,
+  replicas: 1,
+  image: "",
+  ports: [],
+  networks: at(address),
+  update: "",
+  updateMessage: "",
+  createdMs: 0,
 });
 const task = (id: string, address: string) => ({
-  ...{ id: `${id}.1`, service: id, slot: 1, node: "n", state: "running", desired: "running", sinceMs: 0, createdMs: 0 },
-  ...{ error: "", container: `c-${id}`, containerName: "", networks: at(address) },
+  id: `${id}.1`,
+  service: id,
+  slot: 1,
+  node: "n",
+  state: "running",
+  desired: "running",
+  sinceMs: 0,
+  createdMs: 0,
+  error: "",
+  container: `c-${id}`,
+  containerName: "",
+  networks: at(address),
 });
 const world = [
   { kind: "all", of: "services", items: [service("web", "10.0.1.2"), service("db", "10.0.1.3")] } as const,

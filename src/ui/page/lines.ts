@@ -76,7 +76,9 @@ export function linesOf(index: Index): readonly Line[] {
   const named = [...lines].map(([key, { ports, client, server, logged }]): Line => {
     const [from = "", to = ""] = key.split(" ");
     return {
-      ...{ key, from: ends.get(from) ?? outside, to: ends.get(to) ?? outside },
+      key,
+      from: ends.get(from) ?? outside,
+      to: ends.get(to) ?? outside,
       ports: [...ports].sort((a, b) => a - b),
       rate: Math.max(client.rate, server.rate),
       open: Math.max(client.open, server.open),

@@ -58,7 +58,8 @@ test("a task that waits says for what", () => {
 test("a service whose tasks end says why, at once", () => {
   const ended = (id: string, seconds: number) =>
     taskOf(id, 1, {
-      ...{ CreatedAt: ago(seconds + 5), DesiredState: "shutdown" },
+      CreatedAt: ago(seconds + 5),
+      DesiredState: "shutdown",
       Status: { State: "failed", Timestamp: ago(seconds), Err: "task: non-zero exit (1)" },
     });
   const next = taskOf("c", 1, { CreatedAt: ago(1), Status: { State: "ready" } });

@@ -9,7 +9,10 @@ const id = "3f1c0d5be0a7".padEnd(64, "0");
 /** A plain container of another host, as its manager knows it. */
 function attachment(aliases?: readonly string[]) {
   return taskView({
-    ...{ ID: "t1", NodeID: "n2", DesiredState: "running", Status: { State: "running" } },
+    ID: "t1",
+    NodeID: "n2",
+    DesiredState: "running",
+    Status: { State: "running" },
     Spec: { NetworkAttachmentSpec: { ContainerID: id }, Networks: [{ Aliases: aliases ?? null }] },
     NetworksAttachments: [{ Network: { ID: "net" }, Addresses: ["10.0.1.7/24"] }],
   });

@@ -53,8 +53,13 @@ test("authorization plugins are asked as dockerd asks them", { skip: skipReason 
       seen.push(`${code} ${output}`);
     }
     const heard = plugin.asked.map(({ RequestUri, ResponseBody, RequestHeaders, ResponseStatusCode, ...rest }) => ({
-      ...{ call: rest.call, method: rest.RequestMethod, body: rest.RequestBody, headers: RequestHeaders },
-      ...{ user: rest.User, by: rest.UserAuthNMethod, certificate: rest.RequestPeerCertificates?.[0] },
+      call: rest.call,
+      method: rest.RequestMethod,
+      body: rest.RequestBody,
+      headers: RequestHeaders,
+      user: rest.User,
+      by: rest.UserAuthNMethod,
+      certificate: rest.RequestPeerCertificates?.[0],
       uri: RequestUri.replace(/^\/v[\d.]+|[0-9a-f]{64}/g, ""),
       // dockerd has no status for streams and for what has no body.
       answer: ResponseBody === "" || RequestUri.includes("/wait") ? undefined : ResponseStatusCode,

@@ -118,14 +118,20 @@ async function reloads(host: DaemonHost): Promise<void> {
   await host.start();
   const since = String(Math.floor(Date.now() / 1000) - 1);
   const after = {
-    ...{ debug: true, labels: ["rack=2"], mtu: 1300, "live-restore": true, "shutdown-timeout": 7 },
-    ...{ "max-concurrent-downloads": 1, "max-concurrent-uploads": 2, "max-download-attempts": 9 },
-    ...{
-      "insecure-registries": ["b.test"],
-      "registry-mirrors": ["https://mirror.test"],
-      features: { cdi: false, odd: true },
-    },
-    ...{ "default-shm-size": "32m", "default-ipc-mode": "shareable", dns: ["192.0.2.1"] },
+    debug: true,
+    labels: ["rack=2"],
+    mtu: 1300,
+    "live-restore": true,
+    "shutdown-timeout": 7,
+    "max-concurrent-downloads": 1,
+    "max-concurrent-uploads": 2,
+    "max-download-attempts": 9,
+    "insecure-registries": ["b.test"],
+    "registry-mirrors": ["https://mirror.test"],
+    features: { cdi: false, odd: true },
+    "default-shm-size": "32m",
+    "default-ipc-mode": "shareable",
+    dns: ["192.0.2.1"],
     runtimes: {
       counted: { path: join(host.directory, "counted") },
       flagged: { path: join(host.directory, "counted"), runtimeArgs: ["--rootless=false"] },

@@ -34,8 +34,12 @@ test("HTTP routing in a swarm of several managers", { skip }, async (t) => {
     const outside = ["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`];
     const authority = await startTestAuthority(
       {
-        ...{ directory, address: authorityAddress, enter: outside, ports: [14000, 15000, 8053, 8055] },
-        ...{ named: lab.host(2).address, httpPort: 80 },
+        directory,
+        address: authorityAddress,
+        enter: outside,
+        ports: [14000, 15000, 8053, 8055],
+        named: lab.host(2).address,
+        httpPort: 80,
         isListening: async (port) => (await command([...outside, "nc", "-z", authorityAddress, `${port}`])).code === 0,
       },
       stack,

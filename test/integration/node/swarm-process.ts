@@ -29,39 +29,59 @@ const networks = {
   leaveSwarm: async () => installed.clear(),
 };
 const eth0 = {
-  ...{
-    index: 2,
-    name: "eth0",
-    type: "veth",
-    up: true,
-    hasCarrier: true,
-    mtuBytes: 1500,
-    mac: undefined,
-    master: undefined,
-  },
-  ...{ isOurs: false, vni: undefined, tunnelPort: undefined, addresses: [parseCidr(`${address}/24`)] },
+  index: 2,
+  name: "eth0",
+  type: "veth",
+  up: true,
+  hasCarrier: true,
+  mtuBytes: 1500,
+  mac: undefined,
+  master: undefined,
+  isOurs: false,
+  vni: undefined,
+  tunnelPort: undefined,
+  addresses: [parseCidr(`${address}/24`)],
 };
 await using store = await openSqliteStore({ path: `${dataRoot}/store.db`, log }, signal);
 await using swarm = await openSwarm(
   {
-    ...{ dataRoot, store, log, seal: aesSeal(new Uint8Array(32).fill(1)), clock: systemClock, random: systemRandom },
+    dataRoot,
+    store,
+    log,
+    seal: aesSeal(new Uint8Array(32).fill(1)),
+    clock: systemClock,
+    random: systemRandom,
     kernel: {
-      ...{ links: () => [eth0], routes: () => [], securityProblem: () => undefined },
+      links: () => [eth0],
+      routes: () => [],
+      securityProblem: () => undefined,
       watchAddresses: () => ({ [Symbol.dispose]: () => {} }),
     },
     networks: () => networks as unknown as NodeNetworks,
     engine: () => new Promise(() => {}),
     openGossip: (options) => openGossip({ clock: systemClock, random: systemRandom, log }, options, signal),
-    ...{ hostname: "weft-node", engineVersion: "0.1.0", labels: {} },
+    hostname: "weft-node",
+    engineVersion: "0.1.0",
+    labels: {},
   },
   signal,
 );
 await swarm.resume(signal);
 
 const attachable = (name: string): NetworkSpec => ({
-  ...{ name, driver: "overlay", scope: "swarm", ipam: { driver: "default", options: {}, pools: [] } },
-  ...{ enableIpv4: true, enableIpv6: false, internal: false, attachable: true, ingress: false, configOnly: false },
-  ...{ configFrom: undefined, options: {}, labels: {} },
+  name,
+  driver: "overlay",
+  scope: "swarm",
+  ipam: { driver: "default", options: {}, pools: [] },
+  enableIpv4: true,
+  enableIpv6: false,
+  internal: false,
+  attachable: true,
+  ingress: false,
+  configOnly: false,
+  configFrom: undefined,
+  options: {},
+  labels: {},
 });
 const addresses = {
   listenAddress: "",

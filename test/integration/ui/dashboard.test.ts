@@ -157,7 +157,9 @@ test("every page is accessible, in light and dark, and fits a telephone", async 
     }
   }
   await using phone = await openPage(browser, dashboard.url, {
-    ...{ viewport: { width: 360, height: 740 }, hasTouch: true, isMobile: true },
+    viewport: { width: 360, height: 740 },
+    hasTouch: true,
+    isMobile: true,
   });
   for (const route of lists) {
     await go(phone.page, route);

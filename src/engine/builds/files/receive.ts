@@ -93,7 +93,10 @@ function describe({ mode, modifiedNs, size, linkName: target }: Stat): Described
   if (kind === "other") return undefined;
   return {
     kind: kind === "file" && target !== "" ? "link" : kind,
-    ...{ mode: permissionsOf(mode), modifiedNs: String(modifiedNs), size: Number(size), target },
+    mode: permissionsOf(mode),
+    modifiedNs: String(modifiedNs),
+    size: Number(size),
+    target,
   };
 }
 

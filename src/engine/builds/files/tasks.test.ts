@@ -87,7 +87,10 @@ test("COPY puts files, directories and links where Docker does", { skip }, () =>
   utimesSync(join(context, "a"), 5, 5);
   const sources = ["a", "li[n]k", "d/"];
   const task = copyTask(context, [lower], {
-    ...{ sources, destination: "/app/", owner: { uid: 5, gid: 6 }, mode: "u=rwX,go=" },
+    sources,
+    destination: "/app/",
+    owner: { uid: 5, gid: 6 },
+    mode: "u=rwX,go=",
     selection: { tree: [context], sources, excluded: [], ignored: ["d/left"], hasParents: false },
   });
   perform(task);

@@ -92,7 +92,8 @@ export function applyInstruction(instruction: Instruction, state: StageState, co
         // compat: only BuildKit notes this, though it holds for all images.
         settings: { ...settings, config: kind === "cmd" ? { ...config, ArgsEscaped: true } : config },
         variables: new Map([...variables, ...set]),
-        ...{ hasCommand: hasCommand || kind === "cmd", hasDirectory: hasDirectory || kind === "workdir" },
+        hasCommand: hasCommand || kind === "cmd",
+        hasDirectory: hasDirectory || kind === "workdir",
       };
       const { WorkingDir: path = "/", User: user = "" } = config;
       const isDirectory = kind === "workdir" && path !== "/";
@@ -132,7 +133,8 @@ function declare(instruction: ArgInstruction, state: StageState, context: StageC
   });
   return {
     state: { ...state, variables, declared },
-    ...{ action: { kind: "configure" }, createdBy: `ARG ${texts.join(" ")}` },
+    action: { kind: "configure" },
+    createdBy: `ARG ${texts.join(" ")}`,
   };
 }
 
@@ -159,7 +161,9 @@ function runAction(instruction: RunInstruction, state: StageState, context: Stag
     ...(script === undefined ? {} : { script }),
     environment: [...state.variables].map(([name, value]) => `${name}=${value}`),
     proxies: proxies.flatMap(([name, value]) => [`${name.toUpperCase()}=${value}`, `${name.toLowerCase()}=${value}`]),
-    ...{ directory, user: config.User ?? "", network },
+    directory,
+    user: config.User ?? "",
+    network,
     mounts: instruction.mounts.map((mount, index) => planMount(mount, { ...place, index, sourceOf })),
   };
 }
@@ -184,7 +188,12 @@ function copyAction(instruction: CopyInstruction, state: StageState, context: St
   const destination = posix.resolve("/", state.settings.config.WorkingDir ?? "", path);
   const plain: Expansion = { ...expansion, escapeChar: "\\", areQuotesPlain: true };
   return {
-    ...{ kind: "copy", sources, hasParents, excluded, mode, owner: replace(instruction.owner) },
+    kind: "copy",
+    sources,
+    hasParents,
+    excluded,
+    mode,
+    owner: replace(instruction.owner),
     from: from === "" ? { kind: "context" } : context.sourceOf(from),
     documents: documents.map(({ name, content, isExpanded, isIndented }) => {
       const text = isIndented ? unindented(content) : content;

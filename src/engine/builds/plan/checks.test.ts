@@ -9,8 +9,15 @@ function adviceFor(text: string, { check = "", isRefused = false } = {}): readon
   const adviser = new Linter(check);
   const hostPlatform = { os: "linux", architecture: "amd64", variant: "" };
   const request = {
-    ...{ target: "", arguments: {}, platform: "", hostPlatform, labels: {}, contexts: new Map(), isClassic: false },
-    ...{ adviser, documentOf: () => ({}) },
+    target: "",
+    arguments: {},
+    platform: "",
+    hostPlatform,
+    labels: {},
+    contexts: new Map(),
+    isClassic: false,
+    adviser,
+    documentOf: () => ({}),
   };
   const plan = () => planBuild(parseDockerfile(text), request);
   if (isRefused) assert.throws(plan);

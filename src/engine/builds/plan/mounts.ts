@@ -5,7 +5,11 @@ import { fieldsOf } from "../../dockerfile/mount-fields.ts";
 import type { Mount, Owned, Source } from "./plan.ts";
 
 const aliases: Readonly<Record<string, string>> = {
-  ...{ src: "source", dst: "target", destination: "target", ro: "readonly", rw: "readwrite" },
+  src: "source",
+  dst: "target",
+  destination: "target",
+  ro: "readonly",
+  rw: "readwrite",
 };
 const switches = ["readonly", "readwrite", "required"];
 const keys = [
@@ -81,7 +85,10 @@ export function planMount(text: string, { expand, sourceOf, directory, index, on
     case "ssh":
       if (source !== "") throw invalid("ssh does not support source");
       return {
-        ...{ type, id: id || "default", isRequired: isOn(given, "required"), ...owned },
+        type,
+        id: id || "default",
+        isRequired: isOn(given, "required"),
+        ...owned,
         target: given.has("target") ? target() : `/run/buildkit/ssh_agent.${index}`,
       };
     default: {
@@ -99,7 +106,10 @@ function secretMount(
   if (id === "") throw invalid("invalid secret mount. one of source, target required");
   const variable = given.get("env");
   return {
-    ...{ type: "secret", id, isRequired: isOn(given, "required"), ...owned },
+    type: "secret",
+    id,
+    isRequired: isOn(given, "required"),
+    ...owned,
     target: given.has("target") ? inDirectory : `/run/secrets/${posix.basename(id)}`,
     isFile: variable === undefined || given.has("target"),
     ...(variable === undefined ? {} : { variable: variable || posix.basename(id) }),

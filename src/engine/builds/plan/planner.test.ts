@@ -7,8 +7,14 @@ import { planBuild } from "./planner.ts";
 
 const hostPlatform = { os: "linux", architecture: "amd64", variant: "" };
 const request: PlanRequest = {
-  ...{ target: "", arguments: {}, platform: "", hostPlatform, labels: {}, contexts: new Map() },
-  ...{ isClassic: false, adviser: new Linter() },
+  target: "",
+  arguments: {},
+  platform: "",
+  hostPlatform,
+  labels: {},
+  contexts: new Map(),
+  isClassic: false,
+  adviser: new Linter(),
   documentOf: () => ({ os: "linux", architecture: "amd64", config: { Env: ["PATH=/bin"] } }),
 };
 
@@ -176,14 +182,17 @@ describe("planBuild()", () => {
     assert.deepEqual(result, {
       author: "me",
       config: {
-        ...{ Env: ["PATH=/bin"], Shell: ["/bin/bash", "-lc"], Entrypoint: ["/bin/bash", "-lc", "run it"], Cmd: ["a"] },
-        ...{ ArgsEscaped: true, ExposedPorts: { "7000/tcp": {}, "7001/tcp": {}, "9/udp": {} }, User: "/bin" },
-        ...{
-          Labels: { a: "own", "b c": "d" },
-          Volumes: { "/a": {}, "/b": {} },
-          StopSignal: "SIGQUIT",
-          WorkingDir: "/b/c",
-        },
+        Env: ["PATH=/bin"],
+        Shell: ["/bin/bash", "-lc"],
+        Entrypoint: ["/bin/bash", "-lc", "run it"],
+        Cmd: ["a"],
+        ArgsEscaped: true,
+        ExposedPorts: { "7000/tcp": {}, "7001/tcp": {}, "9/udp": {} },
+        User: "/bin",
+        Labels: { a: "own", "b c": "d" },
+        Volumes: { "/a": {}, "/b": {} },
+        StopSignal: "SIGQUIT",
+        WorkingDir: "/b/c",
         Healthcheck: { Test: ["CMD-SHELL", "x"], Timeout: 90e9 },
       },
     });

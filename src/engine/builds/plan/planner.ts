@@ -145,7 +145,9 @@ class Planner {
     const titles = new StepTitles(shownStageName(stage, this.#dockerfile.stages.length), stepCount);
     const settings = { ...start.settings, config };
     const taskOf = (id: string, title: string | undefined, { text, lines }: Written): BuildTask => ({
-      ...{ id: `${index}.${id}`, title, step: { number: 0, text, lines } },
+      id: `${index}.${id}`,
+      title,
+      step: { number: 0, text, lines },
     });
     const task = taskOf("0", base.kind === "image" ? titles.ofBase(fullName(base.name)) : undefined, stage);
     let state: StageState = { ...start, settings };
@@ -312,10 +314,17 @@ function copyOf(from: Extract<Source, { kind: "files" }>, index: number, result:
   return {
     task: { id: `${index}.files`, title: `[context ${from.name}] load from client` },
     action: {
-      ...{ kind: "copy", from, sources: ["/"], destination: "/", ...plain },
-      ...{ isGitKept: false, isUnpacked: false, isRemoteUnpacked: false },
+      kind: "copy",
+      from,
+      sources: ["/"],
+      destination: "/",
+      ...plain,
+      isGitKept: false,
+      isUnpacked: false,
+      isRemoteUnpacked: false,
     },
-    ...{ result, createdBy: `COPY ${from.name} / # buildkit` },
+    result,
+    createdBy: `COPY ${from.name} / # buildkit`,
   };
 }
 

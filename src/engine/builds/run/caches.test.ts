@@ -11,7 +11,11 @@ const never = new AbortController().signal;
 const caches = new Caches(place);
 const { uid, gid } = statSync(place);
 const request = (id: string, sharing: CacheRequest["sharing"]): CacheRequest => ({
-  ...{ id, sharing, uid, gid, mode: 0o750 },
+  id,
+  sharing,
+  uid,
+  gid,
+  mode: 0o750,
   fill: async (directory) => writeFileSync(join(directory, "first"), ""),
 });
 

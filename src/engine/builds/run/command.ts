@@ -93,7 +93,8 @@ export async function runCommand(
   const runtime = [deps.runtime.crun() ?? "runc", ...args, "run", "--bundle", place, id];
   const [program = "", ...rest] = [...apart, "sh", "-ec", script, ...runtime];
   const child = spawn(program, rest, {
-    ...{ cwd: place, stdio: ["ignore", "ignore", "pipe"] },
+    cwd: place,
+    stdio: ["ignore", "ignore", "pipe"],
     // Otherwise newer versions of mount(8) refuse long options.
     env: { ...deps.environment(), LIBMOUNT_FORCE_MOUNT2: "always" },
   });
@@ -138,7 +139,10 @@ async function specOf(deps: CommandDeps, command: Command & RunContainer) {
       passwd: readTextFile(tree, "/etc/passwd"),
       group: readTextFile(tree, "/etc/group"),
     }),
-    ...{ netnsPath: command.netnsPath, filesDirectory: command.filesDirectory, joined: {}, initPath: undefined },
+    netnsPath: command.netnsPath,
+    filesDirectory: command.filesDirectory,
+    joined: {},
+    initPath: undefined,
     cgroupParent: command.cgroupParent,
     seccompProfile: deps.runtime.seccompProfile,
     apparmorProfile: await deps.runtime.apparmorProfile(),

@@ -11,8 +11,12 @@ test("a command that mounts a locked cache twice does not wait for itself", { ti
   const directory = mkdtempSync(join(tmpdir(), "mounts-"));
   try {
     const deps = {
-      ...{ place: directory, secrets: join(directory, "secrets"), client: undefined },
-      ...{ caches: new Caches(join(directory, "caches")), treeOf: async () => [], copy: async () => {} },
+      place: directory,
+      secrets: join(directory, "secrets"),
+      client: undefined,
+      caches: new Caches(join(directory, "caches")),
+      treeOf: async () => [],
+      copy: async () => {},
     };
     const cache = {
       type: "cache",

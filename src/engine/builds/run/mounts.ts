@@ -49,7 +49,9 @@ export async function openMounts(
   const { overlays, environment } = opening;
   const owned = stack.move();
   return {
-    ...{ overlays, environment, mounts: requested.flatMap((mount) => mounts.get(mount) ?? []) },
+    overlays,
+    environment,
+    mounts: requested.flatMap((mount) => mounts.get(mount) ?? []),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
 }
@@ -162,7 +164,13 @@ class Opening {
 
 /** The properties that all mounts of a command have. */
 export const plainMount = {
-  ...{ type: "bind" as const, name: "", source: "", driver: "", mode: "", readonly: false, propagation: "rprivate" },
+  type: "bind" as const,
+  name: "",
+  source: "",
+  driver: "",
+  mode: "",
+  readonly: false,
+  propagation: "rprivate",
 };
 
 function refuseIf(isRequired: boolean, problem: string, how: string): undefined {

@@ -95,8 +95,18 @@ export class BuildNetworks implements AsyncDisposable {
     const path = await networks.prepareSandbox(sandboxId, kind);
     await networks.openSandbox(
       {
-        ...{ sandboxId, containerId: newHexId(random), containerName: name, hostname, domainname: "" },
-        ...{ mode: kind, endpoints, dns: noDns, extraHosts, linkedHosts: [], publish: [], sysctls: {} },
+        sandboxId,
+        containerId: newHexId(random),
+        containerName: name,
+        hostname,
+        domainname: "",
+        mode: kind,
+        endpoints,
+        dns: noDns,
+        extraHosts,
+        linkedHosts: [],
+        publish: [],
+        sysctls: {},
         filesDirectory: directory,
       },
       signal,

@@ -5,8 +5,15 @@ import { hostPlatform } from "../../images/mod.ts";
 
 /** Go's names of processors, by those of QEMU, which also name its entries in binfmt_misc. */
 const emulated: Readonly<Record<string, string>> = {
-  ...{ amd64: "x86_64", arm64: "aarch64", arm: "arm", "386": "i386", riscv64: "riscv64" },
-  ...{ ppc64le: "ppc64le", s390x: "s390x", mips64le: "mips64el", loong64: "loongarch64" },
+  amd64: "x86_64",
+  arm64: "aarch64",
+  arm: "arm",
+  "386": "i386",
+  riscv64: "riscv64",
+  ppc64le: "ppc64le",
+  s390x: "s390x",
+  mips64le: "mips64el",
+  loong64: "loongarch64",
 };
 /** The platforms whose programs a processor also runs. */
 const related: Readonly<Record<string, readonly string[]>> = { amd64: ["386"], arm64: ["arm"] };

@@ -13,10 +13,25 @@ const months = "January February March April May June July August September Octo
 const days = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday".split(" ");
 /** The pattern for each letter of `awslogs-datetime-format`. */
 const timePatterns: Readonly<Record<string, string>> = {
-  ...{ A: days.join("|"), a: days.map((day) => day.slice(0, 3)).join("|"), w: "[0-6]", d: "0[1-9]|[12]\\d|3[01]" },
-  ...{ B: months.join("|"), b: months.map((month) => month.slice(0, 3)).join("|"), m: "0[1-9]|1[0-2]" },
-  ...{ Y: "\\d{4}", y: "\\d{2}", H: "[01]\\d|2[0-3]", I: "0\\d|1[0-2]", p: "[AP]M", M: "[0-5]\\d", S: "[0-5]\\d" },
-  ...{ f: "\\d{6}", L: "\\.\\d{3}", z: "[+-]\\d{4}", Z: "[A-Z]{1,4}T", j: "[0-3]\\d\\d" },
+  A: days.join("|"),
+  a: days.map((day) => day.slice(0, 3)).join("|"),
+  w: "[0-6]",
+  d: "0[1-9]|[12]\\d|3[01]",
+  B: months.join("|"),
+  b: months.map((month) => month.slice(0, 3)).join("|"),
+  m: "0[1-9]|1[0-2]",
+  Y: "\\d{4}",
+  y: "\\d{2}",
+  H: "[01]\\d|2[0-3]",
+  I: "0\\d|1[0-2]",
+  p: "[AP]M",
+  M: "[0-5]\\d",
+  S: "[0-5]\\d",
+  f: "\\d{6}",
+  L: "\\.\\d{3}",
+  z: "[+-]\\d{4}",
+  Z: "[A-Z]{1,4}T",
+  j: "[0-3]\\d\\d",
 };
 
 interface LogEvent {
@@ -113,7 +128,8 @@ function callerOf(options: Options, context: SinkContext & { readonly client: Ht
     }
     const url = endpoint || `https://logs.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
     const headers = {
-      ...{ "content-type": "application/x-amz-json-1.1", "x-amz-target": `Logs_20140328.${action}` },
+      "content-type": "application/x-amz-json-1.1",
+      "x-amz-target": `Logs_20140328.${action}`,
       ...(options["awslogs-format"] && { "x-amzn-logs-format": options["awslogs-format"] }),
     };
     const request: HttpRequest = { method: "POST", url, headers, body: JSON.stringify(input) };

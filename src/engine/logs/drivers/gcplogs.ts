@@ -53,7 +53,8 @@ export function openGcplogs(destination: Destination, context: SinkContext): Sin
         jsonPayload: withoutZero({ ...payload, message: text }),
       }));
       const request: HttpRequest = {
-        ...{ method: "POST", url: `${base.replace(/\/$/, "")}/v2/entries:write` },
+        method: "POST",
+        url: `${base.replace(/\/$/, "")}/v2/entries:write`,
         headers: { Authorization: `Bearer ${access.token}`, "Content-Type": "application/json" },
         body: JSON.stringify({ ...log, entries, partialSuccess: true }),
       };

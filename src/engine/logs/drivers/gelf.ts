@@ -16,8 +16,14 @@ export function openGelf(destination: Destination, context: SinkContext): Sink {
   const chosen = Object.entries(attributes).map(([key, value]) => [key.startsWith("_") ? key : `_${key}`, value]);
   const extra = goJson(
     sorted({
-      ...{ _container_id: id, _container_name: name, _image_id: imageId, _image_name: imageName },
-      ...{ _command: command, _tag: tag, _created: shortTime(createdAt), ...Object.fromEntries(chosen) },
+      _container_id: id,
+      _container_name: name,
+      _image_id: imageId,
+      _image_name: imageName,
+      _command: command,
+      _tag: tag,
+      _created: shortTime(createdAt),
+      ...Object.fromEntries(chosen),
     }),
   );
   const encode = ({ text, stream, time }: Message): readonly Uint8Array[] => {

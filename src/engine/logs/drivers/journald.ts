@@ -12,16 +12,23 @@ export function openJournald({ id, name, tag, imageName, attributes }: Destinati
   if (!existsSync(socketPath)) refuse("journald is not enabled on this host");
   const chosen = Object.entries(attributes).map(([key, value]) => [fieldName(key), value]);
   const constant = encodeFields({
-    ...{ CONTAINER_ID: shortId(id), CONTAINER_ID_FULL: id, CONTAINER_NAME: name, CONTAINER_TAG: tag },
-    ...{ IMAGE_NAME: imageName, SYSLOG_IDENTIFIER: tag, CONTAINER_LOG_EPOCH: newHexId(context.random) },
+    CONTAINER_ID: shortId(id),
+    CONTAINER_ID_FULL: id,
+    CONTAINER_NAME: name,
+    CONTAINER_TAG: tag,
+    IMAGE_NAME: imageName,
+    SYSLOG_IDENTIFIER: tag,
+    CONTAINER_LOG_EPOCH: newHexId(context.random),
     ...Object.fromEntries(chosen.filter(([key]) => key !== "")),
   });
   let ordinal = 0;
   const encode = ({ text, stream, time, part }: Message) => {
     ordinal += 1;
     const fields = encodeFields({
-      ...{ PRIORITY: stream === "stderr" ? "3" : "6", MESSAGE: text },
-      ...{ SYSLOG_TIMESTAMP: shortTime(time), CONTAINER_LOG_ORDINAL: String(ordinal) },
+      PRIORITY: stream === "stderr" ? "3" : "6",
+      MESSAGE: text,
+      SYSLOG_TIMESTAMP: shortTime(time),
+      CONTAINER_LOG_ORDINAL: String(ordinal),
       ...(part && { CONTAINER_PARTIAL_ID: part.id, CONTAINER_PARTIAL_ORDINAL: String(part.ordinal) }),
       ...(part && { CONTAINER_PARTIAL_LAST: String(part.isLast) }),
       ...(part?.isLast === false && { CONTAINER_PARTIAL_MESSAGE: "true" }),

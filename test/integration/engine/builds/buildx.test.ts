@@ -24,7 +24,8 @@ test("docker build works with buildx", { skip: skipReason, timeout: 900_000 }, a
   await host.docker("import", await toolboxArchive(), "toolbox");
   const env: NodeJS.ProcessEnv = {
     ...process.env,
-    ...{ DOCKER_CONFIG: plugins.path, DOCKER_HOST: `unix://${join(host.directory, "sock")}` },
+    DOCKER_CONFIG: plugins.path,
+    DOCKER_HOST: `unix://${join(host.directory, "sock")}`,
   };
   const ask = (...args: readonly string[]) =>
     run("docker", [...args], { env, cwd: context, timeout: 180_000 }).then(

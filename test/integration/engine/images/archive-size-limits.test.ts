@@ -22,8 +22,16 @@ const pieces = 64;
 
 const header = (name: string, sizeBytes: number) =>
   encodeEntry({
-    ...{ name, sizeBytes, kind: "file", mode: 0o644, uid: 0, gid: 0, mtimeSeconds: 0, linkName: "" },
-    ...{ device: { major: 0, minor: 0 }, xattrs: new Map() },
+    name,
+    sizeBytes,
+    kind: "file",
+    mode: 0o644,
+    uid: 0,
+    gid: 0,
+    mtimeSeconds: 0,
+    linkName: "",
+    device: { major: 0, minor: 0 },
+    xattrs: new Map(),
   });
 
 /** A tar with one file of zeros. It is joined from pieces, because gzip's output can be joined. */
@@ -36,7 +44,9 @@ function largeArchive(): Buffer {
 /** An image with such a layer, in the format of `docker save`. */
 function largeImage(layer: Buffer): Buffer {
   const config = JSON.stringify({
-    ...{ architecture: "amd64", os: "linux", config: {} },
+    architecture: "amd64",
+    os: "linux",
+    config: {},
     rootfs: { type: "layers", diff_ids: [`sha256:${createHash("sha256").update(layer).digest("hex")}`] },
   });
   const manifest = JSON.stringify([{ Config: "config.json", RepoTags: ["large:1"], Layers: ["layer.tar"] }]);

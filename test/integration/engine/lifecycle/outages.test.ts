@@ -85,8 +85,14 @@ async function inventory(world: EngineWorld) {
   const [all, living] = [records.length, states.length];
   const wanted: typeof found = {
     startsAfterReboot: reboot.known,
-    ...{ listed: all, snapshots: all, volumes: all, directories: all },
-    ...{ tasks: states, containers: living, sandboxes: living, runningWithoutPolicy: 0 },
+    listed: all,
+    snapshots: all,
+    volumes: all,
+    directories: all,
+    tasks: states,
+    containers: living,
+    sandboxes: living,
+    runningWithoutPolicy: 0,
   };
   return { found, wanted };
 }

@@ -49,9 +49,16 @@ test("journald gets every line with Docker's fields, also when its queue is full
     [...numbers, "x".repeat(16384)],
   );
   assert.partialDeepStrictEqual(native[0], {
-    ...{ PRIORITY: "6", CONTAINER_ID: "ab".repeat(6), CONTAINER_ID_FULL: "ab".repeat(32), CONTAINER_NAME: "web" },
-    ...{ CONTAINER_TAG: "mine", IMAGE_NAME: "nginx", SYSLOG_TIMESTAMP: "2030-01-02T03:04:05.12Z" },
-    ...{ COM_EXAMPLE_TEAM: "two\nlines", PID: "1", CONTAINER_LOG_ORDINAL: "1" },
+    PRIORITY: "6",
+    CONTAINER_ID: "ab".repeat(6),
+    CONTAINER_ID_FULL: "ab".repeat(32),
+    CONTAINER_NAME: "web",
+    CONTAINER_TAG: "mine",
+    IMAGE_NAME: "nginx",
+    SYSLOG_TIMESTAMP: "2030-01-02T03:04:05.12Z",
+    COM_EXAMPLE_TEAM: "two\nlines",
+    PID: "1",
+    CONTAINER_LOG_ORDINAL: "1",
   });
   assert.partialDeepStrictEqual(native[600], { PRIORITY: "3", CONTAINER_PARTIAL_MESSAGE: "true" });
   const bySyslog = entries.find((entry) => entry["_TRANSPORT"] === "syslog");

@@ -164,10 +164,15 @@ test("log drivers", async (t) => {
     "[other]\naws_access_key_id=NO\n[logs]\naws_access_key_id = FILEKEY\naws_secret_access_key = s\n",
   );
   const environment = {
-    ...{ AWS_ACCESS_KEY_ID: "", AWS_PROFILE: "logs", AWS_SHARED_CREDENTIALS_FILE: `${folder}/aws` },
-    ...{ AWS_CONFIG_FILE: `${folder}/none`, AWS_EC2_METADATA_SERVICE_ENDPOINT: "http://127.0.0.1:5302" },
-    ...{ AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: "", AWS_CONTAINER_CREDENTIALS_FULL_URI: "" },
-    ...{ GOOGLE_APPLICATION_CREDENTIALS: `${folder}/google`, GCE_METADATA_HOST: "127.0.0.1:5302" },
+    AWS_ACCESS_KEY_ID: "",
+    AWS_PROFILE: "logs",
+    AWS_SHARED_CREDENTIALS_FILE: `${folder}/aws`,
+    AWS_CONFIG_FILE: `${folder}/none`,
+    AWS_EC2_METADATA_SERVICE_ENDPOINT: "http://127.0.0.1:5302",
+    AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: "",
+    AWS_CONTAINER_CREDENTIALS_FULL_URI: "",
+    GOOGLE_APPLICATION_CREDENTIALS: `${folder}/google`,
+    GCE_METADATA_HOST: "127.0.0.1:5302",
     CLOUDSDK_API_ENDPOINT_OVERRIDES_LOGGING: "http://127.0.0.1:5304/",
   };
 

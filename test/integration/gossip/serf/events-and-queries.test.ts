@@ -36,7 +36,9 @@ test("serf hears our events and gets answers, and we hear its events", {
     await using node = await openSerf(
       deps,
       {
-        ...{ name: "ours", address: parseIp(ours), portHostOrder: port },
+        name: "ours",
+        address: parseIp(ours),
+        portHostOrder: port,
         onEvent: (name, payload) => heard.push(`${name}: ${payload}`),
         handleQuery: (name, payload) => (name === "peerlookup" ? `you asked for ${payload}` : undefined),
         onMember: () => (came += 1),

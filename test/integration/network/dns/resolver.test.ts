@@ -353,7 +353,9 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
   test("what an upstream answers is passed on whole, as dockerd does, also over 512 bytes", async () => {
     const fake = await openFake("127.0.0.35", (_q, query) =>
       dnsPacket.encode({
-        ...{ type: "response", id: query.readUInt16BE(0), flags: dnsPacket.RECURSION_DESIRED },
+        type: "response",
+        id: query.readUInt16BE(0),
+        flags: dnsPacket.RECURSION_DESIRED,
         questions: dnsPacket.decode(query).questions ?? [],
         answers: Array.from({ length: 60 }, (_, i) => ({ type: "A", name: "l.example", ttl: 1, data: `192.0.2.${i}` })),
       }),
