@@ -66,9 +66,10 @@ export async function addressesOn(lab: TestLab, host: number): Promise<readonly 
   return (await callDaemon("/weft/addresses", environment, new AbortController().signal)) as readonly AddressStatus[];
 }
 
-/** The numbers of the hosts whose kernel has the address. */
+/** The numbers of the hosts that have the address on the LAN. */
 export async function holdersOf(lab: TestLab, address: string): Promise<readonly number[]> {
-  const has = async (host: number) => (await lab.inHost(host, "ip", "-o", "address")).stdout.includes(` ${address}/`);
+  const has = async (host: number) =>
+    (await lab.inHost(host, "ip", "-o", "address", "show", "eth0")).stdout.includes(` ${address}/`);
   const found = await Promise.all(lab.hosts.map(async ({ number }) => ((await has(number)) ? [number] : [])));
   return found.flat();
 }

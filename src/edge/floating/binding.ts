@@ -2,9 +2,9 @@ import { execFile } from "node:child_process";
 import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
 import { allVisible } from "../../base/foreign-text.ts";
-import type { IpAddress } from "../../base/ip.ts";
+import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
-import type { Kernel, LinkInfo } from "../../kernel/mod.ts";
+import type { Kernel, KernelObject, LinkInfo } from "../../kernel/mod.ts";
 import { Collection, type Seal, type Store } from "../../store/mod.ts";
 import { addressObject, handoverTable } from "./desired.ts";
 
@@ -30,6 +30,7 @@ export interface BindingDeps {
 /** The pauses between announcements. The last one is repeated, because switches and routers forget or restart. */
 const announcementsMs = [100, 400, 1000, 5000] as const;
 const handoverMs = 60_000;
+export const loopback = "lo";
 export const programTimeoutMs = 60_000;
 
 /** One floating address in this host's kernel. Disposing it leaves the address where it is. */
@@ -45,14 +46,25 @@ export class Binding implements Disposable {
   }
 
   /** Adds the address, or adopts it from the previous process. */
-  add(link: string, signal: AbortSignal): Promise<void> {
-    return this.#deps.kernel.reconcile(`floating/${this.#address}`, [addressObject(this.#address, link)], signal);
+  async add(link: string, signal: AbortSignal): Promise<void> {
+    await this.#deps.kernel.reconcile(`floating/${this.#address}`, [addressObject(this.#address, link)], signal);
   }
 
   async remove(signal: AbortSignal): Promise<void> {
     this[Symbol.dispose]();
     await this.#deps.kernel.reconcile(`floating/${this.#address}`, [], signal);
     await this.#deps.kernel.reconcile(this.#handoverUnit, [], signal);
+  }
+
+  /**
+   * Gives the address up while its connections go on. weftd relays IPv6 clients, and its sockets need the address, so
+   * that stays on the loopback interface for a while. Neighbour discovery does not find it there.
+   */
+  async retire(signal: AbortSignal): Promise<void> {
+    if (familyOf(this.#address) === 4) return await this.remove(signal);
+    this[Symbol.dispose]();
+    await this.#setHandover([addressObject(this.#address, loopback)], signal);
+    await this.#deps.kernel.reconcile(`floating/${this.#address}`, [], signal);
   }
 
   announce({ name, mac }: Pick<LinkInfo, "name" | "mac">, step = 0): void {
@@ -63,13 +75,9 @@ export class Binding implements Disposable {
     this.#announcing = this.#deps.clock.after(pauseMs, () => this.announce({ name, mac }, step + 1));
   }
 
-  /** Lets the previous holder's connections go on for a while. Never rejects, because the move matters more. */
-  async handOverFrom(from: Parameters<typeof handoverTable>[1], signal: AbortSignal): Promise<void> {
-    const { kernel, clock, log } = this.#deps;
-    const warn = (error: unknown) =>
-      log.warn("cannot pass open connections to the previous holder", { address: this.#address, error });
-    await kernel.reconcile(this.#handoverUnit, [handoverTable(this.#address, from)], signal).catch(warn);
-    this.#handover = clock.after(handoverMs, () => void kernel.reconcile(this.#handoverUnit, [], signal).catch(warn));
+  /** Lets the previous holder's connections go on for a while. */
+  handOverFrom(from: Parameters<typeof handoverTable>[1], signal: AbortSignal): Promise<void> {
+    return this.#setHandover([handoverTable(this.#address, from)], signal);
   }
 
   /** Runs the operator's program. @returns why it has failed; undefined if it has not. */
@@ -91,6 +99,16 @@ export class Binding implements Disposable {
   [Symbol.dispose](): void {
     this.#announcing?.[Symbol.dispose]();
     this.#handover?.[Symbol.dispose]();
+  }
+
+  /** Keeps the objects for the time of a handover. Never rejects, because the move matters more. */
+  async #setHandover(objects: readonly KernelObject[], signal: AbortSignal): Promise<void> {
+    const { kernel, clock, log } = this.#deps;
+    const warn = (error: unknown) =>
+      log.warn("cannot hand over a floating address's connections", { address: this.#address, error });
+    this.#handover?.[Symbol.dispose]();
+    await kernel.reconcile(this.#handoverUnit, objects, signal).catch(warn);
+    this.#handover = clock.after(handoverMs, () => void kernel.reconcile(this.#handoverUnit, [], signal).catch(warn));
   }
 
   get #handoverUnit(): string {

@@ -5,7 +5,7 @@ import { Wakeup } from "../../base/wakeup.ts";
 import type { LinkInfo, RouteInfo } from "../../kernel/mod.ts";
 import type { Collection } from "../../store/mod.ts";
 import type { FloatingAddress, HostProbe, NodeEntry } from "../../swarm/mod.ts";
-import { Binding, type BindingDeps, type BindingRecord } from "./binding.ts";
+import { Binding, type BindingDeps, type BindingRecord, loopback } from "./binding.ts";
 import type { Claims } from "./claims.ts";
 import { type Placement, placementOf } from "./desired.ts";
 import { type Claim, type Decision, decide, hasAddress, type KnownClaim, ownAddressProblem } from "./election.ts";
@@ -94,6 +94,8 @@ export class Candidate {
       if (record.term === null) this.#announce(this.#held, signal);
       else this.#binding.announce(link);
     }
+    const isRetiring = record !== undefined && host.links.some((one) => one.name === loopback && this.#isOn(one));
+    if (isRetiring && this.#held === undefined) await this.#binding.retire(signal);
     this.#publish(await this.#place());
   }
 
@@ -162,8 +164,9 @@ export class Candidate {
   async #place(): Promise<Placement | string> {
     const { address, program } = this.spec;
     const host = this.#deps.host();
+    const isForeign = (link: LinkInfo) => this.#isOn(link) && (link.name !== loopback || this.#record === undefined);
     if (this.#failure !== undefined && this.#deps.clock.now() < this.#failure.until) return this.#failure.problem;
-    if (this.#held === undefined && host.links.some((link) => this.#isOn(link))) return ownAddressProblem;
+    if (this.#held === undefined && host.links.some(isForeign)) return ownAddressProblem;
     if (program !== undefined && this.#held === undefined && !mayExecute(program))
       return `it has no program ${program}`;
     const placement = placementOf(this.spec, host);
@@ -294,7 +297,7 @@ export class Candidate {
 
   async #release(reason: string, signal: AbortSignal): Promise<void> {
     this.#held?.running?.abort();
-    await this.#binding.remove(signal);
+    await (this.#claim?.state === "leaving" ? this.#binding.retire(signal) : this.#binding.remove(signal));
     this.#held = undefined;
     this.#save(null);
     this.#deps.log.info("this node has given up a floating address", { address: this.spec.address, reason });

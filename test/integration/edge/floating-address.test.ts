@@ -1,7 +1,10 @@
 // Floating addresses in a swarm of one manager and two workers, with a client on their LAN.
+
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
+import { formatHostPort } from "../../../src/base/ip.ts";
 import { weftdIn } from "../../../src/base/weftd-process.ts";
 import { startHost } from "../../../src/lab/lab.ts";
 import "../../support/etcd.ts";
@@ -37,6 +40,21 @@ async function start(lab: TestLab): Promise<void> {
 /** Whether the LAN's client gets a reset from a port, which is how a closed one answers. */
 async function isRefused(lab: TestLab, target: string): Promise<boolean> {
   return (await inNamespace(lan(lab), "curl", "-sg", "--noproxy", "*", "-m", "5", `http://${target}/`)).code === 7;
+}
+
+/** Drains the holder, and checks that a connection from before the move gets its answer after it. */
+async function drainWithOpenConnection(lab: TestLab, floating: string, holder: number): Promise<void> {
+  await lab.ok(1, ...webService("slow", "-p", "8082:80", "--constraint", `node.hostname!=host${holder}`));
+  await untilPage(lan(lab), `http://${formatHostPort(floating, 8082)}/`, /^host/);
+  const [opened, moved] = [`${lab.lab.dataDirectory}/opened`, `${lab.lab.dataDirectory}/moved`];
+  const script = `exec 3<>/dev/tcp/${floating}/8082; : >${opened}; until [ -e ${moved} ]; do sleep 0.05; done
+    printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3`;
+  const calling = inNamespace(lan(lab), "bash", "-c", script);
+  await eventually("the connection is open", 20_000, () => existsSync(opened));
+  await lab.ok(1, "node", "update", "--availability", "drain", `host${holder}`);
+  await untilHeld(lab, floating, holder);
+  await writeFile(moved, "");
+  assert.match((await calling).output, /200 OK/);
 }
 
 async function killDaemon(lab: TestLab, host: number): Promise<void> {
@@ -109,8 +127,7 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
       assert.ok(await isRefused(lab, "[fd00:30::2]:2377"));
       const holder = await untilHeld(lab, "fd00:30::2");
       assert.match((await lab.inHost(holder, "ip", "route", "get", "fd00:30::1")).stdout, /src fd00:30::1\d/);
-      await lab.ok(1, "node", "update", "--availability", "drain", `host${holder}`);
-      await untilHeld(lab, "fd00:30::2", holder);
+      await drainWithOpenConnection(lab, "fd00:30::2", holder);
       await untilPage(lan(lab), "http://[fd00:30::2]:8080/", /^host/);
       assert.match(await told(lab, 1, "WEFT802"), /it is drained/);
       await lab.ok(1, "node", "update", "--availability", "active", `host${holder}`);
@@ -149,6 +166,8 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
         await weftOk(lab, "address", "rm", one);
         await eventually(`${one} is gone`, 20_000, async () => (await holdersOf(lab, one)).length === 0);
       }
+      for (const host of [1, 2])
+        assert.doesNotMatch((await lab.inHost(host, "ip", "address", "show", "lo")).stdout, /fd00/);
       await eventually("the tables are gone", 20_000, async () => {
         const listings = await Promise.all([1, 2].map((host) => lab.inHost(host, "nft", "list", "tables")));
         return listings.every(({ stdout }) => !/floating|handover/.test(stdout));
@@ -184,22 +203,7 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
 
     await t.test("a connection that is open during a drain goes on", async () => {
       const holder = await settled();
-      const constraint = ["--constraint", `node.hostname!=host${holder}`];
-      await lab.ok(1, ...webService("slow", "-p", "8082:80", ...constraint));
-      await untilPage(lan(lab), `http://${address}:8082/`, /^host/);
-      const [opened, moved] = [`${lab.lab.dataDirectory}/opened`, `${lab.lab.dataDirectory}/moved`];
-      const script = `exec 3<>/dev/tcp/${address}/8082; : >${opened}; until [ -e ${moved} ]; do sleep 0.05; done; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3`;
-      const calling = inNamespace(lan(lab), "bash", "-c", script);
-      await eventually("the connection is open", 20_000, () =>
-        readFile(opened).then(
-          () => true,
-          () => false,
-        ),
-      );
-      await lab.ok(1, "node", "update", "--availability", "drain", `host${holder}`);
-      await untilHeld(lab, address, holder);
-      await writeFile(moved, "");
-      assert.match((await calling).output, /200 OK/);
+      await drainWithOpenConnection(lab, address, holder);
       await lab.ok(1, "node", "update", "--availability", "active", `host${holder}`);
     });
 
