@@ -1,0 +1,67 @@
+// Network policy knows WireGuard peers by name, and judges what leaves through an egress gateway.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { startNameServer } from "../../../src/lab/name-server.ts";
+import { formSwarm } from "../../support/app-image.ts";
+import { lan, openMirror, pageAt, taskNamespace, untilPage, webService, weftOk } from "../../support/edge.ts";
+import { eventually, withLab } from "../../support/lab.ts";
+import { openLaptop } from "../../support/laptop.ts";
+
+const floating = "10.30.10.50";
+
+test("the edges of the network under a policy", { timeout: 600_000 }, async (t) => {
+  await withLab("edgepolicy", 2, async (lab) => {
+    await formSwarm(lab);
+    await lab.ok(1, "network", "create", "-d", "overlay", "back");
+    const onManager = ["--network", "back", "--constraint", "node.role==manager"];
+    const setLabel = (service: string, label: string) =>
+      lab.ok(1, "service", "update", "-d", "--label-add", label, service);
+    const untilLogged = (service: string, line: RegExp) =>
+      eventually(`the flow log has ${line}`, 60_000, async () => line.test(await weftOk(lab, "flows", service)));
+
+    await t.test("a peer is a named source in rules and in the flow log", async () => {
+      await using laptop = await openLaptop(lab);
+      await lab.ok(1, ...webService("db", ...onManager, "--label", "weft.allow.from=peer:alice:80"));
+      await laptop.connect(await weftOk(lab, "peer", "add", "alice", "--network", "back", "--via", "host2"));
+      await eventually("db answers", 60_000, async () => (await laptop.get("http://db.back.weft/")) === "host1");
+      await untilLogged("db", /peer[.:]alice +db +80\/tcp +\d+ +allowed/);
+      await setLabel("db", "weft.allow.from=peer:bob:80");
+      assert.equal(await laptop.get("http://db.back.weft/"), undefined);
+      await untilLogged("db", /peer[.:]alice +db +80\/tcp +\d+ +refused/);
+    });
+
+    await t.test("outbound rules hold for a service with a fixed outgoing address", async () => {
+      await using _mirror = await openMirror(lan(lab));
+      startNameServer(lab.lab, "partner.example");
+      // The address goes to the other node, so that the packets cross the wire.
+      await lab.ok(1, "node", "update", "--availability", "drain", "host1");
+      await weftOk(lab, "address", "add", floating);
+      await lab.ok(1, "node", "update", "--availability", "active", "host1");
+      const labels = [`weft.egress=${floating}`, "weft.allow.to=partner.example:8000"].flatMap((one) => [
+        "--label",
+        one,
+      ]);
+      await lab.ok(1, ...webService("mail", ...onManager, "--dns", "10.30.10.1", ...labels));
+      const task = await taskNamespace(lab, 1, "mail");
+      const container = await lab.ok(1, "ps", "-q", "--filter", "name=mail");
+      const call = async (url: string) => (await lab.docker(1, "exec", container, "curl", "-sm2", url)).stdout.trim();
+      await eventually(
+        "the partner sees the address",
+        60_000,
+        async () => (await call("partner.example:8000")) === floating,
+      );
+      assert.equal(await call("partner.example:80"), "");
+      await untilLogged("mail", /mail +partner\.example +80\/tcp +\d+ +refused/);
+      await setLabel("mail", "weft.allow.to=10.30.10.1:80");
+      await untilPage(task, "http://10.30.10.1/", /^paid$/);
+      assert.equal(await pageAt(task, "http://10.30.10.1:8000/"), undefined);
+    });
+
+    await t.test("rules for clients hold at a floating address", async () => {
+      await lab.ok(1, ...webService("web", ...onManager, "-p", "8080:80", "--label", "weft.allow.clients=10.30.10.1"));
+      await untilPage(lan(lab), `http://${floating}:8080/`, /^host1$/);
+      await setLabel("web", "weft.allow.clients=192.0.2.0/24");
+      assert.equal(await pageAt(lan(lab), `http://${floating}:8080/`), undefined);
+    });
+  });
+});
