@@ -35,6 +35,8 @@ test("network policy with compose", { timeout: 600_000 }, async (t) => {
       });
 
       await writeFile(suggested, JSON.stringify({ version: "3.8", services }));
+      // docker-compose 1 cannot recreate containers with the API of Docker 25 and later.
+      await succeeds("compose down", () => compose("down"));
       await succeeds("compose up", () => compose("-f", suggested, "up", "-d"));
       await eventually("web reaches api", 20_000, () => gets("web", "api"));
       assert.deepEqual([await gets("api", "db"), await gets("web", "db")], [true, false]);

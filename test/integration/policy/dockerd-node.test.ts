@@ -1,6 +1,7 @@
 // Tests that a dockerd node, which cannot enforce rules, is no way round them.
 
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { test } from "node:test";
 import { plugIn, withDockerd } from "../../support/dockerd.ts";
@@ -51,7 +52,10 @@ test("tasks that rules concern stay away from a dockerd node, and its mesh does 
       // The node's mesh needs IPVS, which a kernel may lack. So this calls the task from the mesh's namespace itself.
       const task = await manager("ps", "-q", "--filter", "name=db");
       const address = await manager("inspect", "-f", "{{.NetworkSettings.Networks.ingress.IPAddress}}", task);
-      const mesh = `--net=${dirname(worker.dataRoot)}/exec/netns/ingress_sbox`;
+      const base = dirname(worker.dataRoot);
+      // dockerd has mounted the namespace in a mount namespace of its own.
+      const root = `/proc/${(await readFile(`${base}/pid`, "utf8")).trim()}/root`;
+      const mesh = `--net=${root}${base}/exec/netns/ingress_sbox`;
       const workerReaches = async () =>
         (await command(["nsenter", mesh, "curl", "-sf", "-m", "2", `http://${address}:8080/hostname`])).code === 0;
       await eventually("the worker's mesh reaches db", 60_000, workerReaches);
