@@ -196,7 +196,7 @@ async function logs({ name, ok, run }: Cli): Promise<void> {
   });
   for (const line of lines) assert.match(line, new RegExp(`^${says}\\.\\w+\\.\\w{12}@host[12] +\\| out$`));
   const raw = await run("service", "logs", "--raw", "--timestamps", "--tail", "1", says);
-  assert.match(raw.output.trim(), /^(\d{4}-\d\d-\d\dT[\d:.]+Z (out|err)\n?){2}$/);
+  assert.match(raw.output.trim(), /^\d{4}-\d\d-\d\dT[\d:.]+Z (out|err)$/);
   const [task = ""] = (await ok("service", "ps", "-q", "--no-trunc", says)).split("\n");
   assert.match(await ok("service", "logs", "--no-resolve", task), /\| out$/);
   await ok("service", "rm", says);
