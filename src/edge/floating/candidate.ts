@@ -12,7 +12,10 @@ import { type Claim, type Decision, decide, hasAddress, type KnownClaim, ownAddr
 import { anyAnswers, isHolderAlive } from "./liveness.ts";
 
 export interface CandidateDeps extends BindingDeps {
-  readonly claims: Pick<Claims, "othersOn" | "publish" | "withdraw" | "forget" | "isSynced">;
+  readonly claims: Pick<
+    Claims,
+    "othersOn" | "publish" | "withdraw" | "setAside" | "isSetAside" | "restore" | "isSynced"
+  >;
   readonly records: Pick<Collection<BindingRecord>, "put" | "delete">;
   readonly host: () => { readonly links: readonly LinkInfo[]; readonly routes: readonly RouteInfo[] };
   /** The swarm's nodes by id. */
@@ -33,6 +36,7 @@ const turnMs = 500;
 const cooldownMs = 10_000;
 /** A node without a subnet or program for the address looks again after this time. */
 const recheckMs = 10_000;
+const returnProbeMs = 1000;
 const maxWitnesses = 3;
 
 interface Held {
@@ -209,7 +213,9 @@ export class Candidate {
     const node = nodes().get(holder.nodeId);
     if (await isHolderAlive({ probe, holder, node, isOnLink: linkAddress !== undefined }, signal)) return probePauseMs;
     log.info("the holder of a floating address does not answer", { address: holder.address, node: node?.hostname });
-    claims.forget(holder);
+    claims.setAside(holder);
+    // Only the signal rejects this.
+    this.#awaitReturn(holder, signal).catch(() => {});
     const others = [...nodes()].filter(
       ([id, { isDown }]) => !isDown && id !== holder.nodeId && id !== this.#deps.nodeId(),
     );
@@ -218,6 +224,15 @@ export class Candidate {
     const isAlone = witnesses.length > 0 && !(await anyAnswers(probe, witnesses, signal));
     this.#vacancy = { since, isConfirmed: true, isAlone };
     return 0;
+  }
+
+  /** A holder that was only slow or cut off for a moment stays in gossip, and its claim must count again. */
+  async #awaitReturn(holder: Claim, signal: AbortSignal): Promise<void> {
+    const { claims, nodes, probe, clock } = this.#deps;
+    while (claims.isSetAside(holder)) {
+      await clock.sleep(returnProbeMs, signal);
+      if (await anyAnswers(probe, [nodes().get(holder.nodeId)?.address ?? ""], signal)) claims.restore(holder);
+    }
   }
 
   async #takeInTurn(

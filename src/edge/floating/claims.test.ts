@@ -33,6 +33,7 @@ function open() {
   });
   claims.publish(claim("a", "ready"));
   return {
+    claims,
     known: () => claims.othersOn(address).map(({ nodeId, state, isPresent }) => `${nodeId} ${state} ${isPresent}`),
     send: (kind: TableEvent["kind"], owner: string, value: unknown) =>
       events.emit({ kind, table: "", networkId: "", key: owner, owner, value: Buffer.from(JSON.stringify(value)) }),
@@ -66,5 +67,20 @@ test("malformed claims and the node's own former ones do not count", () => {
   const { known, send } = open();
   send("put", "b1", { address: "nonsense" });
   send("put", "a0", claim("a", "holding"));
+  assert.deepEqual(known(), []);
+});
+
+test("a claim that was set aside can be restored, unless gossip has dropped it meanwhile", () => {
+  const { claims, known, send } = open();
+  const holder = claim("b", "holding");
+  send("put", "b1", holder);
+  claims.setAside(holder);
+  assert.deepEqual(known(), []);
+  claims.restore(holder);
+  assert.deepEqual(known(), ["b holding true"]);
+  claims.setAside(holder);
+  send("delete", "b1", "");
+  assert.equal(claims.isSetAside(holder), false);
+  claims.restore(holder);
   assert.deepEqual(known(), []);
 });

@@ -28,6 +28,8 @@ export class Claims implements Disposable {
   readonly #own = new Map<IpAddress, Claim>();
   /** By gossip key, which contains the name that a node has until its weftd ends. */
   readonly #others = new Map<string, KnownClaim>();
+  /** The claims that are set aside, by the same keys. */
+  readonly #silent = new Map<string, KnownClaim>();
   readonly #listening: Disposable;
   #joined: { readonly gossip: ClaimsGossip; readonly watch: Disposable; isSynced: boolean } | undefined;
 
@@ -61,9 +63,30 @@ export class Claims implements Disposable {
     this.#follow();
   }
 
-  /** Drops the claim of a holder that does not answer. It counts again when gossip delivers it anew. */
-  forget({ address, nodeId }: Claim): void {
-    this.#forget((claim) => claim.address === address && claim.nodeId === nodeId);
+  /**
+   * Sets the claim of a holder aside that does not answer. If gossip has lost it too, it is dropped. Otherwise gossip
+   * would not deliver it again, so it is kept for `restore`.
+   */
+  setAside({ address, nodeId }: Claim): void {
+    for (const [key, claim] of [...this.#others]) {
+      if (claim.address !== address || claim.nodeId !== nodeId) continue;
+      this.#others.delete(key);
+      if (claim.isPresent) this.#silent.set(key, claim);
+    }
+  }
+
+  isSetAside({ address, nodeId }: Claim): boolean {
+    return [...this.#silent.values()].some((claim) => claim.address === address && claim.nodeId === nodeId);
+  }
+
+  /** Lets the claim of a holder count that answers again. */
+  restore({ address, nodeId }: Claim): void {
+    for (const [key, claim] of [...this.#silent]) {
+      if (claim.address !== address || claim.nodeId !== nodeId) continue;
+      this.#silent.delete(key);
+      this.#others.set(key, claim);
+    }
+    this.changes.emit();
   }
 
   [Symbol.dispose](): void {
@@ -73,7 +96,9 @@ export class Claims implements Disposable {
   }
 
   #forget(isMeant: (claim: KnownClaim) => boolean): void {
-    for (const [key, claim] of this.#others) if (isMeant(claim)) this.#others.delete(key);
+    for (const claims of [this.#others, this.#silent]) {
+      for (const [key, claim] of claims) if (isMeant(claim)) claims.delete(key);
+    }
   }
 
   #send(claim: Claim): void {
@@ -88,6 +113,7 @@ export class Claims implements Disposable {
     this.#joined?.watch[Symbol.dispose]();
     if (this.#joined?.gossip === current) current?.leaveNetwork(networkId);
     this.#joined = undefined;
+    this.#silent.clear();
     for (const key of [...this.#others.keys()]) this.#lose(key);
     if (gossip === undefined) return;
     const syncing = gossip.joinNetwork(networkId);
@@ -105,6 +131,7 @@ export class Claims implements Disposable {
 
   #receive({ kind, key, value }: TableEvent): void {
     const claim = kind === "put" ? claimSchema.safeParse(parseJson(Buffer.from(value).toString())).data : undefined;
+    this.#silent.delete(key);
     if (claim === undefined) this.#lose(key);
     else {
       this.#forget((one) => !one.isPresent && one.address === claim.address && one.nodeId === claim.nodeId);

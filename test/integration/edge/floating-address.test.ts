@@ -259,6 +259,17 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       assert.equal(await settled(), next);
     });
 
+    await t.test("a node that took it while its probes reached nobody gives it back", async () => {
+      const holder = await settled();
+      const standby = holder === 2 ? 3 : 2;
+      // Gossip goes on over UDP, so it never loses the holder.
+      await onTheWire(lab, [`iifname p${standby} tcp dport 7946`], async () => {
+        await eventually("both hold it", 60_000, async () => (await holdersOf(lab, address)).length === 2);
+      });
+      assert.equal(await untilHeld(lab, address), holder);
+      assert.equal(await settled(), holder);
+    });
+
     await t.test("it moves when its node loses power, also without a manager", async () => {
       const holder = await settled();
       if (holder !== 1) await killDaemon(lab, 1);
