@@ -42,12 +42,12 @@ export const inContainer = async (engine: Engine, host: number, name: string) =>
   "-n",
 ];
 /** A server process beside the measurement, ended after it. */
-export async function withServer<T>(words: readonly string[], body: () => Promise<T>): Promise<T> {
+export async function withServer<T>(words: readonly string[], body: (pid: number) => Promise<T>): Promise<T> {
   const [file, ...args] = words;
   const child = spawn(file as string, args, { stdio: "ignore" });
   try {
     await sleep(400);
-    return await body();
+    return await body(child.pid ?? Number.NaN);
   } finally {
     child.kill("SIGKILL");
   }

@@ -1,5 +1,6 @@
 // Measures what network policy costs between two hosts: ./weft bench RUNS policy. Each condition has an overlay of its own
 // with a client and a server, and all are measured in turn.
+import { readFile } from "node:fs/promises";
 import { eventually } from "../test/support/lab.ts";
 import { docker, type Engine, home, joinHosts, must, openWeft } from "./engines.ts";
 import { quantile } from "./figures.ts";
@@ -68,21 +69,65 @@ async function startPair(engine: Engine, index: number, { from, to }: Condition)
   };
 }
 
-function gigabits({ server, client, address }: Pair): Promise<number> {
-  return withServer([...server, "iperf3", "-s", "-1", "-p", `${firstPort}`], async () => {
-    const output = await must([...client, "iperf3", "-t", "2", "-f", "g", "-p", `${firstPort}`, "-c", address]);
-    return Number(/([\d.]+) Gbits\/sec\s+receiver/.exec(output)?.[1]);
+/** An amount of work in each second, and in each second of processor time of both ends. */
+interface Rates {
+  readonly wall: number;
+  readonly cpu: number;
+}
+
+const seconds = 2;
+
+/**
+ * Runs a client against the server with this process id. The kernel's work on packets counts for the process that sends
+ * them, so the second rate also holds on a machine that has other work.
+ */
+async function measure(pid: number, client: readonly string[], rateIn: (output: string) => number): Promise<Rates> {
+  const serverSeconds = async () => Number((await readFile(`/proc/${pid}/schedstat`, "utf8")).split(" ")[0]) / 1e9;
+  const before = await serverSeconds();
+  const output = await must(["bash", "-c", 'TIMEFORMAT="cpu %U %S"; { time "$@"; } 2>&1', "-", ...client]);
+  const [, user, system] = /^cpu (\S+) (\S+)$/m.exec(output) ?? [];
+  const spent = Number(user) + Number(system) + (await serverSeconds()) - before;
+  const wall = rateIn(output);
+  return { wall, cpu: (wall * seconds) / spent };
+}
+
+function listens(server: readonly string[], port: number): Promise<boolean> {
+  return eventually(
+    "the server listens",
+    60_000,
+    async () => (await must([...server, "ss", "-ltnH", `sport = :${port}`])) !== "",
+  );
+}
+
+function gigabits({ server, client, address }: Pair): Promise<Rates> {
+  return withServer([...server, "iperf3", "-s", "-p", `${firstPort}`], async (pid) => {
+    await listens(server, firstPort);
+    const iperf = ["iperf3", "-t", `${seconds}`, "-f", "g", "-p", `${firstPort}`, "-c", address];
+    return measure(pid, [...client, ...iperf], (output) => Number(/([\d.]+) Gbits\/sec\s+receiver/.exec(output)?.[1]));
   });
 }
 
 /** Ended connections keep their client's port for a minute, so each run has a server port of its own. */
-function connectionsPerSecond({ server, client, address }: Pair, run: number): Promise<number> {
+function thousandsOfConnections({ server, client, address }: Pair, run: number): Promise<Rates> {
   const port = firstPort + 1 + (run % (lastPort - firstPort));
-  return withServer([...server, process.execPath, `${home}/bench/http-server.ts`, `${port}`], async () => {
-    const url = `http://${address}:${port}/`;
-    await must([...client, "curl", "-s", "--retry", "10", "--retry-connrefused", url]);
-    const output = await must([...client, "wrk", "-t", "1", "-c", "32", "-d", "2", "-H", "Connection: close", url]);
-    return Number(/Requests\/sec:\s*([\d.]+)/.exec(output)?.[1]);
+  return withServer([...server, process.execPath, `${home}/bench/http-server.ts`, `${port}`], async (pid) => {
+    await listens(server, port);
+    const wrk = [
+      ...client,
+      "wrk",
+      "-t",
+      "1",
+      "-c",
+      "32",
+      "-d",
+      `${seconds}`,
+      "-H",
+      "Connection: close",
+      `http://${address}:${port}/`,
+    ];
+    // The server's code is not compiled yet in the first run, which would hide the kernel's share.
+    await must(wrk);
+    return measure(pid, wrk, (output) => Number(/Requests\/sec:\s*([\d.]+)/.exec(output)?.[1]) / 1000);
   });
 }
 
@@ -99,14 +144,14 @@ export async function benchPolicy(runs: number): Promise<void> {
   await joinHosts(engine);
   const measured = [];
   for (const [index, condition] of conditions.entries()) {
-    const samples = { throughput: [] as number[], connections: [] as number[], change: [] as number[] };
+    const samples = { throughput: [] as Rates[], connections: [] as Rates[], change: [] as number[] };
     measured.push({ index, condition, pair: await startPair(engine, index, condition), ...samples });
   }
   for (let run = 0; run < runs; run++) {
     const first = run % measured.length;
     const turn = [...measured.slice(first), ...measured.slice(0, first)];
     for (const { pair, throughput } of turn) throughput.push(await gigabits(pair));
-    for (const { pair, connections } of turn) connections.push(await connectionsPerSecond(pair, run));
+    for (const { pair, connections } of turn) connections.push(await thousandsOfConnections(pair, run));
     for (const { index, condition, change } of turn) {
       change.push(await changeMs(engine, index, condition.from === 0 ? 0 : condition.from - 1 + (run % 2)));
     }
@@ -114,23 +159,19 @@ export async function benchPolicy(runs: number): Promise<void> {
   const [none] = measured;
   const median = (values: readonly number[]) => quantile(values, 0.5);
   // Neighbours in time meet the same load on the machine, so the ratio is taken within each run.
-  const ratio = (values: readonly number[], plain: readonly number[] = []) =>
-    median(values.map((value, run) => value / (plain[run] ?? Number.NaN))).toFixed(2);
+  const columns = (rates: readonly Rates[], plain: readonly Rates[] = []) => [
+    median(rates.map(({ wall }) => wall)).toPrecision(3),
+    ...(["wall", "cpu"] as const).map((kind) =>
+      median(rates.map((one, run) => one[kind] / (plain[run]?.[kind] ?? Number.NaN))).toFixed(2),
+    ),
+  ];
   const lines = measured.map(({ condition, throughput, connections, change }) => [
     condition.name,
-    median(throughput).toFixed(1),
-    ratio(throughput, none?.throughput),
-    median(connections).toFixed(0),
-    ratio(connections, none?.connections),
+    ...columns(throughput, none?.throughput),
+    ...columns(connections, none?.connections),
     median(change).toFixed(0),
   ]);
-  const head = [
-    "rules",
-    "Gbit/s",
-    "of none (bar 0.75)",
-    "new connections/s",
-    "of none (bar 0.7)",
-    "change in force, ms",
-  ];
+  const shares = ["of none", "by processor time"];
+  const head = ["rules", "Gbit/s", ...shares, "1,000 new connections/s", ...shares, "change in force, ms"];
   for (const cells of [head, head.map(() => "---"), ...lines]) process.stdout.write(`| ${cells.join(" | ")} |\n`);
 }
