@@ -1,21 +1,28 @@
 // `weft forward` through a manager's socket, to tasks and containers on both hosts.
+
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { type SpawnOptionsWithoutStdio, spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmod } from "node:fs/promises";
+import { chmod, copyFile, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { namespacePath } from "../../../src/lab/model.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { weft } from "../../support/doctor.ts";
-import { assertRefused, taskNamespace, webService, weftOn } from "../../support/edge.ts";
-import { eventually, type TestLab, withLab } from "../../support/lab.ts";
+import { assertRefused, taskNamespace, untilPage, webService, weftOn } from "../../support/edge.ts";
+import { eventually, restartWith, type TestLab, withLab } from "../../support/lab.ts";
+import { makeTlsFiles } from "../../support/tls-files.ts";
+import { untilPath } from "../../support/underlay.ts";
 
 /** Runs the command as a user without privileges, who may use the socket. */
-async function forward(lab: TestLab, target: string, port: number) {
-  const [node = "", ...script] = weft;
-  const env = { DOCKER_HOST: `unix://${lab.host(1).socket}` };
-  const child = spawn(node, [...script, "forward", target, `0:${port}`], { env, uid: 65534, gid: 65534 });
+function forward(lab: TestLab, target: string, port: number) {
+  const options = { env: { DOCKER_HOST: `unix://${lab.host(1).socket}` }, uid: 65534, gid: 65534 };
+  return startForwarding([...weft, "forward", target, `0:${port}`], options);
+}
+
+async function startForwarding([program = "", ...words]: readonly string[], options: SpawnOptionsWithoutStdio) {
+  const child = spawn(program, words, options);
   const exited = once(child, "exit");
   let output = "";
   for (const stream of [child.stdout, child.stderr])
@@ -97,6 +104,46 @@ test("weft forward", { timeout: 600_000 }, async (t) => {
       await assertRefused(weftOn(lab, 1, "forward", "db", "53/udp"), /only TCP/);
       await assertRefused(weftOn(lab, 1, "forward", "db", "70000"), /ports from 1 to 65535/);
       await assertRefused(weftOn(lab, 2, "forward", "db", "80"), /Only managers reach other nodes/);
+    });
+
+    const directory = `${lab.lab.dataDirectory}/client`;
+    await makeTlsFiles(directory);
+    await lab.ok(1, ...webService("far", "--constraint", "node.hostname==host2"));
+    await eventually("the task runs", 60_000, async () => /far .*1\/1/.test(await lab.ok(1, "service", "ls")));
+
+    await t.test("goes through ssh:// to the docker command on the manager", async () => {
+      await writeFile(`${directory}/ssh`, '#!/bin/sh\nuntil [ "$1" = docker ]; do shift; done\nexec sh -c "$*"\n', {
+        mode: 0o755,
+      });
+      const env = { DOCKER_HOST: `ssh://me@manager${lab.host(1).socket}`, PATH: `${directory}:${process.env["PATH"]}` };
+      await using far = await startForwarding([...weft, "forward", "far", "0:80"], { env });
+      assert.equal((await (await far.get("/big")).arrayBuffer()).byteLength, 4 << 20);
+    });
+
+    await t.test("goes through TLS, and to the node through its tunnel", async () => {
+      await Promise.all([
+        copyFile(`${directory}/client.pem`, `${directory}/cert.pem`),
+        copyFile(`${directory}/client.key`, `${directory}/key.pem`),
+      ]);
+      const files = [
+        `--tlscacert=${directory}/ca.pem`,
+        `--tlscert=${directory}/server.pem`,
+        `--tlskey=${directory}/server.key`,
+      ];
+      await restartWith(lab, 1, "-H", "tcp://127.0.0.1:2376", "--tlsverify", ...files);
+      await eventually("tunnels are on", 60_000, async () => (await weftOn(lab, 1, "underlay", "enable")).code === 0);
+      await untilPath(lab, [1, 2], /^direct/);
+      const namespace = namespacePath(lab.host(1).namespace);
+      const env = {
+        ...process.env,
+        DOCKER_HOST: "tcp://127.0.0.1:2376",
+        DOCKER_TLS_VERIFY: "1",
+        DOCKER_CERT_PATH: directory,
+      };
+      await using far = await startForwarding(["nsenter", `--net=${namespace}`, ...weft, "forward", "far", "0:80"], {
+        env,
+      });
+      await untilPage(namespace, `http://127.0.0.1:${far.port}/`, /^host2$/);
     });
   });
 });
