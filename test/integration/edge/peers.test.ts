@@ -49,23 +49,11 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
     });
 
     await t.test("reaches nothing else, even if its file says so", async () => {
-      const [link = "", gateway = ""] = (
-        await inNamespace(laptop.namespace, "wg", "show", "all", "peers")
-      ).stdout.split(/\s/);
-      const { stdout } = await inNamespace(laptop.namespace, "wg", "show", link, "allowed-ips");
-      const allowed = stdout.split("\n")[0]?.split(/\s/).slice(1) ?? [];
-      await must(
-        inNamespace(
-          laptop.namespace,
-          "wg",
-          "set",
-          link,
-          "peer",
-          gateway,
-          "allowed-ips",
-          [...allowed, "10.9.0.0/24", "172.16.0.0/12"].join(),
-        ),
-      );
+      // wireguard-go lists its peers in another order each time, so the key and its ranges come from one line.
+      const { stdout } = await inNamespace(laptop.namespace, "wg", "show", "all", "allowed-ips");
+      const [link = "", gateway = "", ...allowed] = stdout.split("\n")[0]?.split(/\s/) ?? [];
+      const widened = [...allowed, "10.9.0.0/24", "172.16.0.0/12"].join();
+      await must(inNamespace(laptop.namespace, "wg", "set", link, "peer", gateway, "allowed-ips", widened));
       for (const subnet of ["10.9.0.0/24", "172.16.0.0/12"])
         await must(inNamespace(laptop.namespace, "ip", "route", "add", subnet, "dev", link));
       const bridge = await lab.ok(
