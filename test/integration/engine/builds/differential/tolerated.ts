@@ -65,6 +65,11 @@ export const tolerated: readonly Tolerated[] = [
     why: "weftd asks the registry as `docker pull` does",
   },
   {
+    at: /^buildx fails-expose$/,
+    line: /^said +(- RefusedByDocker: EXPOSE "http" is ignored|1 warning found)/,
+    why: "weftd accepts a port's name with a warning, because 0.1.0 built such Dockerfiles",
+  },
+  {
     at: /^buildx fails-exec-not-found$/,
     line: /^said ERROR: .*process "\/nosuch x" did not complete successfully: /,
     why: "weftd says why",
