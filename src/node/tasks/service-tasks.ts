@@ -20,7 +20,8 @@ import { removeLeftovers } from "./leftovers.ts";
 import { StartLimiter } from "./start-limiter.ts";
 import { TaskFiles } from "./task-files.ts";
 import { TaskRecords } from "./task-records.ts";
-import { isEnd, type RunnerContext, type RunnerEngine, TaskRunner } from "./task-runner.ts";
+import { type RunnerContext, type RunnerEngine, TaskRunner } from "./task-runner.ts";
+import { isEnd } from "./task-status.ts";
 
 export interface ServiceTasksOptions extends Omit<RunnerContext, "save" | "starts"> {
   readonly records: TaskRecords;

@@ -1,7 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { create } from "@bufbuild/protobuf";
-import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { anySignal, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
@@ -18,12 +17,10 @@ import {
   volumeWarnings,
 } from "../../engine/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
-import { isHostPort, protocolOf } from "../../swarm/state/ports.ts";
 import { endedWithHost, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { TaskNode } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
-  type PortConfig,
   RestartPolicy_RestartCondition,
   TaskState,
   type TaskStatus,
@@ -37,6 +34,7 @@ import { containerOf, taskContainer } from "./task-container.ts";
 import type { TaskFiles } from "./task-files.ts";
 import { taskFiles } from "./task-payloads.ts";
 import type { StoredTask } from "./task-records.ts";
+import { isEnd, nextStatus, type StatusFields, statusOfContainer, statusOfPorts } from "./task-status.ts";
 
 /** How long to wait for nodes that cannot confirm that they no longer use a stopping task. */
 const drainMs = 2000;
@@ -434,18 +432,7 @@ export class TaskRunner {
 
   async #advance(state: TaskState, message: string, more: StatusFields = {}): Promise<void> {
     if (state < this.#status.state) return;
-    const before = this.#status.runtimeStatus.case === "container" ? this.#status.runtimeStatus.value : undefined;
-    const { containerId = before?.containerId, pid = before?.pid ?? 0, exitCode = before?.exitCode ?? 0 } = more;
-    this.#status = create(TaskStatusSchema, {
-      state,
-      message,
-      timestamp: timestampFromDate(this.#context.clock.wall()),
-      err: more.err ?? "",
-      ...(containerId === undefined
-        ? {}
-        : { runtimeStatus: { case: "container", value: { containerId, pid, exitCode } } }),
-      portStatus: more.ports === undefined ? this.#status.portStatus : { ports: [...more.ports] },
-    });
+    this.#status = nextStatus(this.#status, { ...more, state, message }, this.#context.clock.wall());
     if (!this.#isAssigned) return;
     if (state >= TaskState.STARTING || state === TaskState.READY) await this.#save();
     this.#context.report(this.#task.id, this.#status);
@@ -462,36 +449,10 @@ export class TaskRunner {
     });
   }
 
-  /** The task's actual host ports. Dynamic ones are chosen here. */
-  #portsOf({ sandboxId }: ContainerRecord): { readonly ports?: readonly PortConfig[] } {
-    const wanted = (this.#task.endpoint?.ports ?? []).filter(isHostPort);
-    if (wanted.length === 0) return {};
+  #portsOf({ sandboxId }: ContainerRecord): StatusFields {
     const sandbox = sandboxId === undefined ? undefined : this.#context.networks().sandbox(sandboxId);
-    const bound = sandbox?.endpoints.flatMap(({ ports }) => ports) ?? [];
-    const ports = wanted.map((port): PortConfig => {
-      const found = bound.find(
-        ({ protocol, containerPort, hostPort }) =>
-          protocol === protocolOf(port) &&
-          containerPort === port.targetPort &&
-          (port.publishedPort === 0 || port.publishedPort === hostPort),
-      );
-      return found === undefined ? port : { ...port, publishedPort: found.hostPort };
-    });
-    return { ports };
+    return statusOfPorts(this.#task, sandbox?.endpoints.flatMap(({ ports }) => ports) ?? []);
   }
-}
-
-interface StatusFields {
-  readonly err?: string;
-  readonly containerId?: string;
-  readonly pid?: number;
-  readonly exitCode?: number;
-  readonly ports?: readonly PortConfig[];
-}
-
-function statusOfContainer(container: ContainerRecord | undefined): StatusFields {
-  if (container === undefined) return {};
-  return { containerId: container.id, pid: container.state.kind === "running" ? container.state.pid : 0 };
 }
 
 async function startContainer(containers: RunnerEngine["containers"], id: string, signal: AbortSignal): Promise<void> {
@@ -502,10 +463,6 @@ async function startContainer(containers: RunnerEngine["containers"], id: string
     signal.throwIfAborted();
     throw new EngineError("internal", `starting container failed: ${messageOf(error)}`, { cause: error });
   }
-}
-
-export function isEnd({ state }: TaskStatus): boolean {
-  return state >= TaskState.COMPLETE;
 }
 
 function findContainer(containers: Pick<ContainerLifecycle, "list">, taskId: string): ContainerRecord | undefined {
