@@ -292,7 +292,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     mutex,
     sandbox: (id) => sandboxes.sandbox(id),
     firewall: (signal) =>
-      reportFirewall({ kernel, catalogue, config, bridgeDefaults, hostPorts, mesh, forwarding }, signal),
+      reportFirewall({ kernel, catalogue, config, bridgeDefaults, hostPorts, mesh, forwarding, policy }, signal),
     encryption: () => overlay.encryption(),
     sourceGuard,
   });

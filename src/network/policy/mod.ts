@@ -7,6 +7,7 @@ export { type AddressClass, classOf, privateRanges, specialRanges } from "./addr
 export { type HostPolicy, type Participant, policyDigest } from "./host-policy.ts";
 export * from "./identity.ts";
 export * from "./labels.ts";
+export type { PortWithPolicy } from "./namespace-planner.ts";
 export * from "./placement.ts";
 export * from "./rules.ts";
 export * from "./verdict.ts";

@@ -25,7 +25,7 @@ export interface PlannedNetwork {
 }
 
 /** A port of the host that leads to a workload with a policy. */
-export interface PublishedPort {
+export interface PortWithPolicy {
   readonly workload: Workload;
   readonly policy: EffectivePolicy;
   readonly protocol: PortProtocol;
@@ -37,7 +37,7 @@ export interface PublishedPort {
 export interface NamespaceState {
   readonly networks: readonly PlannedNetwork[];
   readonly members: Members;
-  readonly published: readonly PublishedPort[];
+  readonly published: readonly PortWithPolicy[];
   /** The addresses of this host and of the swarm's other nodes. */
   readonly hosts: () => ReadonlySet<IpAddress>;
   readonly namesOf: (workloadId: string) => Surroundings["names"];

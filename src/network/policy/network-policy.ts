@@ -17,7 +17,13 @@ import { HostAddresses } from "./host-addresses.ts";
 import { announcedOwner, type ServiceWorkload } from "./identity.ts";
 import { LearntNames } from "./learnt-names.ts";
 import { addressesOf, type KnownRecords, type Member, Members, ownerOf } from "./members.ts";
-import { type NamespacePlan, NamespacePlanner, type NamespaceState, type PlannedNetwork } from "./namespace-planner.ts";
+import {
+  type NamespacePlan,
+  NamespacePlanner,
+  type NamespaceState,
+  type PlannedNetwork,
+  type PortWithPolicy,
+} from "./namespace-planner.ts";
 import { checkPlacement, needsPolicy, type Placement } from "./placement.ts";
 import { MeshPorts, publishedPorts } from "./published-ports.ts";
 import { type BridgeModule, findPolicyProblem } from "./support.ts";
@@ -213,6 +219,12 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     ]);
     return this.#hosts;
   };
+
+  /** The published ports of this host that lead to workloads with a policy. */
+  publishedPorts(): readonly PortWithPolicy[] {
+    const host = this.#namespaces.get(hostKey);
+    return host === undefined ? [] : this.#stateOf(hostKey, host).published;
+  }
 
   /** Whether the sandbox's calls are judged. */
   isJudged(sandboxId: string): boolean {

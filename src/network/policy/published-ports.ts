@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { anyAddress } from "../../base/ip.ts";
 import type { ServicePort } from "../model.ts";
 import { type Members, ownerOf } from "./members.ts";
-import type { PlannedNetwork, PublishedPort } from "./namespace-planner.ts";
+import type { PlannedNetwork, PortWithPolicy } from "./namespace-planner.ts";
 import { effectivePolicy } from "./verdict.ts";
 
 type MeshPort = ServicePort & { readonly serviceId: string };
@@ -43,7 +43,7 @@ export function publishedPorts(
   members: Members,
   networks: readonly PlannedNetwork[],
   mesh: MeshPorts,
-): readonly PublishedPort[] {
+): readonly PortWithPolicy[] {
   // After a restart the kernel has the mesh's ports before the mesh knows them again.
   const configured = members
     .servicesWithPolicy()

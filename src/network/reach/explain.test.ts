@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseIp } from "../../base/ip.ts";
+import { effectivePolicy, type Labels } from "../policy/mod.ts";
 import { explainFirewall, type FirewallFacts, type PassedChain, type PublishedPort } from "./explain.ts";
 import { parseBaseChains } from "./facts.ts";
 
@@ -35,6 +36,7 @@ const chain = (change: Partial<PassedChain>): PassedChain => ({
 function reported(change: Partial<FirewallFacts>): readonly string[] {
   const facts: FirewallFacts = {
     ports: [port()],
+    portsWithPolicy: [],
     chains: [],
     userRules: 0,
     dockerUserChains: [],
@@ -115,6 +117,32 @@ test("explainFirewall() of relays, gateway modes and trusted interfaces", () => 
     "routed/tcp direct: yes, the network's gateway mode is routed",
   ]);
   assert.match(reported({ ports: [port({ isHeld: false })] }).at(-1) ?? "", /another program can take this port/);
+});
+
+test("explainFirewall() names the clients that network policy admits", () => {
+  const withLabels = (labels: Labels, hostPort = 8080) => {
+    const workload = { identity: { kind: "service", id: "1", name: "web", labels: [] } as const, labels };
+    const policy = effectivePolicy(workload, [], undefined);
+    assert.ok(policy);
+    const portsWithPolicy = [{ ...port(), hostPort, workload, policy, targetPort: 80 }];
+    return reported({ portsWithPolicy }).map((line) => line.replace("0.0.0.0:8080/tcp ", ""));
+  };
+  const open = reported({}).map((line) => line.replace("0.0.0.0:8080/tcp ", ""));
+  assert.deepEqual(withLabels({ "weft.allow.clients": "203.0.113.0/24:80, private:81" }).slice(0, 3), [
+    "outside: rules, at any address of this host; network policy admits only 203.0.113.0/24",
+    "host: yes, at any of its addresses",
+    "containers: rules, on networks that are not internal, at any address of this host; network policy admits only 203.0.113.0/24",
+  ]);
+  assert.equal(
+    withLabels({ "weft.allow.from": "api" })[2],
+    "containers: no, network policy admits only internet, private, and containers count as host",
+  );
+  assert.equal(withLabels({ "weft.allow.clients": "host" })[2], open[2]);
+  assert.equal(withLabels({ "weft.allow.clients": "any:81" })[0], "outside: no, network policy admits no client");
+  assert.deepEqual(withLabels({ "weft.allow.clients": "any" }), open);
+  assert.deepEqual(withLabels({ "weft.allow.to": "none" }), open);
+  assert.deepEqual(withLabels({ "weft.allow.clients": "none", "weft.policy": "audit" }), open);
+  assert.deepEqual(withLabels({ "weft.allow.clients": "none" }, 8081), open);
 });
 
 test("parseBaseChains() reads what nft 1.0.6 lists", () => {

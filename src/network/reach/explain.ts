@@ -1,6 +1,9 @@
 import { familyOf, formatHostPort, type IpAddress, type IpFamily, isLoopback, isUnspecified } from "../../base/ip.ts";
 import { ignoredRulesWarning } from "../firewall/user-chain.ts";
 import type { PortBinding } from "../model.ts";
+import type { PortWithPolicy } from "../policy/mod.ts";
+import { admittedClients, limitedTo } from "./client-rules.ts";
+import type { Reach } from "./reach.ts";
 
 /** A published port with everything that decides who reaches it. */
 export interface PublishedPort extends PortBinding {
@@ -41,6 +44,7 @@ export interface PassedChain {
 
 export interface FirewallFacts {
   readonly ports: readonly PublishedPort[];
+  readonly portsWithPolicy: readonly PortWithPolicy[];
   readonly chains: readonly PassedChain[];
   /** The number of rules in the administrator's own chain (user-chain.ts). */
   readonly userRules: number;
@@ -56,19 +60,6 @@ export interface FirewallFacts {
    * of their source interface.
    */
   readonly isReversePathStrict: boolean;
-}
-
-/**
- * Who connects to a port: other machines, programs on this host, containers through an address of this host, and
- * machines that route directly to the container's address.
- */
-export type Caller = "outside" | "host" | "containers" | "direct";
-
-export interface Reach {
-  readonly who: Caller;
-  /** With `rules`, the rules named in `why` decide. */
-  readonly verdict: "yes" | "no" | "rules";
-  readonly why: string;
 }
 
 export interface PortReport {
@@ -117,6 +108,7 @@ function explainPort(port: PublishedPort, facts: FirewallFacts): PortReport {
   const { hostAddress, hostPort, protocol, containerPort, container, network, target } = port;
   const isRouted = hostPort === 0;
   const where = target === undefined ? `no IPv${familyOf(hostAddress)} address` : formatHostPort(target, containerPort);
+  const clients = admittedClients(port, facts.portsWithPolicy);
   return {
     publish: isRouted ? `routed/${protocol}` : `${formatHostPort(hostAddress, hostPort)}/${protocol}`,
     container,
@@ -127,7 +119,12 @@ function explainPort(port: PublishedPort, facts: FirewallFacts): PortReport {
         ? nobody(port.fault)
         : isRouted
           ? [direct(port, facts)]
-          : [outside(port, facts), { who: "host", ...host(port, facts) }, containers(port, facts), direct(port, facts)],
+          : [
+              limitedTo(clients, outside(port, facts)),
+              { who: "host", ...host(port, facts) },
+              limitedTo(clients, containers(port, facts)),
+              direct(port, facts),
+            ],
     warnings: warningsOf(port, facts),
     ...(isTaken(port) && { taken: port.fault ?? "another program took it while weftd was not running" }),
   };

@@ -18,6 +18,7 @@ interface FactsOptions {
   ) => { readonly isHeld: boolean; readonly isRelayed: boolean };
   /** Ports that the routing mesh publishes. */
   readonly meshPorts: readonly PublishedPort[];
+  readonly portsWithPolicy: FirewallFacts["portsWithPolicy"];
   readonly obeysInput: boolean;
   readonly directRouting: boolean;
   readonly closedForwarding: readonly IpFamily[];
@@ -35,6 +36,7 @@ export async function firewallFacts(options: FactsOptions, signal: AbortSignal):
       ...options.endpoints.flatMap((one) => one.endpoint.ports.map((binding) => portOf(one, binding, options))),
       ...options.meshPorts,
     ],
+    portsWithPolicy: options.portsWithPolicy,
     chains: passed,
     userRules: own === undefined ? 0 : countRules(own),
     dockerUserChains: await dockerUserChains(chains, signal),

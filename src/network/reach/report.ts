@@ -4,6 +4,7 @@ import type { NetworksConfig } from "../config.ts";
 import { type BridgeDefaults, bridgeName } from "../drivers/bridge/desired.ts";
 import type { HostForwarding } from "../firewall/forwarding.ts";
 import type { NodeMesh } from "../ingress/mod.ts";
+import type { NetworkPolicy } from "../policy/network-policy.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
 import { explainFirewall, type FirewallReport } from "./explain.ts";
 import { firewallFacts } from "./facts.ts";
@@ -17,11 +18,12 @@ interface FirewallDeps {
   readonly hostPorts: HostPorts;
   readonly mesh: NodeMesh;
   readonly forwarding: HostForwarding;
+  readonly policy: Pick<NetworkPolicy, "publishedPorts">;
 }
 
 /** Who reaches each published port of this host, and why. */
 export async function reportFirewall(deps: FirewallDeps, signal: AbortSignal): Promise<FirewallReport> {
-  const { kernel, catalogue, config, bridgeDefaults, hostPorts, mesh, forwarding } = deps;
+  const { kernel, catalogue, config, bridgeDefaults, hostPorts, mesh, forwarding, policy } = deps;
   const endpoints = catalogue.endpoints().flatMap((endpoint) => {
     const network = catalogue.network(endpoint.networkId);
     if (network?.spec.driver !== "bridge" || endpoint.ports.length === 0) return [];
@@ -34,6 +36,7 @@ export async function reportFirewall(deps: FirewallDeps, signal: AbortSignal): P
       endpoints,
       stateOf,
       meshPorts: meshPorts(mesh, stateOf),
+      portsWithPolicy: policy.publishedPorts(),
       obeysInput: config.publishedPortsObeyInput,
       directRouting: config.directRouting,
       closedForwarding: forwarding.closed,

@@ -119,6 +119,10 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
           }
           assert.equal(await taskOf(lab, 2, "db"), db);
           assert.match(await weft(lab, 1, "policy", "status"), /host1 +enforcing\s+host2 +enforcing/);
+          assert.match(
+            await weft(lab, 2, "firewall"),
+            /^0\.0\.0\.0:8080\/tcp -> service db .*\n {2}other machines +rules .* admits only 203\.0\.113\.0\/24$/m,
+          );
         },
       );
 
