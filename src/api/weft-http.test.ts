@@ -102,6 +102,18 @@ test("nodes that join after weft http enable get no proxy until a manager trusts
   assert.deepEqual(placement?.constraints, ["engine.labels.weft.http==haproxy", "node.trusted==true"]);
 });
 
+test("other sets of proxies follow a change of the authority, and keep their settings", async () => {
+  await using api = await manager();
+  await enable(api, { cluster: "inner", httpPort: 81, httpsPort: 444, constraints: all.constraints });
+  const { settings, constraints } = await inForce(api, "weft-http-inner");
+  for (const authority of [all.authority, { directoryUrl: "staging" }, null]) {
+    await enable(api, { authority });
+    const [first, inner] = [await inForce(api), await inForce(api, "weft-http-inner")];
+    assert.equal(first.thumbprint === "", authority === null);
+    assert.deepEqual(inner, { ...first, settings, constraints });
+  }
+});
+
 /** Lets the `failing`-th write to the swarm fail, before or after it has taken effect. Returns whether it came. */
 function failWrite(t: TestContext, { modules: { swarm } }: ApiFixture, failing: number, when: "before" | "after") {
   let writes = 0;

@@ -56,7 +56,21 @@ export async function enableProxies(swarm: Manager, request: EnableRequest): Pro
   crashPoint("http.service");
   // This comes after the service, so that the account stays if the service was refused.
   await account.store();
+  if (settings.cluster === "") await updateOtherSets(control, thumbprint);
   return settings;
+}
+
+/** Gives the other sets of proxies the account of the first, because each answers the authority's challenges itself. */
+async function updateOtherSets(
+  control: ServiceRecords & ServiceChanges,
+  thumbprint: string | undefined,
+): Promise<void> {
+  for (const service of (await control.services()).filter(isProxyService)) {
+    const { thumbprint: before, ...kept } = proxySettingsOf(service);
+    if (kept.cluster === "" || before === thumbprint) continue;
+    const settings = { ...kept, ...(thumbprint !== undefined && { thumbprint }) };
+    await putService(control, proxyService(settings, service.spec?.task?.placement?.constraints ?? []), service);
+  }
 }
 
 /** Whether the nodes were trusted when an existing set of proxies was enabled. */
