@@ -21,10 +21,14 @@ async function checkRemoval(host: BootedHost, remove: () => Promise<unknown>): P
 test("docker.io is purged from a Debian 12, where it also has the docker command", async () => {
   await using hosts = await BootedHosts.open("purge-io");
   const [host, file] = await Promise.all([hosts.boot("io", "bookworm"), currentPackage()]);
-  await host.apt("install --no-install-recommends docker.io");
+  await host.apt("install --no-install-recommends docker.io docker-compose");
   await startWorkload(host);
+  await host.ok(`mkdir /opt/app; cd /opt/app; echo 'services: { app: { image: toolbox, init: true } }' >compose.yml
+    docker-compose up -d`);
   await install(host, file);
   await host.ok("weft take-over");
+  // Debian 12 has docker-compose 1, which reads fields that the newest API version lacks.
+  await host.ok("cd /opt/app; docker-compose up -d --force-recreate; docker-compose down");
   await checkRemoval(host, () => host.ok("apt-get -y purge docker.io; apt-get -y autoremove --purge"));
   assert.match((await host.run("weft take-over --back")).stderr, /dockerd is not installed/);
   await host.ok("weft take-over --finish; rm -r /var/lib/weft-docker; systemctl restart docker");

@@ -8,6 +8,7 @@ import { Filters } from "../filters.ts";
 import type { ApiModules } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 import { historyLine, imageInspect, imageManifests, imageSummary } from "../shapes/image.ts";
+import type { ApiVersion } from "../version.ts";
 import { pruneBoundary } from "./containers-lifecycle.ts";
 
 export const imageRoutes: readonly Route[] = [
@@ -109,7 +110,16 @@ async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
   const name = call.params["name"] ?? "";
   const platform = parsePlatformQuery(call.query.text("platform"));
   const image = await (platform === undefined ? modules.images.find(name) : modules.images.findFor(name, platform));
-  return json({ ...imageInspect(image, modules.host.snapshotter, call.version), ...manifestsOf(image, call, modules) });
+  const version = inspectVersionOf(call);
+  return json({ ...imageInspect(image, modules.host.snapshotter, version), ...manifestsOf(image, call, modules) });
+}
+
+/**
+ * docker-compose 1, which Debian 12 has, asks for the newest API version. It cannot recreate a container without the
+ * image's `ContainerConfig`, which 1.44 was the last to have.
+ */
+function inspectVersionOf({ headers, version }: Call): ApiVersion {
+  return headers["user-agent"]?.startsWith("docker-compose/1.") ? Math.min(version, 44) : version;
 }
 
 async function history(call: Call, modules: ApiModules): Promise<Reply> {
