@@ -145,6 +145,8 @@ async function runGit(
       GIT_ALLOW_PROTOCOL: "git:http:https:ssh",
       GIT_SSH_COMMAND: "ssh -oBatchMode=yes",
       LC_ALL: "C",
+      // Without an address for its reflog, git looks this host's name up, and waits if no name server answers.
+      EMAIL: "weftd@localhost",
       ...environment,
     },
     signal,

@@ -98,6 +98,12 @@ test("weftd fetches what a build names by address", { skip: skipReason, timeout:
     assert.equal(await word(), "Dockerfile alone sub word");
     assert.match(await recipe(`ADD --checksum=sha256:${"0".repeat(64)} ${alone} /got/`), /digest mismatch/);
     assert.match(await recipe(`ADD --checksum=${first} ${repository} /got`), /expected checksum to match/);
+    // git would look the host's name up for this address, which takes seconds without a name server.
+    await recipe(
+      `ADD --keep-git-dir=true ${repository} /repository`,
+      "RUN mkdir /got && touch /got/$(grep -o '[a-z]*@[^>]*' /repository/.git/logs/HEAD | sort -u)",
+    );
+    assert.equal(await word(), "weftd@localhost");
   });
 
   await t.test("what cannot be fetched says why, and leaves no image", async () => {
