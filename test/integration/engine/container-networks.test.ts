@@ -104,7 +104,7 @@ test("containers and their networks", async (t) => {
       assert.match(plain, /options ndots:3/);
       const own = await once(lab, [...dns, "--network", "front"], "cat /etc/resolv.conf");
       assert.match(own, /nameserver 127\.0\.0\.11/);
-      assert.match(own, /search corp\.test/);
+      assert.match(own, /^search weft\.internal corp\.test$/m);
       const onHost = await once(lab, [...dns, "--network", "host"], "cat /etc/resolv.conf");
       assert.match(onHost, /nameserver 10\.9\.8\.7\nsearch corp\.test\noptions ndots:3/);
       const hosts = await once(

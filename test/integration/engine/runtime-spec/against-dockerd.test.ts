@@ -21,7 +21,7 @@ const optionSets: Readonly<Record<string, readonly string[]>> = {
   systempaths: ["--security-opt", "systempaths=unconfined"],
   "writable-cgroups": ["--security-opt", "writable-cgroups=true", "--read-only"],
   device: ["--device", "/dev/zero:/dev/nought:r", "--device", "/dev/net", "--device-cgroup-rule", "c 42:* rmw"],
-  volumes: ["-v", "/tmp:/host:ro", "-v", "/anonymous", "--tmpfs", "/fast"],
+  volumes: ["-v", "/usr/share:/host:ro", "-v", "/anonymous", "--tmpfs", "/fast"],
   "pid-host": ["--pid", "host"],
   "ipc-none": ["--ipc", "none"],
   "ipc-shareable": ["--ipc", "shareable", "--shm-size", "8m"],
