@@ -26,6 +26,7 @@ const networks = {
   updateServiceSettings: () => {},
   setEncryptionKeys: () => {},
   setUnreachable: () => {},
+  policyProblem: () => undefined,
   leaveSwarm: async () => installed.clear(),
 };
 const eth0 = {

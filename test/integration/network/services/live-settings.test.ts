@@ -91,7 +91,10 @@ test("a service's network settings are live", async (t) => {
       await restart(lab, 2);
       await answers("[2001:db8::2]", /^host2 \[2001:db8::1\]$/);
       await startHost(lab.host(1), () => {});
-      await eventually("both answer", 30_000, async () => (await tasksBehindName()) === "host1,host2");
+      await eventually("both tasks are known", 30_000, async () => {
+        return (await inClient("nslookup -type=A tasks.web.")).match(/10\.8\.0\.\d+/g)?.length === 2;
+      });
+      assert.equal(await tasksBehindName(), "host2");
       await answers(entry, /^host2 [^,]*$/);
       await update("--label-rm", "weft.affinity");
       await answers(entry, seesClient);
