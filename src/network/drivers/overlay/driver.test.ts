@@ -354,3 +354,31 @@ test("an endpoint that leaves before any has joined does not take the namespace 
   await driver.leave(network(), endpoint("gone", "10.0.1.5/24"), signal);
   assert.deepEqual(calls, ["endpoint/gone 0"]);
 });
+
+for (const interrupted of ["peer/", "network/"]) {
+  test(`peers are programmed when the host's address comes back after a change that failed at ${interrupted}`, async () => {
+    let refused: string | undefined;
+    const { driver, host, keys, report } = world({ refuse: (unit) => unit.startsWith(refused ?? "none") });
+    await driver.join(network(), endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
+    await report("r1", peer("r1", "10.0.1.9/24"));
+    [host.address, refused] = [parseIp("192.0.2.7"), interrupted];
+    await assert.rejects(driver.ensureNetwork(network(), signal), /refused/);
+    [host.address, refused] = [here, undefined];
+    await driver.ensureNetwork(network(), signal);
+    await report("r2", peer("r2", "10.0.1.10/24"));
+    assert.equal(keys("peer/").length, 4);
+  });
+
+  test(`peers are programmed for a new endpoint after a removal that failed at ${interrupted}`, async () => {
+    let refused: string | undefined;
+    const { driver, keys, report } = world({ refuse: (unit) => unit.startsWith(refused ?? "none") });
+    await driver.join(network(), endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
+    await report("r1", peer("r1", "10.0.1.9/24"));
+    refused = interrupted;
+    await assert.rejects(driver.leave(network(), endpoint("e1", "10.0.1.5/24"), signal), /refused/);
+    refused = undefined;
+    await driver.join(network(), endpoint("e2", "10.0.1.6/24"), "/x/netns/t", signal);
+    await report("r2", peer("r2", "10.0.1.10/24"));
+    assert.equal(keys("peer/").length, 4);
+  });
+}

@@ -80,7 +80,7 @@ interface Installed {
   readonly published: Map<string, OverlayPeer>;
   /** Whether this process has created its namespace. */
   isUp: boolean;
-  /** The local end of its tunnels, once it has been up. */
+  /** The local end of its tunnels while peers are programmed. After an interrupted change it stays undefined. */
   dataPath: DataPath | undefined;
   /** The wait before inherited peer entries are removed. */
   readonly sweeping: DisposableStack;
@@ -166,8 +166,7 @@ class Overlays implements OverlayDriver {
     const { network, dataPath: before, published } = installed;
     if (published.size === 0) return;
     if (before?.address === dataPath.address && before.portHostOrder === dataPath.portHostOrder) return;
-    await installed.programmer.clear(signal);
-    await installed.security?.stop();
+    await this.#stopTunnels(installed, signal);
     installed.isUp = false;
     this.#encryption.refresh();
     await this.#bringUp(installed, dataPath, signal);
@@ -373,12 +372,20 @@ class Overlays implements OverlayDriver {
       await this.#withdrawGuard(installed);
       throw error;
     }
-    installed.dataPath = dataPath;
     crashPoint("overlay.network");
-    if (installed.isUp) return;
-    await installed.security?.start();
+    if (installed.dataPath === undefined) {
+      await installed.security?.start();
+      installed.programmer.start(installed.peers.keys());
+    }
     installed.isUp = true;
-    installed.programmer.start(installed.peers.keys());
+    installed.dataPath = dataPath;
+  }
+
+  async #stopTunnels(installed: Installed, signal: AbortSignal): Promise<void> {
+    installed.dataPath = undefined;
+    await installed.programmer.clear(signal);
+    crashPoint("overlay.peer");
+    await installed.security?.stop();
   }
 
   /**
@@ -389,9 +396,7 @@ class Overlays implements OverlayDriver {
     if (!installed.isUp) return;
     const { kernel, netnsDirectory } = this.#deps;
     const { network } = installed;
-    await installed.programmer.clear(signal);
-    crashPoint("overlay.peer");
-    await installed.security?.stop();
+    await this.#stopTunnels(installed, signal);
     await this.#deps.policy?.closeOverlay(network.id, signal);
     // The devices go first. If they went with the namespace, their VNIs would be blocked for a while.
     await kernel.reconcile(
