@@ -16,15 +16,15 @@ export function runtimesOf(
   client: Pick<Containerd, "version">,
   containerdPid: () => number | undefined,
 ): () => Promise<readonly Runtime[]> {
-  let known: { readonly file: string; readonly told: Promise<readonly Runtime[]> } | undefined;
+  let known: { readonly file: string; readonly runtimes: Promise<readonly Runtime[]> } | undefined;
   const runc = async () => {
     const path = findProgram("runc");
     if (path === undefined) return [];
     const { ino, mtimeMs } = await stat(path);
     const file = `${path} ${ino} ${mtimeMs}`;
     // If the file has changed, the version may have changed too.
-    if (known?.file !== file) known = { file, told: queryRunc(path) };
-    return await known.told;
+    if (known?.file !== file) known = { file, runtimes: queryRunc(path) };
+    return await known.runtimes;
   };
   const containerd = async (): Promise<readonly Runtime[]> => {
     const { version, revision } = await client.version.version({}, { timeoutMs: responseTimeoutMs });

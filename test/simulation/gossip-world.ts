@@ -223,9 +223,9 @@ export class World {
     return this.running().every((host) => {
       if (!isJoined(host.node.db, networkId)) return true;
       const own = entriesOf(host.node.db, table, networkId);
-      const told = [...host.seen.values()].filter((e) => e.networkId === networkId);
+      const reported = [...host.seen.values()].filter((e) => e.networkId === networkId);
       const mine = own.filter(({ owner }) => owner === host.name);
-      return asText(own) === wanted && asText([...told, ...mine]) === wanted;
+      return asText(own) === wanted && asText([...reported, ...mine]) === wanted;
     });
   }
 

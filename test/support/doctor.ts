@@ -29,7 +29,7 @@ export async function found(lab: TestLab, number: number): Promise<readonly stri
 }
 
 /** The finding with this code, with its evidence and remedy. */
-export async function told(lab: TestLab, number: number, code: string): Promise<string> {
+export async function reported(lab: TestLab, number: number, code: string): Promise<string> {
   const finding = (await findingsOn(lab, number)).find((one) => one.code === code);
   assert.ok(finding !== undefined, `${code} is not found`);
   return inWords(finding);

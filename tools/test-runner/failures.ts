@@ -28,7 +28,7 @@ export class Failures {
   /** Returns the lines to print; none if nothing has failed. */
   lines(): readonly string[] {
     if (this.#found.length === 0) return [];
-    const told = this.#found.flatMap((lines, at) => (at < maxDetailedFailures ? lines : lines.slice(0, 1)));
-    return ["== failures", ...told];
+    const details = this.#found.flatMap((lines, at) => (at < maxDetailedFailures ? lines : lines.slice(0, 1)));
+    return ["== failures", ...details];
   }
 }

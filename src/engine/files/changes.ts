@@ -37,8 +37,8 @@ interface Walk {
   readonly changes: FileChange[];
 }
 
-/** @returns `told`: whether something below was listed; `passed`: whether one of our own files was skipped. */
-function walk(context: Walk, directory: string): { readonly told: boolean; readonly passed: boolean } {
+/** @returns `hasChanges`: whether something below was listed; `passed`: whether one of our own files was skipped. */
+function walk(context: Walk, directory: string): { readonly hasChanges: boolean; readonly passed: boolean } {
   const { upper, lower, changes } = context;
   const before = changes.length;
   let passed = false;
@@ -64,7 +64,8 @@ function walk(context: Walk, directory: string): { readonly told: boolean; reado
     }
     const inside = walk(context, path);
     if (old === undefined) changes.push({ path, kind: "added" });
-    else if (inside.told || differs(context, path, stat, old, inside.passed)) changes.push({ path, kind: "modified" });
+    else if (inside.hasChanges || differs(context, path, stat, old, inside.passed))
+      changes.push({ path, kind: "modified" });
   }
   // An opaque directory hides everything below it.
   if (directory !== "" && getXattr(`${upper}${directory}`, "trusted.overlay.opaque")?.[0] === 0x79) {
@@ -73,7 +74,7 @@ function walk(context: Walk, directory: string): { readonly told: boolean; reado
       if (!kept.has(name)) changes.push({ path: `${directory}/${name}`, kind: "deleted" });
     }
   }
-  return { told: changes.length > before, passed };
+  return { hasChanges: changes.length > before, passed };
 }
 
 function kindOf(context: Walk, path: string, stat: Stats, old: Stats | undefined): FileChange["kind"] | undefined {

@@ -86,8 +86,8 @@ export function serviceFrom(labels: Labels, label: string): string | undefined {
 }
 
 /**
- * The meaning of one service's Traefik labels for other services. When a service's `told` changes, every service with one
- * of these names in `heard` has to be read again. Pure.
+ * The meaning of one service's Traefik labels for other services. When a service's `provided` changes, every service
+ * with one of these names in `consumed` has to be read again. Pure.
  */
 export function traefikLinks(record: LabelRecord): {
   readonly provided: readonly string[];

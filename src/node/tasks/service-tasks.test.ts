@@ -46,7 +46,7 @@ class Host {
   readonly fake = new FakeEngine();
   readonly store = new FailingStore();
   readonly records = new TaskRecords({ store: this.store, seal: aesSeal(new Uint8Array(32)) });
-  readonly told = new Map<string, TaskStatus>();
+  readonly reported = new Map<string, TaskStatus>();
   /** The networks in use each time that the tasks reported one as unused. */
   readonly usedAtEnds: string[] = [];
   #scope = new Scope({ clock: systemClock, log: silentLog });
@@ -68,7 +68,7 @@ class Host {
   }
 
   reached(taskId: string, state: TaskState): Promise<boolean> {
-    return eventually(`task ${taskId} in state ${state}`, () => this.told.get(taskId)?.state === state);
+    return eventually(`task ${taskId} in state ${state}`, () => this.reported.get(taskId)?.state === state);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -94,7 +94,7 @@ class Host {
       checkAble: () => {},
       dependencies: new Dependencies(records, silentLog),
       silent: new UnreachableRegistries(),
-      report: (taskId, status) => this.told.set(taskId, status),
+      report: (taskId, status) => this.reported.set(taskId, status),
       clock: systemClock,
       log: silentLog,
     });
@@ -126,12 +126,12 @@ test("a new session writes nothing and repeats only the reports that the manager
   host.assign(first, second);
   await host.reached("t1", TaskState.RUNNING);
   await host.reached("t2", TaskState.RUNNING);
-  const status = host.told.get("t1") ?? assert.fail();
-  host.told.clear();
+  const status = host.reported.get("t1") ?? assert.fail();
+  host.reported.clear();
   host.store.commits = 0;
   host.assign({ ...first, status }, second);
   await host.reached("t2", TaskState.RUNNING);
-  assert.deepEqual([[...host.told.keys()], host.store.commits], [["t2"], 0]);
+  assert.deepEqual([[...host.reported.keys()], host.store.commits], [["t2"], 0]);
 });
 
 test("messages that queue up are merged: a task that is already removed again never starts", async () => {
@@ -142,7 +142,7 @@ test("messages that queue up are merged: a task that is already removed again ne
   const changes = [{ action: AssignmentChange_AssignmentAction.REMOVE, assignment }];
   host.tasks.assign(create(AssignmentsMessageSchema, { type: AssignmentsMessage_Type.INCREMENTAL, changes }));
   await host.reached("t2", TaskState.RUNNING);
-  assert.deepEqual([[...host.told.keys()], host.fake.calls], [["t2"], ["create", "start"]]);
+  assert.deepEqual([[...host.reported.keys()], host.fake.calls], [["t2"], ["create", "start"]]);
 });
 
 test("a store that fails keeps no task from running, and none from ending", async () => {
@@ -166,10 +166,10 @@ test("what a failing store did not take is taken over all the same after a resta
   const task = on("t1", "ov1");
   host.assign(task);
   await host.reached("t1", TaskState.RUNNING);
-  const status = host.told.get("t1") as TaskStatus;
+  const status = host.reported.get("t1") as TaskStatus;
   host.store.isFailing = false;
   await host.restart();
-  host.told.clear();
+  host.reported.clear();
   host.assign({ ...task, status });
   await host.reached("t1", TaskState.RUNNING);
   assert.deepEqual([...host.fake.containers.keys()], ["c1"], "the same container runs on");

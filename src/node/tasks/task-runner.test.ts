@@ -23,7 +23,7 @@ import { testNode, testTask } from "./testing.ts";
 interface World {
   readonly fake: FakeEngine;
   readonly runner: TaskRunner;
-  readonly told: TaskStatus[];
+  readonly reported: TaskStatus[];
   readonly saved: TaskState[];
   readonly calls: string[];
   readonly done: Promise<void>;
@@ -94,7 +94,7 @@ function world(
       check();
     });
   const until = (state: TaskState) => received((status) => status.state === state);
-  return { fake, runner, told, saved, calls: fake.calls, done, stop, until, heard: received };
+  return { fake, runner, reported: told, saved, calls: fake.calls, done, stop, until, heard: received };
 }
 
 const states = (reported: readonly TaskStatus[]) => reported.map(({ message }) => message);
@@ -103,7 +103,7 @@ const probe = { healthcheck: { test: ["CMD", "x"] } };
 const onNetwork = { networks: [{ network: { id: "ov" }, addresses: ["10.0.1.7/24"] }] };
 
 test("from accepted to finished, with Docker's messages", async () => {
-  const { fake, until, told: reported, calls, stop, saved } = world(testTask());
+  const { fake, until, reported, calls, stop, saved } = world(testTask());
   const running = await until(TaskState.RUNNING);
   assert.deepEqual(running.runtimeStatus.value, {
     ...running.runtimeStatus.value,
@@ -129,12 +129,7 @@ test("a running task reports that a volume has other options than it requests", 
 });
 
 test("what fails behind its start ends its container before it is reported", async () => {
-  const {
-    fake,
-    until,
-    stop,
-    told: reported,
-  } = world(testTask(), (engine) => {
+  const { fake, until, stop, reported } = world(testTask(), (engine) => {
     engine.activateFailure = new Error("no such sandbox");
   });
   assert.equal((await until(TaskState.FAILED)).err, "no such sandbox");
@@ -145,7 +140,7 @@ test("what fails behind its start ends its container before it is reported", asy
 
 test("waits in READY while it is to be no more than that", async () => {
   const task = testTask({}, { desiredState: TaskState.READY });
-  const { runner, until, calls, told: reported, stop } = world(task);
+  const { runner, until, calls, reported, stop } = world(task);
   await until(TaskState.READY);
   await new Promise((resolve) => setImmediate(resolve));
   assert.deepEqual(calls, ["create"]);
@@ -200,7 +195,7 @@ test("a rejected task reports when what it lacked is here: its image, and a dire
     const {
       fake,
       until,
-      told: reported,
+      reported,
       stop,
       heard: received,
     } = world(testTask({ mounts: [{ type: Mount_Type.BIND, source, target: "/b" }] }), (engine) => {
@@ -229,7 +224,7 @@ test("a task that waits for its start reports when a container gives its port fr
     fake,
     runner,
     until,
-    told: reported,
+    reported,
     stop,
     heard: received,
   } = world(testTask({}, { desiredState: TaskState.READY, endpoint }));
@@ -279,7 +274,7 @@ test("a start that fails is said", async () => {
 });
 
 test("with a probe it runs when it is healthy, and takes traffic from then on", async () => {
-  const { fake, until, calls, told: reported, stop } = world(testTask(probe));
+  const { fake, until, calls, reported, stop } = world(testTask(probe));
   await until(TaskState.STARTING);
   await new Promise((resolve) => setTimeout(resolve, 20));
   assert.equal(reported.at(-1)?.state, TaskState.STARTING);
@@ -306,7 +301,7 @@ test("one that ends well because it was unhealthy has failed all the same", asyn
 
 test("is drained before it is stopped, and removed when it is not assigned any more", async () => {
   const task = testTask({}, onNetwork);
-  const { runner, until, calls, told: reported, done } = world(task);
+  const { runner, until, calls, reported, done } = world(task);
   await until(TaskState.RUNNING);
   runner.update(withState(task, TaskState.SHUTDOWN));
   await until(TaskState.SHUTDOWN);

@@ -38,14 +38,14 @@ for (const version of ["20", "28"] as const) {
     const [secret] = records.objects.flatMap(({ kind, object }) => (kind === "secret" ? [object] : []));
     assert.equal(Buffer.from(secret?.spec?.data ?? []).toString(), "s3cret");
     const [cluster] = records.objects.flatMap(({ kind, object }) => (kind === "cluster" ? [object] : []));
-    const { workerToken: worker, managerToken: manager } = sample.told;
+    const { workerToken: worker, managerToken: manager } = sample.reported;
     assert.deepEqual(
       { ...cluster?.rootCa?.joinTokens, $typeName: undefined },
       { worker, manager, $typeName: undefined },
     );
     const [service] = records.objects.flatMap(({ kind, object }) => (kind === "service" ? [object] : []));
-    assert.equal(service?.id, sample.told.service[0].ID);
-    assert.equal(Number(service?.meta?.version?.index), sample.told.service[0].Version.Index);
+    assert.equal(service?.id, sample.reported.service[0].ID);
+    assert.equal(Number(service?.meta?.version?.index), sample.reported.service[0].Version.Index);
     const latest = records.objects
       .map(({ object }) => object.meta?.version?.index ?? 0n)
       .sort((a, b) => Number(b - a))[0];

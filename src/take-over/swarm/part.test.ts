@@ -45,7 +45,7 @@ for (const version of ["20", "28"] as const) {
       assert.equal(swarm.info().state, "locked");
       await swarm.unlock(sample.unlockKey, forever);
     }
-    const { nodeId, workerToken, service } = sample.told;
+    const { nodeId, workerToken, service } = sample.reported;
     assert.equal(swarm.info().nodeId, nodeId);
     const { cluster, tokens } = await swarm.inspect();
     assert.equal(tokens.worker.reveal(), workerToken);
@@ -86,11 +86,11 @@ test("the check says what comes, and what stops a take-over", async () => {
 test("madeSince() names what dockerd does not know, also changed services", async () => {
   using sample = openSample("28");
   // The command requested the defaults too, which are no part of the spec.
-  const { RollbackConfig: _r, UpdateConfig: _u, TaskTemplate, ...Spec } = sample.told.service[0].Spec;
+  const { RollbackConfig: _r, UpdateConfig: _u, TaskTemplate, ...Spec } = sample.reported.service[0].Spec;
   const { RestartPolicy: _p, ContainerSpec, ...template } = TaskTemplate;
   const { StopGracePeriod: _s, ...container } = ContainerSpec;
   const web = {
-    ID: sample.told.service[0].ID,
+    ID: sample.reported.service[0].ID,
     Spec: { ...Spec, TaskTemplate: { ...template, ContainerSpec: container } },
   };
   const answers: Readonly<Record<string, unknown>> = {
@@ -98,7 +98,7 @@ test("madeSince() names what dockerd does not know, also changed services", asyn
     "/secrets": null,
     "/configs": [{ ID: "c9", Spec: { Name: "later" } }],
     "/networks": [{ Id: "n9", Name: "mine", Scope: "local" }],
-    "/nodes": [{ ID: sample.told.nodeId, Description: { Hostname: "here" } }],
+    "/nodes": [{ ID: sample.reported.nodeId, Description: { Hostname: "here" } }],
   };
   const request = async (path: string) => answers[path];
   assert.deepEqual(await swarmPart.madeSince(hostOf(sample), request, forever), ["config later"]);

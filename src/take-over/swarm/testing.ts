@@ -20,7 +20,7 @@ export interface OpenSample extends Disposable {
   readonly directory: string;
   readonly unlockKey: Secret<string> | undefined;
   /** The swarm as dockerd described it. */
-  readonly told: {
+  readonly reported: {
     readonly nodeId: string;
     readonly workerToken: string;
     readonly managerToken: string;
@@ -43,5 +43,5 @@ export function openSample(version: Sample): OpenSample {
   mkdirSync(directory);
   execFileSync("tar", ["-xzf", file("tar.gz"), "-C", directory]);
   const unlockKey = reported.unlockKey === undefined ? undefined : new Secret<string>(reported.unlockKey);
-  return { root, directory, unlockKey, told: reported, [Symbol.dispose]: () => rmSync(root, { recursive: true }) };
+  return { root, directory, unlockKey, reported, [Symbol.dispose]: () => rmSync(root, { recursive: true }) };
 }

@@ -53,11 +53,11 @@ for (const family of [4, 6] as const) {
       const wire = await pair.onTheWire();
       assert.deepEqual(wire, { clear: 0, esp: 3 });
       for (const ns of [pair.a, pair.b]) {
-        const [told, ...rest] = pair.kernel.securityAssociations(ns, reqid);
+        const [reported, ...rest] = pair.kernel.securityAssociations(ns, reqid);
         assert.equal(rest.length, 0);
-        assert.deepEqual([told?.packets, told?.unauthentic, told?.replayed], [3n, 0, 0]);
-        assert.ok(told !== undefined && told.bytes > 30n && (told.usedAt ?? 0) >= started - 1);
-        assert.ok(told.addedAt <= (told.usedAt ?? 0));
+        assert.deepEqual([reported?.packets, reported?.unauthentic, reported?.replayed], [3n, 0, 0]);
+        assert.ok(reported !== undefined && reported.bytes > 30n && (reported.usedAt ?? 0) >= started - 1);
+        assert.ok(reported.addedAt <= (reported.usedAt ?? 0));
       }
     });
 

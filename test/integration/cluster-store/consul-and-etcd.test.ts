@@ -226,8 +226,8 @@ test("thirty containers started at once on each of three hosts have ninety addre
     const addresses = new Map<string, string>();
     for (const { number } of lab.hosts) {
       const own = names.filter(([host]) => host === number).map(([, name]) => name);
-      const told = (await lab.ok(number, "inspect", "-f", address, ...own)).split("\n");
-      for (const [at, name] of own.entries()) addresses.set(name, told[at] ?? "");
+      const reported = (await lab.ok(number, "inspect", "-f", address, ...own)).split("\n");
+      for (const [at, name] of own.entries()) addresses.set(name, reported[at] ?? "");
     }
     assert.equal(new Set(addresses.values()).size, 90);
     for (const { number } of lab.hosts) {

@@ -27,17 +27,17 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
     keep("password", password);
     keep("identity token", identityToken);
     keep("secret", hidden);
-    const told: string[] = [];
-    const events = [1, 2].map((number) => follow(lab, number, told));
+    const reported: string[] = [];
+    const events = [1, 2].map((number) => follow(lab, number, reported));
     const run = async (number: number, ...words: string[]) => {
       const result = await lab.docker(number, ...words);
-      told.push(result.output);
+      reported.push(result.output);
       return result;
     };
     const token = async (...words: string[]) => (await lab.ok(1, "swarm", "join-token", "-q", ...words)).trim();
     const ask = async (number: number, ...words: string[]) => {
       const { output } = await command(["curl", "-sS", "-m", "20", "--unix-socket", lab.host(number).socket, ...words]);
-      told.push(output);
+      reported.push(output);
       return output;
     };
     const json = ["-H", "Content-Type: application/json"];
@@ -71,7 +71,7 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
     const locked = await run(1, "swarm", "update", "--autolock=true");
     assert.equal(locked.code, 0, locked.output);
     // This response may contain the key, because the user requested it.
-    told.pop();
+    reported.pop();
     const key = await lab.ok(1, "swarm", "unlock-key", "-q");
     assert.match(key, /^SWMKEY-1-/);
     keep("the unlock key", key.slice("SWMKEY-1-".length));
@@ -118,8 +118,8 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
       await run(1, ...words.split(" "));
     }
     for (const words of ["info", "version"]) await run(2, words);
-    for (const number of [1, 2]) told.push(...(await ourCommandLines(lab, number)));
-    for (const number of [1, 2]) told.push(await stacks(lab, number));
+    for (const number of [1, 2]) reported.push(...(await ourCommandLines(lab, number)));
+    for (const number of [1, 2]) reported.push(await stacks(lab, number));
     assert.equal((await run(2, "swarm", "leave")).code, 0);
     await run(1, "service", "rm", "web");
     await run(1, "swarm", "leave", "--force");
@@ -127,11 +127,11 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
 
     const logs = await Promise.all([1, 2].map((number) => readFile(lab.host(number).logFile, "utf8")));
     assert.match(logs.join(), /cannot join the swarm/, "the log was written");
-    assert.match(told.join("\n"), /swarm|node/, "events were told");
+    assert.match(reported.join("\n"), /swarm|node/, "events were told");
     const everything: [string, string][] = [
       ["the first host's log", logs[0] ?? ""],
       ["the second host's log", logs[1] ?? ""],
-      ...told.map((text): [string, string] => ["an answer, event, dump or command line", text]),
+      ...reported.map((text): [string, string] => ["an answer, event, dump or command line", text]),
     ];
     const found = everything.flatMap(([where, text]) =>
       [...secrets].flatMap(([what, value]) =>

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { weftdIn } from "../../../src/base/weftd-process.ts";
 import { plugIn, withDockerd } from "../../support/dockerd.ts";
-import { between, blames, found, must, onTheWire, told, weft } from "../../support/doctor.ts";
+import { between, blames, found, must, onTheWire, reported, weft } from "../../support/doctor.ts";
 import { command, eventually, type TestLab, withLab } from "../../support/lab.ts";
 
 const image = "toolbox:latest";
@@ -49,12 +49,12 @@ async function onHosts(t: TestContext, lab: TestLab): Promise<void> {
     await run(lab, 1, "twin1", "shop", ...mac);
     await run(lab, 1, "twin2", "shop", ...mac);
     assert.deepEqual(await found(lab, 1), ["WEFT209"]);
-    assert.match(await told(lab, 1, "WEFT209"), /02:42:ac:1c:00:99: twin1, on this host\n.*twin2/);
+    assert.match(await reported(lab, 1, "WEFT209"), /02:42:ac:1c:00:99: twin1, on this host\n.*twin2/);
     await lab.ok(1, "rm", "-f", "twin1", "twin2");
     await run(lab, 2, "twin3", "cloth", ...mac);
     await run(lab, 1, "twin4", "cloth", ...mac);
     await eventually("the other host's is known", 30_000, async () => (await found(lab, 1)).includes("WEFT209"));
-    assert.match(await told(lab, 1, "WEFT209"), new RegExp(`a container on host ${lab.host(2).address}`));
+    assert.match(await reported(lab, 1, "WEFT209"), new RegExp(`a container on host ${lab.host(2).address}`));
     await lab.ok(1, "rm", "-f", "twin4");
     await lab.ok(2, "rm", "-f", "twin3");
     assert.deepEqual(await found(lab, 1), []);
@@ -67,7 +67,7 @@ async function onHosts(t: TestContext, lab: TestLab): Promise<void> {
     await inHost(1, "ip", "link", "add", "other0", "type", "vxlan", "id", vni, "dstport", "4789", "dev", "eth0");
     assert.deepEqual(await found(lab, 1), ["WEFT210"]);
     assert.notEqual((await lab.docker(1, "run", "--rm", "--network", "wool", image, "true")).code, 0);
-    assert.match(await told(lab, 1, "WEFT210"), /"wool" .* tunnel other0 .*\n.*\n.*ip link del other0/);
+    assert.match(await reported(lab, 1, "WEFT210"), /"wool" .* tunnel other0 .*\n.*\n.*ip link del other0/);
     await inHost(1, "ip", "link", "del", "other0");
     await lab.ok(1, "run", "--rm", "--network", "wool", image, "true");
     await lab.ok(1, "network", "rm", "wool");
@@ -102,7 +102,10 @@ async function onHosts(t: TestContext, lab: TestLab): Promise<void> {
     const service = ["--name", "web", "--publish", "8591:80", "--no-resolve-image"];
     await lab.ok(1, "service", "create", "-d", ...service, ...serving);
     await eventually("host 2 cannot open it", 60_000, async () => (await found(lab, 2)).includes("WEFT311"));
-    assert.match(await told(lab, 2, "WEFT311"), /^busybox \(pid \d+\) has port \S+:8591\/tcp .* service web publishes/);
+    assert.match(
+      await reported(lab, 2, "WEFT311"),
+      /^busybox \(pid \d+\) has port \S+:8591\/tcp .* service web publishes/,
+    );
     await lab.ok(2, "rm", "-f", "squatter");
     await eventually("it opens by itself", 60_000, async () => (await found(lab, 2)).length === 0);
     await lab.ok(1, "service", "rm", "web");
@@ -194,7 +197,7 @@ async function inGossip(t: TestContext, lab: TestLab): Promise<void> {
   const whileCut = (rules: readonly string[], code: string, limitMs: number) =>
     onTheWire(lab, rules, async () => {
       await eventually(`${code} is found`, limitMs, async () => (await found(lab, 1)).includes(code));
-      assert.match(await told(lab, 1, code), other);
+      assert.match(await reported(lab, 1, code), other);
     });
   const isWell = () => eventually("all is well again", 180_000, async () => (await found(lab, 1)).length === 0);
 
@@ -212,7 +215,7 @@ async function inGossip(t: TestContext, lab: TestLab): Promise<void> {
         return (await between(lab, "near", "far")).findings.some(({ code }) => code === "WEFT410");
       });
       await eventually("WEFT405 is found", 240_000, async () => (await found(lab, 1)).includes("WEFT405"));
-      assert.match(await told(lab, 1, "WEFT405"), other);
+      assert.match(await reported(lab, 1, "WEFT405"), other);
     });
     await isWell();
     await eventually("the tables agree", 120_000, async () => {
@@ -227,7 +230,7 @@ async function inGossip(t: TestContext, lab: TestLab): Promise<void> {
         await must(command(["env", `DOCKER_HOST=unix://${lab.host(1).socket}`, ...weft, "rotate-keys"]));
       }
       await eventually("WEFT407 is found", 60_000, async () => (await found(lab, 1)).includes("WEFT407"));
-      assert.match(await told(lab, 1, "WEFT407"), other);
+      assert.match(await reported(lab, 1, "WEFT407"), other);
     });
     await isWell();
   });
@@ -243,7 +246,7 @@ async function inGossip(t: TestContext, lab: TestLab): Promise<void> {
       // weftd has to notice each delay by itself, and remembers it for a minute.
       await lab.ok(2, "version");
     }
-    assert.match(await told(lab, 2, "WEFT408"), /times in the last minute/);
+    assert.match(await reported(lab, 2, "WEFT408"), /times in the last minute/);
   });
 }
 
@@ -257,7 +260,10 @@ test("a dockerd that cannot encrypt on the swarm's port", async () => {
       assert.deepEqual(await found(lab, 1), []);
       await lab.ok(1, "network", "create", "-d", "overlay", "--opt", "encrypted", "sealed");
       assert.deepEqual(await found(lab, 1), ["WEFT506"]);
-      assert.match(await told(lab, 1, "WEFT506"), /^dockerd 20\.10\.\S+ on node woldencdk cannot encrypt on UDP 7789/);
+      assert.match(
+        await reported(lab, 1, "WEFT506"),
+        /^dockerd 20\.10\.\S+ on node woldencdk cannot encrypt on UDP 7789/,
+      );
       await lab.ok(1, "network", "rm", "sealed");
       await dockerd.ok("swarm", "leave");
     });

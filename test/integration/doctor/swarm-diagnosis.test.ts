@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { between, blames, doctor, found, must, onTheWire, told } from "../../support/doctor.ts";
+import { between, blames, doctor, found, must, onTheWire, reported } from "../../support/doctor.ts";
 import { command, eventually, restart, restartWith, type TestLab, withLab } from "../../support/lab.ts";
 
 const image = "toolbox:latest";
@@ -132,7 +132,7 @@ async function onTheWay(t: TestContext, lab: TestLab): Promise<void> {
       await eventually("the nodes are missed", 60_000, async () => (await found(lab, 1)).includes("WEFT406"));
       // Gossip forgets a dead member after 30 s, and the finding must outlast that.
       await sleep(35_000);
-      assert.match(await told(lab, 1, "WEFT406"), /^node host[23] \(\S+\) is up, but gossip does not reach it/);
+      assert.match(await reported(lab, 1, "WEFT406"), /^node host[23] \(\S+\) is up, but gossip does not reach it/);
     }),
   );
   await isWell(lab, "late");
@@ -154,7 +154,7 @@ async function inTime(t: TestContext, lab: TestLab): Promise<void> {
   await t.test("a certificate that has expired by the node's clock", async () => {
     await setAhead("+100d");
     await eventually("it is found", 60_000, async () => (await found(lab, 2)).includes("WEFT402"));
-    assert.match(await told(lab, 2, "WEFT402"), /Swarm certificates have expired/);
+    assert.match(await reported(lab, 2, "WEFT402"), /Swarm certificates have expired/);
   });
 
   await restart(lab, 2);
@@ -168,7 +168,7 @@ async function withManagers(t: TestContext, lab: TestLab): Promise<void> {
       const says = new RegExp(
         `^no manager answers this node.*\\n.*no answer for \\d+ s from ${lab.host(1).address}:2377`,
       );
-      assert.match(await told(lab, 2, "WEFT403"), says);
+      assert.match(await reported(lab, 2, "WEFT403"), says);
     });
     await eventually("one answers again", 60_000, async () => (await found(lab, 2)).length === 0);
   });

@@ -9,7 +9,7 @@ import { weftdIn } from "../../../src/base/weftd-process.ts";
 import { startHost } from "../../../src/lab/lab.ts";
 import "../../support/etcd.ts";
 import { formSwarm } from "../../support/app-image.ts";
-import { found, must, onTheWire, told } from "../../support/doctor.ts";
+import { found, must, onTheWire, reported } from "../../support/doctor.ts";
 import {
   addressesOn,
   assertRefused,
@@ -129,7 +129,7 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
       assert.match((await lab.inHost(holder, "ip", "route", "get", "fd00:30::1")).stdout, /src fd00:30::1\d/);
       await drainWithOpenConnection(lab, "fd00:30::2", holder);
       await untilPage(lan(lab), "http://[fd00:30::2]:8080/", /^host/);
-      assert.match(await told(lab, 1, "WEFT802"), /it is drained/);
+      assert.match(await reported(lab, 1, "WEFT802"), /it is drained/);
       await lab.ok(1, "node", "update", "--availability", "active", `host${holder}`);
     });
 
@@ -242,7 +242,7 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       await must(inNamespace(lan(lab), "ip", "link", "set", `p${holder}`, "down"));
       const next = await untilHeld(lab, address, holder);
       await untilPage(lan(lab), url, /^host/);
-      assert.match(await told(lab, holder, "WEFT801"), /interface eth0 is down/);
+      assert.match(await reported(lab, holder, "WEFT801"), /interface eth0 is down/);
       await must(inNamespace(lan(lab), "ip", "link", "set", `p${holder}`, "up"));
       assert.equal(await settled(), next);
     });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formSwarm } from "../../support/app-image.ts";
-import { found, must, told, weft } from "../../support/doctor.ts";
+import { found, must, reported, weft } from "../../support/doctor.ts";
 import { assertRefused, inNamespace, webService, weftOk, weftOn } from "../../support/edge.ts";
 import { command, eventually, restart, withLab } from "../../support/lab.ts";
 import { openLaptop } from "../../support/laptop.ts";
@@ -35,7 +35,7 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
 
     await t.test("reaches names and virtual IPs of its network", async () => {
       const file = await weftOk(lab, "peer", "add", "alice", "--network", "back", "--via", "host2", "--via", "host3");
-      assert.match(await told(lab, 1, "WEFT712"), /alice has never reached/);
+      assert.match(await reported(lab, 1, "WEFT712"), /alice has never reached/);
       await laptop.connect(file);
       await untilServed("http://db.back.weft/");
       assert.equal(await laptop.get("http://10.8.0.50/"), "host1");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formSwarm } from "../../support/app-image.ts";
 import { plugIn, withDockerd } from "../../support/dockerd.ts";
-import { told } from "../../support/doctor.ts";
+import { reported } from "../../support/doctor.ts";
 import { assertRefused, lan, taskNamespace, untilPage, webService, weftOk, weftOn } from "../../support/edge.ts";
 import { eventually, withLab } from "../../support/lab.ts";
 import { openLaptop } from "../../support/laptop.ts";
@@ -44,7 +44,7 @@ test("the edges of a swarm with a dockerd node", { timeout: 900_000 }, async (t)
           60_000,
           async () => (await lab.docker(1, "exec", near, "curl", "-sm2", "far")).stdout === "edgedk28\n",
         );
-        assert.match(await told(lab, 1, "WEFT805"), /hosts that run dockerd: 10\.30\.10\.249/);
+        assert.match(await reported(lab, 1, "WEFT805"), /hosts that run dockerd: 10\.30\.10\.249/);
       });
 
       await t.test("a peer reaches its tasks, but it is no gateway and cannot forward", async () => {

@@ -256,7 +256,7 @@ test("a container's life", async (t) => {
       assert.equal(await lab.ok(1, "ps", "-a", "--filter", "exited=137", "--format", "{{.Names}}"), "seen");
       assert.match(await lab.ok(1, "container", "prune", "-f"), /[0-9a-f]{64}/);
       const until = String(Math.floor(Date.now() / 1000) + 1);
-      const told = await lab.ok(
+      const reported = await lab.ok(
         1,
         "events",
         "--since",
@@ -268,7 +268,7 @@ test("a container's life", async (t) => {
         "--format",
         "{{.Action}}",
       );
-      assert.deepEqual(told.split("\n"), ["create", "start", "top", "kill", "kill", "die", "destroy"]);
+      assert.deepEqual(reported.split("\n"), ["create", "start", "top", "kill", "kill", "die", "destroy"]);
       const brief = await lab.ok(
         1,
         "events",

@@ -137,8 +137,8 @@ test("how containers run", async (t) => {
         "--format",
         "{{.Action}}",
       ];
-      const told = (await lab.ok(1, ...events)).split("\n");
-      assert.ok(told.includes("oom") && told.indexOf("oom") < told.indexOf("die"), told.join());
+      const reported = (await lab.ok(1, ...events)).split("\n");
+      assert.ok(reported.includes("oom") && reported.indexOf("oom") < reported.indexOf("die"), reported.join());
       await lab.ok(1, "rm", "greedy");
     });
 

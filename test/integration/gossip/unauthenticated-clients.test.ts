@@ -134,8 +134,8 @@ test("rubbish is not answered, and what was recorded says nothing new when it is
 
   a.remove("t", "n", "gone");
   await eventually("b knows that it is gone", 5000, async () => b.entries("t", "n").length === 0);
-  const told: unknown[] = [];
-  using _watching = b.watch("t", "n", (event) => told.push(event));
+  const reported: unknown[] = [];
+  using _watching = b.watch("t", "n", (event) => reported.push(event));
   const membersBefore = alive(b);
   for (const bytes of streams) {
     await say("127.0.59.32", bytes);
@@ -149,9 +149,9 @@ test("rubbish is not answered, and what was recorded says nothing new when it is
   for (const bytes of packets) await new Promise((done) => udp.send(bytes, port, "127.0.59.32", done));
   udp.close();
   a.put("t", "n", "last", Buffer.from("new"));
-  await eventually("b hears what is new", 5000, () => told.length > 0);
+  await eventually("b hears what is new", 5000, () => reported.length > 0);
   assert.deepEqual(
-    told.map((event) => (event as TableEvent).key),
+    reported.map((event) => (event as TableEvent).key),
     ["last"],
   );
   assert.deepEqual([b.entries("t", "n").length, alive(b)], [1, membersBefore]);

@@ -1,7 +1,7 @@
 // Tests one swarm of hosts at providers and behind real NAT routers, which move while their containers run.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { between, found, told } from "../../support/doctor.ts";
+import { between, found, reported } from "../../support/doctor.ts";
 import { Internet, publicAddress, publicAddress6 } from "../../support/internet.ts";
 import { eventually, restart, type TestLab, withLab } from "../../support/lab.ts";
 import {
@@ -138,7 +138,7 @@ async function behindNat(t: TestContext, { lab, internet, box, join }: World): P
     const rule = 'table ip cut { chain passing { type filter hook forward priority 0; iifname "weft-wg" drop; }; }';
     await lab.inHost(1, "nft", rule);
     await untilPath(lab, homes, /^none/);
-    assert.match(await told(lab, 3, "WEFT702"), /no path to host4.*no answer through host1.*forwarded/s);
+    assert.match(await reported(lab, 3, "WEFT702"), /no path to host4.*no answer through host1.*forwarded/s);
     const { findings } = await between(lab, "cloth3", "cloth4");
     assert.equal(findings[0]?.code, "WEFT702", JSON.stringify(findings));
     await lab.inHost(1, "nft", "delete table ip cut");
@@ -204,7 +204,7 @@ async function onNarrowWays(t: TestContext, { lab, internet, box, join, remove }
     await untilPath(lab, [1, 4], /^tcp/);
     await untilPath(lab, homes, /^relayed host1$/);
     await assertCarries(box(3), box(4));
-    assert.match(await told(lab, 4, "WEFT703"), /over TCP/);
+    assert.match(await reported(lab, 4, "WEFT703"), /over TCP/);
     await internet.setNat("b", { only: "udp dport 443" });
     await untilPath(lab, [1, 4], /^direct 203\.0\.(1\.2:443|24\.2:\d+)$/);
     await assertCarries(box(1), box(4));

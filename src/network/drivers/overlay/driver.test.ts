@@ -154,11 +154,11 @@ function world(options: { dataPath?: boolean; refuse?: (unit: string) => boolean
     return due.length;
   };
   const isWatched = () => listener !== undefined;
-  return { driver, host, units, calls, told: reported, report, keys, isWatched, synced: () => synced(), wait };
+  return { driver, host, units, calls, reported, report, keys, isWatched, synced: () => synced(), wait };
 }
 
 test("nothing is in the kernel before the first endpoint and after the last, and peers are kept meanwhile", async () => {
-  const { driver, units, told: reported, report, keys, isWatched } = world();
+  const { driver, units, reported, report, keys, isWatched } = world();
   const net = network();
   await driver.ensureNetwork(net, signal);
   await report("r1", peer("r1", "10.0.1.9/24"));
@@ -196,15 +196,7 @@ test("nothing is in the kernel before the first endpoint and after the last, and
 
 test("tunnels follow this host's address, with their entries, and the others are reported", async () => {
   let refusing = false;
-  const {
-    driver,
-    host,
-    units,
-    calls,
-    told: reported,
-    report,
-    keys,
-  } = world({
+  const { driver, host, units, calls, reported, report, keys } = world({
     refuse: (unit) => refusing && unit.startsWith("network/"),
   });
   const net = network();
@@ -317,7 +309,7 @@ test("what cannot be joined leaves nothing behind", async () => {
     outside.driver.join(network(), endpoint("e1", "10.0.1.5/24"), "/x", signal),
     /no data path address/,
   );
-  const { driver, units, told: keys } = world({ refuse: (unit) => unit.startsWith("endpoint/") });
+  const { driver, units, reported: keys } = world({ refuse: (unit) => unit.startsWith("endpoint/") });
   const no = endpoint("e1", "10.0.2.5/24");
   await assert.rejects(driver.join(network(), no, "/x", signal), /no matching subnet for IP "10.0.2.5\/24"/);
   await assert.rejects(

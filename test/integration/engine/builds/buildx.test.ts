@@ -174,10 +174,10 @@ CMD ["sh", "-c", "cat /more/word; ls /more"]
     const outputs = ["--output", `type=oci,dest=${tar}`, "--output", "type=image,name=both"];
     const { code, output } = await build("FROM toolbox\nLABEL a=b\n", ...outputs, "--metadata-file", facts);
     assert.equal(code, 0, output);
-    const told = JSON.parse(await readFile(facts, "utf8")) as Readonly<Record<string, string>>;
+    const reported = JSON.parse(await readFile(facts, "utf8")) as Readonly<Record<string, string>>;
     const id = (await host.docker("image", "inspect", "--format", "{{.Id}}", "both")).trim();
-    assert.equal(told["containerimage.config.digest"], id);
-    assert.equal(told["image.name"], "docker.io/library/both:latest");
+    assert.equal(reported["containerimage.config.digest"], id);
+    assert.equal(reported["image.name"], "docker.io/library/both:latest");
     await host.docker("rmi", "both");
     assert.match(await host.docker("load", "--input", tar), /Loaded image/);
   });

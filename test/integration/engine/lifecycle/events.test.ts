@@ -19,7 +19,7 @@ async function events(lab: TestLab, ...filters: readonly string[]): Promise<read
   return text === "" ? [] : text.split("\n").map((line) => JSON.parse(line) as Told);
 }
 
-const actions = (told: readonly Told[]) => told.map(({ Action }) => Action);
+const actions = (reported: readonly Told[]) => reported.map(({ Action }) => Action);
 
 /** Takes over the connection, as the docker command does. */
 function hijack(lab: TestLab, path: string): Promise<Duplex> {
@@ -52,11 +52,11 @@ test("events", async (t) => {
         "sleep 1.1; exit 3",
       );
       assert.equal(code, 3);
-      const told = await events(lab, "container=life");
-      assert.deepEqual(actions(told), ["create", "attach", "start", "die"]);
-      const die = told.at(-1)?.Actor.Attributes;
+      const reported = await events(lab, "container=life");
+      assert.deepEqual(actions(reported), ["create", "attach", "start", "die"]);
+      const die = reported.at(-1)?.Actor.Attributes;
       assert.deepEqual(die, { a: "1", execDuration: "1", exitCode: "3", image: "toolbox", name: "life" });
-      const id = told[0]?.Actor.ID ?? "";
+      const id = reported[0]?.Actor.ID ?? "";
       assert.deepEqual(actions(await events(lab, `container=${id.slice(0, 12)}`, "event=die")), ["die"]);
       assert.deepEqual(actions(await events(lab, "volume=told")), ["create", "mount", "unmount"]);
       const networks = await events(lab, "type=network", "network=bridge");
@@ -105,9 +105,9 @@ test("events", async (t) => {
       await lab.ok(1, "tag", "toolbox:latest", "named:1");
       await lab.ok(1, "create", "--name", "other", "named:1");
       for (const image of ["named", "named:1"]) {
-        const told = await events(lab, `image=${image}`);
+        const reported = await events(lab, `image=${image}`);
         assert.deepEqual(
-          told.map(({ Type, Action }) => `${Type} ${Action}`),
+          reported.map(({ Type, Action }) => `${Type} ${Action}`),
           ["image tag", "container create"],
         );
       }

@@ -185,8 +185,8 @@ test("a host boots again after a power cut", async (t) => {
           "-f",
           `node=host${host}`,
         );
-        const told = await lab.ok(1, "inspect", "-f", "{{.Status.Message}}", ...over.split("\n"));
-        assert.match(told, /^ended with its host$/m);
+        const reported = await lab.ok(1, "inspect", "-f", "{{.Status.Message}}", ...over.split("\n"));
+        assert.match(reported, /^ended with its host$/m);
       });
 
       await t.test(`${what}: and all of them obey`, async () => {

@@ -53,12 +53,12 @@ function leftBehind(): string {
 
 for (const family of [4, 6] as const) {
   test(`whether this kernel can encrypt over IPv${family} is what the kernel itself says, and asking leaves nothing`, () => {
-    const told = refusal(family);
+    const reported = refusal(family);
     const fault = kernel.securityProblem("host", family);
-    assert.equal(fault === undefined, told === undefined, `iproute2: ${told}; we: ${fault}`);
-    if (told?.includes("AEAD algorithm not found"))
+    assert.equal(fault === undefined, reported === undefined, `iproute2: ${reported}; we: ${fault}`);
+    if (reported?.includes("AEAD algorithm not found"))
       assert.match(fault ?? "", /no rfc4106\(gcm\(aes\)\) \(modules gcm, /);
-    else if (told !== undefined) assert.match(fault ?? "", new RegExp(`module (esp${family}|xfrm_user)`));
+    else if (reported !== undefined) assert.match(fault ?? "", new RegExp(`module (esp${family}|xfrm_user)`));
     assert.equal(leftBehind(), "");
   });
 }

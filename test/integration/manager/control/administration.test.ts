@@ -154,7 +154,7 @@ test("a swarm is administered by the docker CLI", { timeout: 1_800_000 }, async 
     });
 
     await t.test("all of it was reported", async () => {
-      const told = (line: string) => eventually(`told: ${line}`, 5000, async () => events.lines.includes(line));
+      const reported = (line: string) => eventually(`told: ${line}`, 5000, async () => events.lines.includes(line));
       const host = await lab.ok(2, "info", "--format", "{{.Name}}");
       for (const line of [
         "node create name=",
@@ -170,7 +170,7 @@ test("a swarm is administered by the docker CLI", { timeout: 1_800_000 }, async 
         "service remove name=web",
         "network remove name=fabric",
       ]) {
-        await told(line);
+        await reported(line);
       }
       assert.ok(events.lines.some((line) => /^service update image.new=toolbox:other,image.old=toolbox/.test(line)));
       events.stop();

@@ -289,14 +289,14 @@ describe("port 2377", { timeout: 1_800_000 }, () => {
     await attach.detachNetwork({ attachmentId });
 
     const lines = new AbortController();
-    const told: string[] = [];
+    const reported: string[] = [];
     const reader = port.manager.term.logs.subscribe(
       { serviceIds: [], taskIds: ["task-of-theirs"] },
       { follow: true, stdout: true, stderr: true, tail: undefined, since: undefined },
       lines.signal,
     );
     const reading = (async () => {
-      for await (const line of reader) told.push(new TextDecoder().decode(line.data));
+      for await (const line of reader) reported.push(new TextDecoder().decode(line.data));
     })().catch(() => {});
     const listening = createClient(LogBroker, as(other.credentials)).listenSubscriptions({}, { signal: lines.signal });
     let subscriptionId = "";
@@ -318,8 +318,8 @@ describe("port 2377", { timeout: 1_800_000 }, () => {
     await assert.rejects(publish(other.id, "task-of-theirs"), refused(denied, /cannot publish logs of another node/));
     await publish(worker.id, "task-of-theirs");
     await publish(other.id, "task-of-theirs", other, "genuine");
-    await eventually("what its own node says is told", 10_000, async () => told.includes("genuine"));
-    assert.ok(!told.includes("forged"), told.join());
+    await eventually("what its own node says is told", 10_000, async () => reported.includes("genuine"));
+    assert.ok(!reported.includes("forged"), reported.join());
     lines.abort();
     await reading;
     ends.abort();

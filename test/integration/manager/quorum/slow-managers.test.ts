@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { weftdIn } from "../../../../src/base/weftd-process.ts";
 import { startHost } from "../../../../src/lab/mod.ts";
 import { makeDisks } from "../../../faults/disk-faults.ts";
-import { told } from "../../../support/doctor.ts";
+import { reported } from "../../../support/doctor.ts";
 import "../../../support/etcd.ts";
 import { command, eventually, succeeds, type TestLab, withLab } from "../../../support/lab.ts";
 import { votersOf } from "../../../support/managers.ts";
@@ -90,7 +90,7 @@ async function play(t: test.TestContext, lab: TestLab): Promise<void> {
     // The swarm's writes wait in etcd, and reach weftd's own store between two stalls. These go there directly.
     for (const name of ["one", "two", "three"]) await sleep(200).then(() => lab.ok(1, "network", "create", name));
     await disks.disposeAsync();
-    assert.match(await told(lab, 1, "WEFT321"), /slowest write of the last minute took [1-9]/);
+    assert.match(await reported(lab, 1, "WEFT321"), /slowest write of the last minute took [1-9]/);
     assert.deepEqual(await replaced(), []);
   });
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
-import { must, told } from "../../../support/doctor.ts";
+import { must, reported } from "../../../support/doctor.ts";
 import {
   assertRefused,
   inNamespace,
@@ -73,7 +73,7 @@ test("outgoing connections of a service with weft.egress", { timeout: 900_000 },
       assert.equal(await pageAt(task, url, "--interface", uplink), undefined);
       assert.deepEqual(mirror.clients, []);
       assert.match(
-        await told(lab, 1, "WEFT803"),
+        await reported(lab, 1, "WEFT803"),
         /service mail .*\nno node has announced a gateway for 10\.30\.10\.60/,
       );
     });
@@ -125,7 +125,7 @@ test("outgoing connections of a service with weft.egress", { timeout: 900_000 },
     await t.test("they go through another service, and stop with it", async () => {
       await setEgress("service:vpn");
       await eventually("nothing leaves", 60_000, async () => (await pageAt(task, url)) === undefined);
-      assert.match(await told(lab, 1, "WEFT803"), /no healthy task of service vpn/);
+      assert.match(await reported(lab, 1, "WEFT803"), /no healthy task of service vpn/);
       await lab.ok(1, ...webService("vpn", ...on(3), "--cap-add", "NET_ADMIN", "--sysctl", "net.ipv4.ip_forward=1"));
       const vpn = await taskNamespace(lab, 3, "vpn");
       // This link stands for the VPN client's tunnel.

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
-import { told } from "../../../support/doctor.ts";
+import { reported } from "../../../support/doctor.ts";
 import { assertRefused, inNamespace, lan, taskNamespace, webService } from "../../../support/edge.ts";
 import { eventually, withLab } from "../../../support/lab.ts";
 
@@ -53,7 +53,7 @@ test("clients prefer the nearest tasks", { timeout: 600_000 }, async (t) => {
       await untilServedBy(one, vip, "host1 host2");
       await untilServedBy(lan(lab), `http://${lab.host(2).address}:8080/`, "host1 host2");
       await untilServedBy(three, vip, "host1 host2 host3");
-      assert.match(await told(lab, 3, "WEFT806"), /--label-add zone=VALUE host3/);
+      assert.match(await reported(lab, 3, "WEFT806"), /--label-add zone=VALUE host3/);
     });
 
     await t.test("after a node's label has changed", async () => {

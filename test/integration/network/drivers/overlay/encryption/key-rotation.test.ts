@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { startHost } from "../../../../../../src/lab/mod.ts";
-import { told } from "../../../../../support/doctor.ts";
+import { reported } from "../../../../../support/doctor.ts";
 import { command, eventually, type Result, type TestLab, withLab } from "../../../../../support/lab.ts";
 
 /** The command without the set-up of `./weft`, which takes longer than the command itself. */
@@ -51,7 +51,7 @@ test("keys on demand, and hosts that cannot encrypt", async (t) => {
       assert.match(answer.fault, /ESP/);
       assert.equal(answer.keyTags.length, 3);
       assert.equal(answer.problems.length, 1);
-      assert.match(await told(lab, 1, "WEFT312"), /^this host cannot encrypt: .*ESP/);
+      assert.match(await reported(lab, 1, "WEFT312"), /^this host cannot encrypt: .*ESP/);
     });
 
     await t.test("network inspect shows it behind Docker's own fields, to old command lines too", async () => {
