@@ -30,6 +30,8 @@ const shared: BuildOptions = {
   bundle: true,
   platform: "node",
   target: "node24",
+  // Node runs `using` itself. esbuild's replacement keeps an error of one round of a loop, and throws it in the next.
+  supported: { using: true },
   format: "esm",
   // koffi is a native library that must be found by its own path, and only checkouts use esbuild.
   external: ["koffi", "esbuild"],

@@ -59,6 +59,21 @@ test("the one file is in ASCII, and its texts are what they were", () => {
   assert.match(readFileSync(join(home, ".weft/weftd.mjs"), "latin1"), /^[\0-\x7f]*$/);
 });
 
+test("a retry loop with `using` in weftd does not throw the error of an earlier attempt again", () => {
+  const program = `function retry() {
+    for (let attempt = 1; attempt <= 2; attempt++) {
+      try {
+        using _ = { [Symbol.dispose]() {} };
+        if (attempt === 1) throw new Error("first");
+        return "second";
+      } catch {}
+    }
+  }
+  console.log(retry(), process.argv[1]);`;
+  writeFileSync(source, program);
+  assert.equal(weftd(), `second ${home}/.weft/weftd.mjs\n`);
+});
+
 test("an empty file in its place is replaced", () => {
   writeFileSync(source, 'console.log("two", process.argv[1])');
   writeFileSync(join(home, ".weft/weftd.mjs"), "");
