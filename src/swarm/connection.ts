@@ -59,7 +59,11 @@ function tlsOptions(trust: Trust): SecureClientSessionOptions {
       const target = { host: hostname, port: port || "443", protocol: "h2" };
       if (trust.kind === "root") return connectToManager(target, trust);
       // A load balancer in front of the managers may choose by the name.
-      return connectTls(target, !hostname.startsWith("[") && isIP(hostname) === 0 ? { servername: hostname } : {});
+      const named = !hostname.startsWith("[") && isIP(hostname) === 0 ? { servername: hostname } : {};
+      const socket = connectTls(target, named);
+      // This is a node's first connection, and its network may only be coming up.
+      setUserTimeout(socket, { ...silenceLimits, connectingMs: silenceLimits.silentMs });
+      return socket;
     },
   };
 }

@@ -18,7 +18,9 @@ import type { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { IssuanceStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 
 // Reference: swarm-control-plane 4.
-const callTimeoutMs = 5000;
+
+/** The kernel notices a lost manager sooner. A slow one would store one more node for each new attempt. */
+const callTimeoutMs = 40_000;
 const attempts = 5;
 const retryMs = 2000;
 const firstPollPauseMs = 1000;
