@@ -88,7 +88,7 @@ test("a follower gets each new flow once, also across an outage of the node", as
   );
 });
 
-test("a reader that falls behind is told that records were dropped", async () => {
+test("a reader that falls behind is notified that records were dropped", async () => {
   const { worker, pass } = setUp();
   const { signal } = new AbortController();
   const { next: cursor } = await worker.handle({ kind: "flows.follow", filter: everything }, signal);

@@ -49,10 +49,10 @@ test("a name that shares its address with another one is allowed too", () => {
 });
 
 test("clients get a label only if hosts or containers have used the published port", () => {
-  const stranger = { from: { kind: "client", name: "203.0.113.1" }, side: "clients" } as const;
-  assert.equal(suggested([stranger]).clients, undefined);
+  const outsideClient = { from: { kind: "client", name: "203.0.113.1" }, side: "clients" } as const;
+  assert.equal(suggested([outsideClient]).clients, undefined);
   assert.equal(
-    suggested([stranger, { from: { kind: "host", name: "10.0.0.1" }, side: "clients" }]).clients,
+    suggested([outsideClient, { from: { kind: "host", name: "10.0.0.1" }, side: "clients" }]).clients,
     "internet, private, host:443",
   );
 });

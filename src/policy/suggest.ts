@@ -85,7 +85,7 @@ interface SideFlows {
 function sideRules({ member, side, flows, exists }: SideFlows, gaps: Set<string>): readonly Rule[] | undefined {
   const { identity } = member;
   const present = acceptedPolicy(member.labels)[side];
-  // With weft.allow.from, clients have a default. Strangers who came during the audit do not belong into a rule.
+  // With weft.allow.from, clients have a default. Outside clients seen in the audit do not belong in a rule.
   const labels = { [policyLabels.from]: "none", [policyLabels.to]: "none", ...member.labels };
   const policy = effectivePolicy({ identity, labels }, [], undefined);
   const added = new Map<string, Rule>();

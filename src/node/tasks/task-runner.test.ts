@@ -40,7 +40,7 @@ function world(
 ): World {
   const fake = new FakeEngine();
   prepare(fake);
-  const told: TaskStatus[] = [];
+  const reported: TaskStatus[] = [];
   const saved: TaskState[] = [];
   const changes = new Hub<undefined>();
   const records = new TaskRecords({ store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)) });
@@ -64,8 +64,8 @@ function world(
       dependencies: new Dependencies(records, silentLog),
       silent: new UnreachableRegistries(),
       starts: new StartLimiter(systemClock),
-      report: (_id, reported) => {
-        told.push(reported);
+      report: (_id, next) => {
+        reported.push(next);
         changes.emit(undefined);
       },
       save: async (_task, { state }) => void saved.push(state),
@@ -80,11 +80,11 @@ function world(
   const received = (isWanted: (status: TaskStatus) => boolean) =>
     new Promise<TaskStatus>((resolve, reject) => {
       const timer = setTimeout(
-        () => reject(new Error(`not told in time, but ${told.map((s) => `${s.state} ${s.message}`)}`)),
+        () => reject(new Error(`not reported in time, but ${reported.map((s) => `${s.state} ${s.message}`)}`)),
         5000,
       );
       const check = () => {
-        const found = told.find(isWanted);
+        const found = reported.find(isWanted);
         if (found === undefined) return;
         clearTimeout(timer);
         listener[Symbol.dispose]();
@@ -94,7 +94,7 @@ function world(
       check();
     });
   const until = (state: TaskState) => received((status) => status.state === state);
-  return { fake, runner, reported: told, saved, calls: fake.calls, done, stop, until, heard: received };
+  return { fake, runner, reported, saved, calls: fake.calls, done, stop, until, heard: received };
 }
 
 const states = (reported: readonly TaskStatus[]) => reported.map(({ message }) => message);
