@@ -244,16 +244,17 @@ setup_edge_peers() {
 # Unpacks a crun that is new enough for weftd, with the libraries of its Debian release: .weft/tools/crun/bin/crun. This
 # is done again if this folder was moved.
 setup_crun() {
-  crun=$home/.weft/tools/crun
   unpack_packages trixie crun crun libc6 libcap2 libseccomp2 libsystemd0 libyajl2
-  [ "$(cat "$crun/made-for" 2>/dev/null)" != "$home" ] || return 0
+  # Checkouts that share their tools by a link agree on the real path.
+  crun=$(readlink -f "$home/.weft/tools/crun")
+  [ "$(cat "$crun/made-for" 2>/dev/null)" != "$crun" ] || return 0
   unpack_packages here patchelf patchelf
   mkdir -p "$crun/bin"
-  cp "$crun/usr/bin/crun" "$crun/bin/new"
+  cp "$crun/usr/bin/crun" "$crun/bin/new.$$"
   set -- "$crun"/usr/lib/*-linux-gnu*/ld-linux-*.so.*
-  "$home/.weft/tools/patchelf/usr/bin/patchelf" --set-interpreter "$1" --force-rpath --set-rpath "${1%/*}" "$crun/bin/new" &&
-    mv "$crun/bin/new" "$crun/bin/crun" || fail "could not prepare crun in $crun"
-  echo "$home" >"$crun/made-for"
+  "$home/.weft/tools/patchelf/usr/bin/patchelf" --set-interpreter "$1" --force-rpath --set-rpath "${1%/*}" "$crun/bin/new.$$" &&
+    mv "$crun/bin/new.$$" "$crun/bin/crun" || fail "could not prepare crun in $crun"
+  echo "$crun" >"$crun/made-for"
 }
 
 # Installs the programs for the examples' image, and those that send requests to services in tests. nginx is only
