@@ -4,6 +4,8 @@
  * nothing of networks, containers or swarms, and only touches objects with our mark.
  */
 
+export * from "./data-plane/allocations.ts";
+export * from "./data-plane/rules.ts";
 export { type FakeKernel, openFakeKernel } from "./fake.ts";
 export { cardCounters } from "./ffi/card-counters.ts";
 export { type DatagramServer, serveDatagrams } from "./ffi/datagrams.ts";

@@ -1,5 +1,6 @@
 import type { Cidr, IpAddress, MacAddress } from "../base/ip.ts";
 import type { Secret } from "../base/secret.ts";
+import { nftTables } from "./data-plane/allocations.ts";
 
 /** A network namespace: the one weftd itself lives in, or one kept alive by a bind-mounted file. */
 export type Netns = "host" | { readonly path: string };
@@ -156,9 +157,6 @@ export interface Route {
   readonly mtuBytes?: number;
 }
 
-/** Our routing table on the host: the letters `weft`. Rules that lead to it are ours. */
-export const hostRoutingTable = 0x77656674;
-
 /** Sends the packets that match all given fields to a routing table of their own. */
 export interface Rule {
   /** The packets' family; IPv4 if none is given. */
@@ -236,7 +234,7 @@ export interface NftTable {
  * The names of tables that are filled from gossip some time after a start begin with this. Until then they keep their
  * old content, as long as their namespace is claimed.
  */
-export const lateTablePrefix = "weft-services";
+export const lateTablePrefix = nftTables.services.name;
 
 /** An element of a named set or map in one of our tables. */
 export interface NftElement {

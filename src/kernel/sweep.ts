@@ -1,10 +1,10 @@
 import { isLinkLocal, tryParseMac } from "../base/ip.ts";
 import { tags } from "./claims.ts";
+import { routingTables } from "./data-plane/allocations.ts";
 import { isNotFound } from "./kernel.ts";
 import { forgetLearned } from "./learned.ts";
 import { allLinks } from "./links.ts";
 import {
-  hostRoutingTable,
   type KernelObject,
   lateTablePrefix,
   learntSetPrefix,
@@ -65,7 +65,7 @@ function sweepHostRules({ namespaces, units }: World): readonly KernelObject[] {
   const socket = namespaces.get("host").route();
   const rules = socket.dump("list rules", dumpRules).map(decodeRule);
   const strays = rules
-    .filter(({ table }) => table === hostRoutingTable)
+    .filter(({ table }) => table === routingTables.tunnels.id)
     .map((rule) => ({ kind: "rule", ns: "host", rule }) as const)
     .filter((object) => !units.isClaimed(objectKey(object)));
   for (const { rule } of strays) socket.request("sweep rules", deleteRule(rule));

@@ -20,7 +20,6 @@ export type { BlockedEgress } from "./egress/task-routes.ts";
 export { type FakeNetworksOptions, noPeers, noSwarm, openFakeNetworks } from "./fake.ts";
 export { removeForwardRule, withdrawForwardRule } from "./firewall/foreign-firewall.ts";
 export { restoreForwarding } from "./firewall/forwarding.ts";
-export { forwardMark } from "./firewall/host-table.ts";
 export { flowSides, flowVerdicts } from "./flows/report-rules.ts";
 export type { FlowEnd, FlowEvent } from "./flows/reporter.ts";
 export type { Claim, NetworkInspector } from "./inspector.ts";

@@ -1,8 +1,17 @@
 import type { Cidr, IpAddress, IpFamily } from "../base/ip.ts";
 import { formatCidr } from "../base/ip.ts";
 import { gossipPort } from "../gossip/mod.ts";
-import { hostRoutingTable, type KernelObject, type Rule } from "../kernel/mod.ts";
-import { forwardMark, gatewayBridgeName } from "../network/mod.ts";
+import {
+  addMark,
+  baseChain,
+  type KernelObject,
+  marks,
+  nftLines,
+  nftTables,
+  type Rule,
+  routingTables,
+} from "../kernel/mod.ts";
+import { gatewayBridgeName } from "../network/mod.ts";
 import { blockOf, tunnelAddress } from "./addresses.ts";
 import type { Directory, Member } from "./directory.ts";
 import { underlayDevice } from "./host.ts";
@@ -32,8 +41,7 @@ export interface HostState {
 
 /** VXLAN's headers with the inner Ethernet header (RFC 7348 s5). */
 export const vxlanBytes = 50;
-/** The rules come before those of Tailscale (5210) and wg-quick (32764), which take all traffic. */
-const rulePriority = 5100;
+const { id: hostRoutingTable, firstRule } = routingTables.tunnels;
 const espProtocol = 50;
 
 const alone = (address: IpAddress): Cidr => ({ address, prefix: 32 });
@@ -94,9 +102,9 @@ export function hostObjects(state: HostState): readonly KernelObject[] {
   ];
   return [
     ...matches.map((match, at): KernelObject => {
-      return { kind: "rule", ns: "host", rule: { ...match, table: hostRoutingTable, priority: rulePriority + at } };
+      return { kind: "rule", ns: "host", rule: { ...match, table: hostRoutingTable, priority: firstRule + at } };
     }),
-    { kind: "nft-table", ns: "host", table: { family: "inet", name: "weft-underlay", body: tableBody(state) } },
+    { kind: "nft-table", ns: "host", table: { family: "inet", name: nftTables.underlay.name, body: tableBody(state) } },
   ];
 }
 
@@ -109,24 +117,25 @@ function tableBody(state: HostState): string {
   const probes = [...probePorts].map(([family, local]) => ({ local, inFamily: `meta nfproto ipv${family}` }));
   const toFallback = (protocol: string) => `fib daddr type local ${protocol} dport ${fallbackPort}`;
   const minMss = Math.min(largestMtu, ...peers.map(({ mtuBytes }) => mtuBytes)) - vxlanBytes - 40;
-  const chains = {
+  const unlessEmpty = (name: keyof typeof nftTables.underlay.chains, rules: readonly string[]) =>
+    rules.length > 0 && baseChain(nftTables.underlay, name, rules);
+  return nftLines([
     // Probes share WireGuard's port on the wire, so that they open routers for it. They get their own port after the
     // host's firewall has seen them.
-    "leaving { type filter hook output priority raw": [
+    unlessEmpty("leaving", [
       ...probes.map(({ local, inFamily }) => `${inFamily} udp sport ${local} ${isProbe} udp sport set ${port}`),
       // A packet that is wrapped again and again ends here, before fragments multiply it.
       `oifname ${device} udp sport ${port} meta length > ${largestMtu} drop`,
       `oifname ${device} icmp type redirect drop`,
       ...when(isClosed(state), `udp dport ${dataPathPort} oifname != { ${device}, "lo" } drop`),
-    ],
-    "probes { type filter hook input priority 300": probes.map(
-      ({ local, inFamily }) => `${inFamily} udp dport ${port} ${isProbe} udp dport set ${local}`,
+    ]),
+    unlessEmpty(
+      "probes",
+      probes.map(({ local, inFamily }) => `${inFamily} udp dport ${port} ${isProbe} udp dport set ${local}`),
     ),
-    "spoofed { type filter hook prerouting priority raw": [
-      `ip saddr ${formatCidr(subnet)} iifname != { ${device}, "lo" } drop`,
-    ],
+    unlessEmpty("spoofed", [`ip saddr ${formatCidr(subnet)} iifname != { ${device}, "lo" } drop`]),
     // A worker may name any free address as its own. So it can use that address only for what the rules above send to it.
-    "kept { type filter hook prerouting priority mangle": [
+    unlessEmpty("kept", [
       `iifname != ${device} accept`,
       `ip saddr ${formatCidr(subnet)} accept`,
       `udp dport { ${dataPathPort}, ${gossipPort} } accept`,
@@ -134,35 +143,28 @@ function tableBody(state: HostState): string {
       `meta l4proto { tcp, udp } th sport ${gossipPort} ct direction reply accept`,
       `meta l4proto ${espProtocol} accept`,
       "drop",
-    ],
-    "plain { type filter hook input priority filter - 10": when(
-      isClosed(state),
-      `udp dport ${dataPathPort} iifname != { ${device}, "lo" } drop`,
-    ),
-    "passing { type filter hook forward priority filter - 15": [
+    ]),
+    unlessEmpty("plain", when(isClosed(state), `udp dport ${dataPathPort} iifname != { ${device}, "lo" } drop`)),
+    unlessEmpty("passing", [
       // Clients of the routing mesh may be behind firewalls that drop ICMP, so they learn the size at the start.
       `iifname "${gatewayBridgeName}" ct status dnat tcp flags & (syn | ack) == syn | ack tcp option maxseg size set ${minMss}`,
       `iifname != ${device} accept`,
       ...when(
         own.relay !== 0,
-        `oifname ${device} ip daddr ${formatCidr(blockOf(subnet, own.relay))} udp dport ${port} meta mark set meta mark or ${forwardMark} accept`,
+        `oifname ${device} ip daddr ${formatCidr(blockOf(subnet, own.relay))} udp dport ${port} ${addMark("meta", marks.forward)} accept`,
       ),
       "ct status dnat accept",
       "ct state established,related accept",
       "drop",
-    ],
+    ]),
     // A published port with the same number comes first.
-    "ports { type nat hook prerouting priority dstnat + 1": [
+    unlessEmpty("ports", [
       ...when(fallbackPort !== 0 && own.relay !== 0, `${toFallback("udp")} dnat to :${port}`),
       ...when(fallbackPort !== 0 && manager !== undefined, `${toFallback("tcp")} dnat to :${manager?.port}`),
       ...when(
         manager?.address?.includes(".") === true,
         `ip daddr ${own.address} tcp dport ${manager?.port} dnat ip to ${manager?.address}`,
       ),
-    ],
-  };
-  return Object.entries(chains)
-    .filter(([, rules]) => rules.length > 0)
-    .map(([head, rules]) => `  chain ${head}; policy accept;\n${rules.map((rule) => `    ${rule}\n`).join("")}  }`)
-    .join("\n");
+    ]),
+  ]);
 }

@@ -74,7 +74,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
       "netlink",
       "spool",
     ],
-    ...["sysctl", "ffi"],
+    ...["sysctl", "ffi", "data-plane"],
   ],
   manager: ["quorum", "control", "orchestrator", "allocator", "dispatcher", "scheduler"],
   network: [

@@ -1,5 +1,5 @@
 import { familyOf, type IpAddress, ipToBytes, tryParseIp } from "../../base/ip.ts";
-import type { Kernel, KernelObject, NftTable } from "../../kernel/mod.ts";
+import { baseChain, type Kernel, type KernelObject, type NftTable, nftLines, nftTables } from "../../kernel/mod.ts";
 
 export interface Frames {
   readonly out: number;
@@ -36,7 +36,7 @@ export async function countFrames(
   const family = familyOf(peer) === 4 ? "ip" : "ip6";
   const table: NftTable = {
     family,
-    name: `weft-doctor-${ticket}`,
+    name: `${nftTables.doctor.name}${ticket}`,
     body: body({ family, peer, port: portHostOrder, isSealed: isEncrypted, inner }),
   };
   const unit = `doctor/${ticket}`;
@@ -66,18 +66,15 @@ function body({ family, peer, port, isSealed: isEncrypted, inner }: Counted): st
   const count = (direction: "saddr" | "daddr", counter: string) =>
     `${family} ${direction} ${peer} ${what} counter name ${counter}`;
   const unexpected =
-    inner === undefined
-      ? ""
-      : `udp dport ${port} ${carries(inner)} ${family} saddr != ${peer} add @strangers { ${family} saddr counter }\n`;
-  return `set strangers { type ${family === "ip" ? "ipv4_addr" : "ipv6_addr"}; size 64; flags dynamic; }
-counter leaving { }
-counter coming { }
-chain out { type filter hook postrouting priority 400; policy accept;
-${count("daddr", "leaving")}
-}
-chain in { type filter hook prerouting priority -400; policy accept;
-${count("saddr", "coming")}
-${unexpected}}`;
+    inner !== undefined &&
+    `udp dport ${port} ${carries(inner)} ${family} saddr != ${peer} add @strangers { ${family} saddr counter }`;
+  return nftLines([
+    `set strangers { type ${family === "ip" ? "ipv4_addr" : "ipv6_addr"}; size 64; flags dynamic; }`,
+    "counter leaving { }",
+    "counter coming { }",
+    baseChain(nftTables.doctor, "out", [count("daddr", "leaving")]),
+    baseChain(nftTables.doctor, "in", [count("saddr", "coming"), unexpected]),
+  ]);
 }
 
 /**

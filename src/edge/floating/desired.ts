@@ -1,5 +1,5 @@
 import { bitsOf, contains, familyOf, type IpAddress, isLinkLocal, lastAddress, networkOf } from "../../base/ip.ts";
-import type { KernelObject, LinkInfo, RouteInfo } from "../../kernel/mod.ts";
+import { baseChain, type KernelObject, type LinkInfo, nftTables, type RouteInfo } from "../../kernel/mod.ts";
 import type { FloatingAddress } from "../../swarm/mod.ts";
 
 /** Where this host would put a floating address. */
@@ -53,13 +53,12 @@ export function handoverTable(
   to: { readonly link: string; readonly previous: IpAddress },
 ): KernelObject {
   const ip = familyOf(address) === 4 ? "ip" : "ip6";
-  const body = `  chain prerouting {
-    type filter hook prerouting priority mangle - 10; policy accept;
-    ${ip} daddr ${address} iifname "${to.link}" tcp flags & syn == 0 ct state new,invalid dup to ${to.previous} device "${to.link}" drop
-  }`;
+  const body = baseChain(nftTables.handover, "prerouting", [
+    `${ip} daddr ${address} iifname "${to.link}" tcp flags & syn == 0 ct state new,invalid dup to ${to.previous} device "${to.link}" drop`,
+  ]);
   return {
     kind: "nft-table",
     ns: "host",
-    table: { family: ip, name: `weft-handover-${address.replace(/[.:]/g, "_")}`, body },
+    table: { family: ip, name: `${nftTables.handover.name}${address.replace(/[.:]/g, "_")}`, body },
   };
 }

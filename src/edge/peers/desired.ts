@@ -8,12 +8,9 @@ import {
   nthAddress,
   sizeOf,
 } from "../../base/ip.ts";
-import type { KernelObject, Netns } from "../../kernel/mod.ts";
+import { baseChain, type KernelObject, marks, type Netns, nftLines, nftTables } from "../../kernel/mod.ts";
 import { bareSandbox, gatewayBridgeName, type SandboxRequest } from "../../network/mod.ts";
 import { type GatewayLayout, type Peer, peerId, type Resource } from "../../swarm/mod.ts";
-
-/** The mark of packets and connections that the peer has sent to an alias. It only exists in the peer's sandbox. */
-const aliasMark = 1;
 
 /**
  * A peer is a container without a process: it has an address and a name on each of its networks, which is how policy
@@ -44,7 +41,7 @@ export function tunnelObjects(end: TunnelEnd): readonly KernelObject[] {
     { kind: "sysctl", ns, key: "net.ipv4.ip_forward", value: "1" },
     { kind: "address", ns, link, address: { address: resolver, prefix: 32 } },
     { kind: "route", ns, route: { destination: { address: peerAddress, prefix: 32 }, link } },
-    { kind: "nft-table", ns, table: { family: "ip", name: "weft-peer", body: tableBody(end) } },
+    { kind: "nft-table", ns, table: { family: "ip", name: nftTables.peer.name, body: tableBody(end) } },
   ];
 }
 
@@ -55,31 +52,27 @@ export function tunnelObjects(end: TunnelEnd): readonly KernelObject[] {
 function tableBody({ link, resolver, mappings }: TunnelEnd): string {
   const move = (field: string, from: Cidr, to: Cidr) =>
     `ip ${field} ${formatCidr(from)} ip ${field} set ip ${field} & ${ipFromBigInt(sizeOf(from) - 1n, 4)} | ${to.address}`;
-  const rules = (rule: (mapping: (typeof mappings)[number]) => string) => mappings.map(rule).join("\n    ");
   const [fromPeer, toPeer] = [`iifname "${link}"`, `oifname "${link}"`];
-  return `  chain to_subnet {
-    type filter hook prerouting priority raw; policy accept;
-    ${rules(({ subnet, alias }) => `${fromPeer} ${move("daddr", alias, subnet)} meta mark set ${aliasMark}`)}
-  }
-  chain input {
-    type filter hook input priority filter; policy accept;
-    ${fromPeer} ip daddr ${resolver} accept
-    ${fromPeer} drop
-    ip daddr ${resolver} drop
-  }
-  chain forward {
-    type filter hook forward priority filter; policy drop;
-    ct state established,related accept
-    ${rules(({ subnet }) => `${fromPeer} ip daddr ${formatCidr(subnet)} ct mark set meta mark accept`)}
-  }
-  chain source {
-    type nat hook postrouting priority srcnat; policy accept;
-    ${fromPeer} masquerade
-  }
-  chain to_alias {
-    type filter hook postrouting priority srcnat + 10; policy accept;
-    ${rules(({ subnet, alias }) => `${toPeer} ct mark ${aliasMark} ${move("saddr", subnet, alias)}`)}
-  }`;
+  return nftLines([
+    baseChain(nftTables.peer, "to_subnet", [
+      ...mappings.map(
+        ({ subnet, alias }) => `${fromPeer} ${move("daddr", alias, subnet)} meta mark set ${marks.alias.value}`,
+      ),
+    ]),
+    baseChain(nftTables.peer, "input", [
+      `${fromPeer} ip daddr ${resolver} accept`,
+      `${fromPeer} drop`,
+      `ip daddr ${resolver} drop`,
+    ]),
+    baseChain(nftTables.peer, "forward", [
+      "ct state established,related accept",
+      ...mappings.map(({ subnet }) => `${fromPeer} ip daddr ${formatCidr(subnet)} ct mark set meta mark accept`),
+    ]),
+    baseChain(nftTables.peer, "source", [`${fromPeer} masquerade`]),
+    baseChain(nftTables.peer, "to_alias", [
+      ...mappings.map(({ subnet, alias }) => `${toPeer} ct mark ${marks.alias.value} ${move("saddr", subnet, alias)}`),
+    ]),
+  ]);
 }
 
 /** The alias of an address on the peer's networks; undefined for others. Pure. */

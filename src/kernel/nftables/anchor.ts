@@ -1,10 +1,12 @@
 import type { Log } from "../../base/log.ts";
+import { nftTables } from "../data-plane/allocations.ts";
+import { baseChain } from "../data-plane/rules.ts";
 import { KernelError } from "../kernel.ts";
 import type { NftTable } from "../model.ts";
 import type { NftContext } from "./context.ts";
 import type { NftContexts } from "./contexts.ts";
 
-export const anchorName = "weft-anchor";
+export const anchorName = nftTables.anchor.name;
 
 /**
  * A table for each family that translates nothing and belongs to this process's socket, so `nft flush ruleset` leaves
@@ -31,10 +33,7 @@ export class NatAnchor implements AsyncDisposable {
     // The match keeps connection tracking on.
     const script = `table ${family} ${anchorName} {
 flags owner;
-chain postrouting {
-type nat hook postrouting priority srcnat + 50; policy accept;
-ct state invalid accept
-}
+${baseChain(nftTables.anchor, "postrouting", ["ct state invalid accept"])}
 }`;
     try {
       await this.#context.run("anchor translation", script);

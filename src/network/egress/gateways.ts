@@ -3,7 +3,7 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
-import type { Kernel, KernelObject, Netns } from "../../kernel/mod.ts";
+import { baseChain, type Kernel, type KernelObject, type Netns, nftLines, nftTables } from "../../kernel/mod.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { ContainerNetworks } from "../containers.ts";
 import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
@@ -37,7 +37,7 @@ interface EgressGatewaysDeps {
   readonly log: Log;
 }
 
-const tableName = "weft-egress";
+const tableName = nftTables.gateway.name;
 
 /** Keeps this node's gateways for `weft.egress=ADDRESS`. Each forwards only for tasks of services with that label. */
 export class EgressGateways implements AsyncDisposable {
@@ -147,16 +147,14 @@ function gatewayObjects(
   ns: Netns,
   { uplink, users }: { readonly uplink: string; readonly users: readonly RemoteName[] },
 ): readonly KernelObject[] {
-  const body = `  set learntUsers { type ipv4_addr; }
-  chain forward {
-    type filter hook forward priority filter; policy drop;
-    ct direction reply accept
-    ct state != invalid ip saddr @learntUsers oifname "${uplink}" accept
-  }
-  chain source {
-    type nat hook postrouting priority srcnat; policy accept;
-    oifname "${uplink}" masquerade
-  }`;
+  const body = nftLines([
+    "set learntUsers { type ipv4_addr; }",
+    baseChain(nftTables.gateway, "forward", [
+      "ct direction reply accept",
+      `ct state != invalid ip saddr @learntUsers oifname "${uplink}" accept`,
+    ]),
+    baseChain(nftTables.gateway, "source", [`oifname "${uplink}" masquerade`]),
+  ]);
   const addresses = [...new Set(users.map(({ address }) => address))];
   return [
     { kind: "sysctl", ns, key: "net.ipv4.ip_forward", value: "1" },

@@ -1,6 +1,6 @@
 import { KeyedMutex } from "../../base/async.ts";
 import { familyOf, type IpAddress } from "../../base/ip.ts";
-import type { Kernel, KernelObject, NftTable } from "../../kernel/mod.ts";
+import { baseChain, type Kernel, type KernelObject, type NftTable, nftLines, nftTables } from "../../kernel/mod.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
 import { addressInGatewayName } from "./choose-gateway.ts";
@@ -11,22 +11,20 @@ import { addressInGatewayName } from "./choose-gateway.ts";
  */
 const table: NftTable = {
   family: "inet",
-  name: "weft-egress",
+  name: nftTables.egress.name,
   isGuard: true,
-  body: `  set confined4 { type ipv4_addr; }
-  set confined6 { type ipv6_addr; }
-  map gateways { type ipv4_addr : ipv4_addr; }
-  chain forward {
-    type filter hook forward priority filter - 15; policy accept;
-    ct direction reply accept
-    ct status dnat accept
-    ip saddr @confined4 reject with icmp type admin-prohibited
-    ip6 saddr @confined6 reject with icmpv6 type admin-prohibited
-  }
-  chain source {
-    type nat hook postrouting priority srcnat - 5; policy accept;
-    oifname != "${gatewayBridgeName}" snat ip to ip saddr map @gateways
-  }`,
+  body: nftLines([
+    "set confined4 { type ipv4_addr; }",
+    "set confined6 { type ipv6_addr; }",
+    "map gateways { type ipv4_addr : ipv4_addr; }",
+    baseChain(nftTables.egress, "forward", [
+      "ct direction reply accept",
+      "ct status dnat accept",
+      "ip saddr @confined4 reject with icmp type admin-prohibited",
+      "ip6 saddr @confined6 reject with icmpv6 type admin-prohibited",
+    ]),
+    baseChain(nftTables.egress, "source", [`oifname != "${gatewayBridgeName}" snat ip to ip saddr map @gateways`]),
+  ]),
 };
 
 const element = { family: table.family, table: table.name };

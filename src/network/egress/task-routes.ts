@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { contains, type IpAddress, parseCidr } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
-import type { Kernel, KernelObject } from "../../kernel/mod.ts";
+import { type Kernel, type KernelObject, routingTables } from "../../kernel/mod.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { Endpoint, Network } from "../model.ts";
 import { connectsHosts } from "../scope.ts";
@@ -43,8 +43,7 @@ interface Task {
 
 /** These cover all addresses and are more specific than the default route, which stays for replies. */
 const halves = [parseCidr("0.0.0.0/1"), parseCidr("128.0.0.0/1")] as const;
-const replyTable = 0x58000000;
-const replyPriority = 30_000;
+const { id: replyTable, firstRule: replyPriority } = routingTables.egressReplies;
 
 /** Routes the outgoing connections of tasks with `weft.egress` to their gateway, and closes all other routes. */
 export class EgressRoutes implements AsyncDisposable {

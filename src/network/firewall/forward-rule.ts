@@ -1,5 +1,4 @@
-import type { ForeignChainName } from "../../kernel/mod.ts";
-import { forwardMark } from "./host-table.ts";
+import { type ForeignChainName, hex, marks } from "../../kernel/mod.ts";
 
 /** A foreign FORWARD chain that can drop what our tables allow. */
 export interface ForeignChain extends ForeignChainName {
@@ -28,7 +27,7 @@ export const knownChains: readonly ForeignChainName[] = [
   firewalldChain,
 ];
 
-const mark = `0x${forwardMark.toString(16).padStart(8, "0")}`;
+const mark = hex(marks.forward.value);
 const ruleComment = "weft";
 export const ruleDescription = `packets with the mark ${mark}/${mark}`;
 /**

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import type { IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { field, parseStored, schemaOf } from "../../base/stored-json.ts";
-import { isNotFound, type Kernel, type KernelObject } from "../../kernel/mod.ts";
-import { bypassMark, forwardMark, hex, quoted } from "./host-table.ts";
+import { baseChain, hex, isNotFound, type Kernel, type KernelObject, marks, nftTables } from "../../kernel/mod.ts";
+import { quoted } from "./host-table.ts";
 
 /** The state of the host's interfaces before weftd switched forwarding on. */
 interface BeforeForwarding {
@@ -134,19 +134,23 @@ export class HostForwarding {
  * forwarding and have their own rules. VPNs that appear later are not.
  */
 function closedTable(family: IpFamily, before: BeforeForwarding): KernelObject {
-  const marks = hex(forwardMark | bypassMark);
+  const allowed = hex(marks.forward.value | marks.bypass.value);
   const list = (links: readonly string[]) => `{ ${links.map(quoted).join(", ")} }`;
   const links = list(["lo", ...before.links.filter((name) => name !== "lo")]);
-  const body = `  chain forward {
-    type filter hook forward priority filter - 5; policy accept;
-    meta mark & ${marks} != 0 accept
-    ct state established,related accept
-    ct status dnat accept${before.forwarding.length > 0 ? `\n    iifname ${list(before.forwarding)} accept` : ""}
-    iifname != ${links} meta iifkind { "bridge", "veth" } accept
-    oifname != ${links} meta oifkind { "bridge", "veth" } accept
-    drop
-  }`;
-  return { kind: "nft-table", ns: "host", table: { family: family === 4 ? "ip" : "ip6", name: "weft-closed", body } };
+  const body = baseChain(nftTables.closed, "forward", [
+    `meta mark & ${allowed} != 0 accept`,
+    "ct state established,related accept",
+    "ct status dnat accept",
+    before.forwarding.length > 0 && `iifname ${list(before.forwarding)} accept`,
+    `iifname != ${links} meta iifkind { "bridge", "veth" } accept`,
+    `oifname != ${links} meta oifkind { "bridge", "veth" } accept`,
+    "drop",
+  ]);
+  return {
+    kind: "nft-table",
+    ns: "host",
+    table: { family: family === 4 ? "ip" : "ip6", name: nftTables.closed.name, body },
+  };
 }
 
 /**

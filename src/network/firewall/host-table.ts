@@ -1,17 +1,20 @@
 import type { IpFamily } from "../../base/ip.ts";
-import type { KernelObject, Netns } from "../../kernel/mod.ts";
-import { forgedMark, markForgedChain } from "./forged-sources.ts";
+import {
+  addMark,
+  baseChain,
+  chain,
+  hasMark,
+  hex,
+  type KernelObject,
+  marks,
+  type Netns,
+  type NftLines,
+  nftLines,
+  nftTables,
+} from "../../kernel/mod.ts";
+import { markForgedChain } from "./forged-sources.ts";
 import { nftKeywords } from "./nft-keywords.ts";
 import { obeyingInput, obeyingPostrouting, obeyingPrerouting, obeyingSets } from "./obey-input.ts";
-
-/**
- * The mark that our tables set on every forwarded packet that they allow. Our rule in foreign FORWARD chains accepts
- * packets by it.
- */
-export const forwardMark = 0x02000000;
-/** The mark that an administrator's own rules set on packets that must pass whatever our tables say (user-chain.ts). */
-export const bypassMark = 0x04000000;
-const hostTableName = "weft";
 
 /** Sets and maps of the host table. Everything that changes with networks, endpoints and ports is an element of one. */
 type HostSet =
@@ -82,102 +85,101 @@ type HostSet =
  * Docker 28's raw rules. The priority is just before `filter`, where foreign chains read the mark. Every packet of the
  * host passes `guard`, so it compares addresses, and looks into sets only for what concerns loopback.
  */
-export function hostTable(family: IpFamily, options: { readonly obeysInput: boolean }): KernelObject {
+export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInput: boolean }): KernelObject {
   const { ip, address } = nftKeywords(family);
   const icmp = family === 4 ? "icmp" : "ipv6-icmp";
   const loopback = family === 4 ? "127.0.0.0/8" : "::1";
   // Link-local sources are never translated, because replies could not find the way back (reference:
   // network-data-plane 9.3). Traffic from ::1 cannot leave the loopback interface, so it is relayed
   // (portmapping/relay.ts).
-  const skipLinkLocal = family === 4 ? "" : "\n    ip6 saddr fe80::/10 return\n    ip6 daddr ::1 return";
-  const isForged = `meta mark & ${hex(forgedMark | bypassMark)} == ${hex(forgedMark)} iifname @translated`;
+  const untranslated = family === 4 ? [] : ["ip6 saddr fe80::/10 return", "ip6 daddr ::1 return"];
+  const isForged = `meta mark & ${hex(marks.forged.value | marks.bypass.value)} == ${hex(marks.forged.value)} iifname @translated`;
   // Programs such as dhcpcd read advertisements whatever `accept_ra` says.
-  const noRouters = family === 4 ? "" : "\n    icmpv6 type nd-router-advert iifname @created drop";
-  const body = `  set bridges { type ifname; }
-  set own { type ifname . ifname; }
-  set icc { type ifname . ifname; }
-  set internal { type ifname; }
-  set masquerading { type ifname; }
-  set created { type ifname; }
-  set translated { type ifname; }
-  set subnets { type ether_type . ${address}; flags interval; }
-  set published { type ${address} . inet_proto . inet_service; }
-  set self { type ${address} . ${address}; }
-  set loopback { type ${address} . inet_proto . inet_service; }
-  set unprotected { type ifname; }
-  set routed { type ifname; }
-  set trusted { type ifname . ifname; }
-  set direct { type ${address} . inet_proto . inet_service; }
-  set tunnels { type inet_service; }
-  set linked { type ${address} . ${address} . inet_proto . inet_service; }
-  map sources { type ifname : ${address}; }
-  map everywhere { type inet_proto . inet_service : ${address} . inet_service; }
-  map addressed { type ${address} . inet_proto . inet_service : ${address} . inet_service; }
-${options.obeysInput ? `${obeyingSets(family)}\n` : ""}  set meshes { type ${address}; }
-  set ingress { type ether_type . ${address}; flags interval; }
-  map learntMesh { type inet_proto . inet_service : ${address} . inet_service; }
-  set learntMeshPorts { type ${address} . inet_proto . inet_service; }
-  chain guard {
-    type filter hook prerouting priority raw; policy accept;
-    ${ip} daddr ${loopback} goto toLoopback
-    ${ip} saddr ${loopback} iifname @bridges drop
-  }
-  chain toLoopback {
-    iifname @bridges drop
-    iifname != "lo" ${ip} daddr . meta l4proto . th dport @loopback drop
-  }
-${markForgedChain(family, hex(forgedMark))}
-  chain prerouting {
-    type nat hook prerouting priority dstnat; policy accept;${options.obeysInput ? obeyingPrerouting(family) : ""}
-    fib daddr type local jump publish
-  }
-  chain output {
-    type nat hook output priority -100; policy accept;
-    fib daddr type local jump publish
-  }
-  chain publish {${skipLinkLocal}
-    dnat ${ip} to ${ip} daddr . meta l4proto . th dport map @addressed
-    dnat ${ip} to meta l4proto . th dport map @everywhere
-    dnat ${ip} to meta l4proto . th dport map @learntMesh
-  }
-  chain postrouting {
-    type nat hook postrouting priority srcnat; policy accept;${meshPostrouting(ip)}
-    ${ip} saddr . ${ip} daddr @self masquerade
-    iifname . oifname @own ct status dnat masquerade
-    iifname . oifname @own accept${options.obeysInput ? obeyingPostrouting(family) : ""}
-    meta protocol . ${ip} saddr @subnets snat ${ip} to iifname map @sources
-    iifname @masquerading meta protocol . ${ip} saddr @subnets masquerade
-    ${ip} saddr ${loopback} oifname @bridges masquerade
-  }
-  chain forward {
-    type filter hook forward priority filter - 10; policy accept;
-    ${isForged} iifname . oifname != @own drop
-    iifname != @bridges oifname != @bridges accept
-    meta mark & ${hex(bypassMark)} == ${hex(bypassMark)} goto allow
-    udp dport @tunnels iifname @bridges oifname != @bridges drop
-    ct state established,related goto allow
-    iifname . oifname @icc goto allow
-    ${ip} saddr . ${ip} daddr . meta l4proto . th dport @linked goto allow
-    iifname @internal drop
-    oifname @internal drop
-    oifname @unprotected goto allow
-    oifname @routed meta l4proto ${icmp} goto allow
-    ${ip} daddr . meta l4proto . th dport @direct goto allow
-    iifname . oifname @trusted ${ip} daddr . meta l4proto . th dport @published goto allow
-    oifname @bridges ct status dnat ${ip} daddr . meta l4proto . th dport @published goto allow
-    oifname @bridges ct status dnat ${ip} daddr . meta l4proto . th dport @learntMeshPorts goto allow
-    oifname @bridges drop
-    goto allow
-  }
-  chain toTunnels {
-    type filter hook input priority filter - 10; policy accept;
-    udp dport @tunnels iifname @bridges drop
-    ${isForged} meta pkttype host drop${noRouters}
-  }
-  chain allow {
-    meta mark set meta mark or ${hex(forwardMark)} accept
-  }${options.obeysInput ? `\n${obeyingInput(family)}` : ""}`;
-  return { kind: "nft-table", ns: "host", table: { family: ip, name: hostTableName, body } };
+  const noRouters = family === 6 && "icmpv6 type nd-router-advert iifname @created drop";
+  const body = nftLines([
+    "set bridges { type ifname; }",
+    "set own { type ifname . ifname; }",
+    "set icc { type ifname . ifname; }",
+    "set internal { type ifname; }",
+    "set masquerading { type ifname; }",
+    "set created { type ifname; }",
+    "set translated { type ifname; }",
+    `set subnets { type ether_type . ${address}; flags interval; }`,
+    `set published { type ${address} . inet_proto . inet_service; }`,
+    `set self { type ${address} . ${address}; }`,
+    `set loopback { type ${address} . inet_proto . inet_service; }`,
+    "set unprotected { type ifname; }",
+    "set routed { type ifname; }",
+    "set trusted { type ifname . ifname; }",
+    `set direct { type ${address} . inet_proto . inet_service; }`,
+    "set tunnels { type inet_service; }",
+    `set linked { type ${address} . ${address} . inet_proto . inet_service; }`,
+    `map sources { type ifname : ${address}; }`,
+    `map everywhere { type inet_proto . inet_service : ${address} . inet_service; }`,
+    `map addressed { type ${address} . inet_proto . inet_service : ${address} . inet_service; }`,
+    ...(obeysInput ? obeyingSets(family) : []),
+    `set meshes { type ${address}; }`,
+    `set ingress { type ether_type . ${address}; flags interval; }`,
+    `map learntMesh { type inet_proto . inet_service : ${address} . inet_service; }`,
+    `set learntMeshPorts { type ${address} . inet_proto . inet_service; }`,
+    baseChain(nftTables.host, "guard", [
+      `${ip} daddr ${loopback} goto toLoopback`,
+      `${ip} saddr ${loopback} iifname @bridges drop`,
+    ]),
+    chain("toLoopback", [
+      "iifname @bridges drop",
+      `iifname != "lo" ${ip} daddr . meta l4proto . th dport @loopback drop`,
+    ]),
+    markForgedChain(family),
+    baseChain(nftTables.host, "prerouting", [
+      ...(obeysInput ? obeyingPrerouting(family) : []),
+      "fib daddr type local jump publish",
+    ]),
+    baseChain(nftTables.host, "output", ["fib daddr type local jump publish"]),
+    chain("publish", [
+      ...untranslated,
+      `dnat ${ip} to ${ip} daddr . meta l4proto . th dport map @addressed`,
+      `dnat ${ip} to meta l4proto . th dport map @everywhere`,
+      `dnat ${ip} to meta l4proto . th dport map @learntMesh`,
+    ]),
+    baseChain(nftTables.host, "postrouting", [
+      ...meshPostrouting(ip),
+      `${ip} saddr . ${ip} daddr @self masquerade`,
+      "iifname . oifname @own ct status dnat masquerade",
+      "iifname . oifname @own accept",
+      obeysInput && obeyingPostrouting(family),
+      `meta protocol . ${ip} saddr @subnets snat ${ip} to iifname map @sources`,
+      `iifname @masquerading meta protocol . ${ip} saddr @subnets masquerade`,
+      `${ip} saddr ${loopback} oifname @bridges masquerade`,
+    ]),
+    baseChain(nftTables.host, "forward", [
+      `${isForged} iifname . oifname != @own drop`,
+      "iifname != @bridges oifname != @bridges accept",
+      `${hasMark("meta", marks.bypass)} goto allow`,
+      "udp dport @tunnels iifname @bridges oifname != @bridges drop",
+      "ct state established,related goto allow",
+      "iifname . oifname @icc goto allow",
+      `${ip} saddr . ${ip} daddr . meta l4proto . th dport @linked goto allow`,
+      "iifname @internal drop",
+      "oifname @internal drop",
+      "oifname @unprotected goto allow",
+      `oifname @routed meta l4proto ${icmp} goto allow`,
+      `${ip} daddr . meta l4proto . th dport @direct goto allow`,
+      `iifname . oifname @trusted ${ip} daddr . meta l4proto . th dport @published goto allow`,
+      `oifname @bridges ct status dnat ${ip} daddr . meta l4proto . th dport @published goto allow`,
+      `oifname @bridges ct status dnat ${ip} daddr . meta l4proto . th dport @learntMeshPorts goto allow`,
+      "oifname @bridges drop",
+      "goto allow",
+    ]),
+    baseChain(nftTables.host, "toTunnels", [
+      "udp dport @tunnels iifname @bridges drop",
+      `${isForged} meta pkttype host drop`,
+      noRouters,
+    ]),
+    chain("allow", [`${addMark("meta", marks.forward)} accept`]),
+    obeysInput && obeyingInput(family),
+  ]);
+  return { kind: "nft-table", ns: "host", table: { family: ip, name: nftTables.host.name, body } };
 }
 
 /**
@@ -185,23 +187,19 @@ ${markForgedChain(family, hex(forgedMark))}
  * answer them. The same holds for outside clients with an address of the ingress subnet: the mesh's sandbox would send
  * their answers into that network.
  */
-function meshPostrouting(ip: string): string {
-  return `
-    ${ip} daddr @meshes ct status dnat fib saddr type local masquerade
-    ${ip} daddr @meshes ct status dnat iifname @bridges masquerade
-    ${ip} daddr @meshes ct status dnat meta protocol . ${ip} saddr @subnets masquerade
-    ${ip} daddr @meshes ct status dnat meta protocol . ${ip} saddr @ingress masquerade`;
-}
-
-/** A mark as nft writes it. */
-export function hex(mark: number): string {
-  return `0x${mark.toString(16).padStart(8, "0")}`;
+function meshPostrouting(ip: string): NftLines {
+  return [
+    `${ip} daddr @meshes ct status dnat fib saddr type local masquerade`,
+    `${ip} daddr @meshes ct status dnat iifname @bridges masquerade`,
+    `${ip} daddr @meshes ct status dnat meta protocol . ${ip} saddr @subnets masquerade`,
+    `${ip} daddr @meshes ct status dnat meta protocol . ${ip} saddr @ingress masquerade`,
+  ];
 }
 
 /** One element of the host table of `family`. */
 export function hostElement(family: IpFamily, set: HostSet, key: string, value?: string): KernelObject {
   const ns: Netns = "host";
-  const element = { family: nftKeywords(family).ip, table: hostTableName, set, key };
+  const element = { family: nftKeywords(family).ip, table: nftTables.host.name, set, key };
   return { kind: "nft-element", ns, element: value === undefined ? element : { ...element, value } };
 }
 

@@ -1,6 +1,6 @@
 import type { IpAddress, IpFamily, MacAddress } from "../../base/ip.ts";
 import { parseCidr, parseIp } from "../../base/ip.ts";
-import type { KernelObject } from "../../kernel/mod.ts";
+import { baseChain, chain, type KernelObject, type NftLines, nftLines, nftTables } from "../../kernel/mod.ts";
 import { nftKeywords } from "./nft-keywords.ts";
 
 /**
@@ -16,9 +16,6 @@ const exitLink = "weft-in1";
 /** The addresses to which the copied frames go. Nobody answers there. Link-local addresses stay on their link. */
 const nextHop = { 4: parseIp("169.254.77.1"), 6: parseIp("fe80::5765:6674") } as const;
 const exitLinkMac = "02:57:65:66:74:01" as MacAddress;
-
-/** The priority of our chain: after all firewalls' chains, and before the kernel confirms the connection. */
-const lastPriority = 1000;
 
 /** The pair of interfaces, and what leads a copied packet through it. */
 export function obeyInputObjects(families: readonly IpFamily[]): readonly KernelObject[] {
@@ -43,34 +40,37 @@ export function obeyInputObjects(families: readonly IpFamily[]): readonly Kernel
   return objects;
 }
 
-export function obeyingSets(family: IpFamily): string {
-  return `  set obeying { type inet_proto . inet_service; }
-  set obeyingAt { type ${nftKeywords(family).address} . inet_proto . inet_service; }`;
+export function obeyingSets(family: IpFamily): NftLines {
+  return [
+    "set obeying { type inet_proto . inet_service; }",
+    `set obeyingAt { type ${nftKeywords(family).address} . inet_proto . inet_service; }`,
+  ];
 }
 
-export function obeyingPrerouting(family: IpFamily): string {
-  return `
-    iifname != "${exitLink}" meta l4proto . th dport @obeying return
-    iifname != "${exitLink}" ${nftKeywords(family).ip} daddr . meta l4proto . th dport @obeyingAt return`;
+export function obeyingPrerouting(family: IpFamily): NftLines {
+  return [
+    `iifname != "${exitLink}" meta l4proto . th dport @obeying return`,
+    `iifname != "${exitLink}" ${nftKeywords(family).ip} daddr . meta l4proto . th dport @obeyingAt return`,
+  ];
 }
 
 /** Rules for containers that call a published port, so that their answers come back the same way. */
 export function obeyingPostrouting(family: IpFamily): string {
-  return `
-    iifname "${exitLink}" meta protocol . ${nftKeywords(family).ip} saddr @subnets oifname @bridges masquerade`;
+  return `iifname "${exitLink}" meta protocol . ${nftKeywords(family).ip} saddr @subnets oifname @bridges masquerade`;
 }
 
 export function obeyingInput(family: IpFamily): string {
-  return `  chain input {
-    type filter hook input priority ${lastPriority}; policy accept;
-    iifname "lo" accept
-    meta l4proto . th dport @obeying goto admit
-    ${nftKeywords(family).ip} daddr . meta l4proto . th dport @obeyingAt goto admit
-  }
-  chain admit {
-    iifname @internal drop
-    iifname "${exitLink}" drop
-    dup to ${nextHop[family]} device "${entryLink}"
-    drop
-  }`;
+  return nftLines([
+    baseChain(nftTables.host, "input", [
+      `iifname "lo" accept`,
+      "meta l4proto . th dport @obeying goto admit",
+      `${nftKeywords(family).ip} daddr . meta l4proto . th dport @obeyingAt goto admit`,
+    ]),
+    chain("admit", [
+      "iifname @internal drop",
+      `iifname "${exitLink}" drop`,
+      `dup to ${nextHop[family]} device "${entryLink}"`,
+      "drop",
+    ]),
+  ]);
 }

@@ -1,7 +1,15 @@
 // The source guard: a table of the bridge family that lets a container's port pass only frames with the container's own
 // addresses (reference: network-policy 1). Rules that trust a source address belong behind it.
 import { familyOf, type IpAddress, ipFromBytes, ipToBytes, type MacAddress, macToBytes } from "../../base/ip.ts";
-import type { KernelObject, Netns, NftTable } from "../../kernel/mod.ts";
+import {
+  baseChain,
+  chain,
+  type KernelObject,
+  type Netns,
+  type NftTable,
+  nftLines,
+  nftTables,
+} from "../../kernel/mod.ts";
 import type { Endpoint } from "../model.ts";
 import { joined, quoted } from "./host-table.ts";
 
@@ -16,7 +24,7 @@ export type PortMode =
   /** Everything but router advertisements to the host. */
   | "open";
 
-const tableName = "weft-guard";
+const tableName = nftTables.sourceGuard.name;
 
 /**
  * The table for one namespace. On the host it sees other programs' bridges too, so it looks only at listed ports. In an
@@ -28,37 +36,34 @@ const tableName = "weft-guard";
  */
 export function guardTable(ns: Netns): NftTable {
   const [listed, untagged] = ["iifname != @ports accept", "ether type != { ip, ip6, arp } drop"];
-  const body = `  set ports { type ifname; }
-  set routers { type ifname; }
-  set open { type ifname; }
-  set own4 { type ifname . ether_addr . ipv4_addr; }
-  set own6 { type ifname . ether_addr . ipv6_addr; }
-  set targets { typeof iifname . @th,64,128; }
-  set protected4 { type ipv4_addr; }
-  set protectedMacs { type ether_addr; }
-  chain prerouting {
-    type filter hook prerouting priority -300; policy accept;
-    ${ns === "host" ? listed : untagged}
-    ${ns === "host" ? untagged : listed}
-    iifname . ether saddr . ip saddr @own4 accept
-    iifname . ether saddr . arp saddr ip @own4 iifname . arp saddr ether . arp saddr ip @own4 accept
-    icmpv6 type { nd-router-advert, nd-redirect } drop
-    iifname @routers goto router
-    icmpv6 type nd-neighbor-advert iifname . @th,64,128 != @targets drop
-    iifname . ether saddr . ip6 saddr @own6 accept
-    drop
-  }
-  chain router {
-    ether saddr @protectedMacs drop
-    arp saddr ip @protected4 drop
-  }
-  chain input {
-    type filter hook input priority -300; policy accept;
-    meta protocol ip accept
-    iifname != @open accept
-    meta protocol ip6 icmpv6 type nd-router-advert drop
-    meta protocol { 8021q, 8021ad } drop
-  }`;
+  const body = nftLines([
+    "set ports { type ifname; }",
+    "set routers { type ifname; }",
+    "set open { type ifname; }",
+    "set own4 { type ifname . ether_addr . ipv4_addr; }",
+    "set own6 { type ifname . ether_addr . ipv6_addr; }",
+    "set targets { typeof iifname . @th,64,128; }",
+    "set protected4 { type ipv4_addr; }",
+    "set protectedMacs { type ether_addr; }",
+    baseChain(nftTables.sourceGuard, "prerouting", [
+      ns === "host" ? listed : untagged,
+      ns === "host" ? untagged : listed,
+      "iifname . ether saddr . ip saddr @own4 accept",
+      "iifname . ether saddr . arp saddr ip @own4 iifname . arp saddr ether . arp saddr ip @own4 accept",
+      "icmpv6 type { nd-router-advert, nd-redirect } drop",
+      "iifname @routers goto router",
+      "icmpv6 type nd-neighbor-advert iifname . @th,64,128 != @targets drop",
+      "iifname . ether saddr . ip6 saddr @own6 accept",
+      "drop",
+    ]),
+    chain("router", ["ether saddr @protectedMacs drop", "arp saddr ip @protected4 drop"]),
+    baseChain(nftTables.sourceGuard, "input", [
+      "meta protocol ip accept",
+      "iifname != @open accept",
+      "meta protocol ip6 icmpv6 type nd-router-advert drop",
+      "meta protocol { 8021q, 8021ad } drop",
+    ]),
+  ]);
   return { family: "bridge", name: tableName, body };
 }
 

@@ -6,6 +6,7 @@
  *   further ones: each up to 100 a second, then one in 32, then one in 1024, with that number as its weight
  *   a connection that goes on: once a minute with the weight 0, so that one which is older than the table is seen too
  */
+import { chain, flowLogGroup, hex, marks } from "../../kernel/mod.ts";
 
 /** `audited`: the connection passes, but would be refused if the rules were enforced. */
 export const flowVerdicts = ["allowed", "audited", "refused"] as const;
@@ -15,11 +16,7 @@ export type FlowVerdict = (typeof flowVerdicts)[number];
 export const flowSides = ["to", "from", "clients"] as const;
 export type FlowSide = (typeof flowSides)[number];
 
-/** The NFLOG group: "we" in ASCII. */
-export const flowLogGroup = 0x7765;
-
-/** The bit in the mark of a tracked connection whose original direction leads from the server to the client. */
-export const reversedMark = 0x10000000;
+const reversedMark = hex(marks.reversed.value);
 
 /** The meaning of a logged packet's prefix. */
 export type FlowReport =
@@ -53,10 +50,6 @@ function log(report: FlowReport): string {
   const prefix = Object.values(report).join(" ");
   reports.set(prefix, report);
   return `log prefix "${prefix}" group ${flowLogGroup}`;
-}
-
-function chain(name: string, rules: readonly string[]): string {
-  return `chain ${name} {\n${rules.map((rule) => `  ${rule}\n`).join("")}}`;
 }
 
 /** @param report the statements that report a packet with a weight, and leave the chain. */

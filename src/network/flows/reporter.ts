@@ -1,7 +1,7 @@
 import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
-import type { Kernel, LoggedPacket, Netns } from "../../kernel/mod.ts";
-import { type FlowSide, type FlowVerdict, flowLogGroup, parseFlowPrefix } from "./report-rules.ts";
+import { flowLogGroup, type Kernel, type LoggedPacket, type Netns } from "../../kernel/mod.ts";
+import { type FlowSide, type FlowVerdict, parseFlowPrefix } from "./report-rules.ts";
 
 /** One end of a connection. `domain` is the name by which a container found an address. */
 export interface FlowEnd {

@@ -1,5 +1,5 @@
 import { type Cidr, contains, familyOf, formatCidr, type IpAddress, type IpFamily, overlaps } from "../../base/ip.ts";
-import type { KernelObject, Netns } from "../../kernel/mod.ts";
+import { baseChain, chain, type KernelObject, type Netns, nftLines, nftTables } from "../../kernel/mod.ts";
 import type { Balancing } from "../balancing.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
@@ -27,7 +27,7 @@ function overIpv6(sandbox: MeshSandbox): MeshSandbox {
   return { ...sandbox, ingress: { link, address: meshIpv6(address).address }, uplink: ipv6Uplink.sandbox };
 }
 
-export const meshTableName = "weft-mesh";
+export const meshTableName = nftTables.mesh.name;
 
 /** Ports whose numbers differ by a multiple of this share a counter. */
 const counters = 8;
@@ -56,43 +56,41 @@ function sandboxTable({ ingress, uplink, mtuBytes }: MeshSandbox): string {
   const family = familyOf(uplink.address);
   const { ip, address } = nftKeywords(family);
   const [protocol, headerBytes] = family === 4 ? ["ip protocol", 40] : ["ip6 nexthdr", 60];
-  const extended = family === 4 ? "" : `\n    ${protocol} != { tcp, udp, sctp } snat to ${ingress.address}`;
-  return `  map learntPorts { type inet_proto . inet_service : verdict; }
-  map learntSlots { type inet_proto . inet_service . mark : ${address}; }
-  set learntKeeping { type ${address} . inet_proto . inet_service; }
-  set learntNear { type ${address} . inet_proto . inet_service . ${address}; flags interval; }
-  set near { type ether_type . ${address}; flags interval; }
-${slotChains(ip)}
-  chain lead {
-    dnat to meta l4proto . th dport . meta mark map @learntSlots
-  }
-  chain prerouting {
-    type nat hook prerouting priority dstnat; policy accept;
-    iifname "${uplink.link}" ${ip} daddr ${uplink.address} meta l4proto . th dport vmap @learntPorts
-  }
-  chain forward {
-    type filter hook forward priority filter; policy drop;
-    tcp flags & (syn | rst) == syn tcp option maxseg size set ${mtuBytes - headerBytes}
-    ct state established,related accept
-    iifname "${uplink.link}" oifname "${ingress.link}" ct status dnat accept
-  }
-  chain postrouting {
-    type nat hook postrouting priority srcnat; policy accept;
-    oifname != "${ingress.link}" return
-    meta protocol . ${ip} saddr @near snat to ${ingress.address}${extended}
-    ${ip} daddr . ${protocol} . th dport . ${ip} saddr @learntNear snat to ${ingress.address}
-    ${ip} daddr . meta l4proto . th dport @learntKeeping return
-    ct status dnat snat to ${ingress.address}
-  }`;
+  const extended = family === 6 && `${protocol} != { tcp, udp, sctp } snat to ${ingress.address}`;
+  return nftLines([
+    "map learntPorts { type inet_proto . inet_service : verdict; }",
+    `map learntSlots { type inet_proto . inet_service . mark : ${address}; }`,
+    `set learntKeeping { type ${address} . inet_proto . inet_service; }`,
+    `set learntNear { type ${address} . inet_proto . inet_service . ${address}; flags interval; }`,
+    `set near { type ether_type . ${address}; flags interval; }`,
+    slotChains(ip),
+    chain("lead", ["dnat to meta l4proto . th dport . meta mark map @learntSlots"]),
+    baseChain(nftTables.mesh, "prerouting", [
+      `iifname "${uplink.link}" ${ip} daddr ${uplink.address} meta l4proto . th dport vmap @learntPorts`,
+    ]),
+    baseChain(nftTables.mesh, "forward", [
+      `tcp flags & (syn | rst) == syn tcp option maxseg size set ${mtuBytes - headerBytes}`,
+      "ct state established,related accept",
+      `iifname "${uplink.link}" oifname "${ingress.link}" ct status dnat accept`,
+    ]),
+    baseChain(nftTables.mesh, "postrouting", [
+      `oifname != "${ingress.link}" return`,
+      `meta protocol . ${ip} saddr @near snat to ${ingress.address}`,
+      extended,
+      `${ip} daddr . ${protocol} . th dport . ${ip} saddr @learntNear snat to ${ingress.address}`,
+      `${ip} daddr . meta l4proto . th dport @learntKeeping return`,
+      `ct status dnat snat to ${ingress.address}`,
+    ]),
+  ]);
 }
 
 /** Each chain picks a slot, in turn or by the client's address, and stores it in the packet's mark. */
 function slotChains(ip: string): string {
-  const chain = (name: string, pick: string) => `  chain ${name} {\n    meta mark set ${pick} goto lead\n  }`;
+  const picking = (name: string, pick: string) => chain(name, [`meta mark set ${pick} goto lead`]);
   const turns = slotCounts.flatMap((count) =>
-    Array.from({ length: counters }, (_, i) => chain(`turns${count}x${i}`, `numgen inc mod ${count}`)),
+    Array.from({ length: counters }, (_, i) => picking(`turns${count}x${i}`, `numgen inc mod ${count}`)),
   );
-  return [...turns, chain("stay", `jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed}`)].join("\n");
+  return nftLines([...turns, picking("stay", `jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed}`)]);
 }
 
 /** The seed of the hash. It is the same on every node, so that a client reaches the same task through any node. */
@@ -225,9 +223,9 @@ function portObjects(
     hostElement(family, "learntMeshPorts", joined(to, protocol, publishedPort)),
   ];
   if (obeysInput) objects.push(hostElement(family, "obeying", key));
-  const chain = service.sourceAffinity ? "stay" : `turns${slots.length}x${publishedPort % counters}`;
+  const picker = service.sourceAffinity ? "stay" : `turns${slots.length}x${publishedPort % counters}`;
   // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
-  objects.push(element("learntPorts", key, slots.length === 0 ? "drop" : `goto ${chain}`));
+  objects.push(element("learntPorts", key, slots.length === 0 ? "drop" : `goto ${picker}`));
   for (const [slot, address] of slots.entries()) {
     objects.push(element("learntSlots", joined(key, slot), inFamily(address)));
   }

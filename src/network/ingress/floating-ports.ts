@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { anyAddress, familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
-import type { Kernel, KernelObject } from "../../kernel/mod.ts";
+import { baseChain, chain, type Kernel, type KernelObject, nftLines, nftTables } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
@@ -17,7 +17,7 @@ interface FloatingPortsDeps {
   readonly log: Log;
 }
 
-const tableName = "weft-floating";
+const tableName = nftTables.floating.name;
 const unit = "floating/ports";
 
 /**
@@ -113,28 +113,24 @@ export class FloatingPorts implements AsyncDisposable {
  */
 function tableBody(family: IpFamily): string {
   const { ip, address } = nftKeywords(family);
-  return `  set floating { type ${address}; }
-  set published { type inet_proto . inet_service; }
-  set exclusive { type inet_proto . inet_service; }
-  set allowed { type ${address} . inet_proto . inet_service; }
-  chain prerouting {
-    type filter hook prerouting priority mangle; policy accept;
-    meta l4proto . th dport @exclusive ct state new iifname != "lo" fib daddr type local ${ip} daddr . meta l4proto . th dport != @allowed goto refuse
-  }
-  chain input {
-    type filter hook input priority filter - 15; policy accept;
-    ${ip} daddr != @floating accept
-    ct direction reply accept
-    meta l4proto ${family === 4 ? "icmp" : "ipv6-icmp"} accept
-    meta l4proto . th dport @published accept
-    goto refuse
-  }
-  chain forward {
-    type filter hook forward priority filter - 15; policy accept;
-    ${ip} daddr @floating tcp flags & syn == 0 ct state new,invalid goto refuse
-  }
-  chain refuse {
-    meta l4proto tcp reject with tcp reset
-    reject
-  }`;
+  return nftLines([
+    `set floating { type ${address}; }`,
+    "set published { type inet_proto . inet_service; }",
+    "set exclusive { type inet_proto . inet_service; }",
+    `set allowed { type ${address} . inet_proto . inet_service; }`,
+    baseChain(nftTables.floating, "prerouting", [
+      `meta l4proto . th dport @exclusive ct state new iifname != "lo" fib daddr type local ${ip} daddr . meta l4proto . th dport != @allowed goto refuse`,
+    ]),
+    baseChain(nftTables.floating, "input", [
+      `${ip} daddr != @floating accept`,
+      "ct direction reply accept",
+      `meta l4proto ${family === 4 ? "icmp" : "ipv6-icmp"} accept`,
+      "meta l4proto . th dport @published accept",
+      "goto refuse",
+    ]),
+    baseChain(nftTables.floating, "forward", [
+      `${ip} daddr @floating tcp flags & syn == 0 ct state new,invalid goto refuse`,
+    ]),
+    chain("refuse", ["meta l4proto tcp reject with tcp reset", "reject"]),
+  ]);
 }

@@ -1,6 +1,16 @@
 import { bitsOf, familyOf, type IpAddress, ipToBytes, macFromIpv4, parseCidr } from "../../base/ip.ts";
-import type { KernelObject, Netns } from "../../kernel/mod.ts";
-import { hex, joined } from "../firewall/host-table.ts";
+import {
+  baseChain,
+  hasMark,
+  hex,
+  type KernelObject,
+  marks,
+  type Netns,
+  nftLines,
+  nftTables,
+  routingTables,
+} from "../../kernel/mod.ts";
+import { joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { Endpoint, ServicePort } from "../model.ts";
 import { meshElements, meshTableName } from "./desired.ts";
@@ -23,15 +33,8 @@ export function meshTaskOf(endpoint: Endpoint, path: string): MeshTask | undefin
   return { path, link: endpoint.interfaceName, address, ipv6: endpoint.ipv6?.address, ports };
 }
 
-/** The upper byte of our marks. The lower bytes identify the node where a connection entered. */
-const markBase = 0x57000000;
-const markMask = 0xff000000;
 /** The routing table that the kernel reads before those of any rule that a task adds. */
 const localTable = 255;
-/** The priority of a rule that comes after the main table. */
-const lastPriority = 40_000;
-/** Priorities of chains, such that a task's own rules see the client's address and never a return address. */
-const [beforeOthers, afterOthers] = [-1000, 1000];
 const everywhere = parseCidr("::/0");
 
 /** The objects in a task's namespace that do not depend on other nodes. */
@@ -50,8 +53,12 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
     ...tableObjects({ ...task, address: ipv6 }),
     { kind: "sysctl", ns, key: `net.ipv6.conf.${link}.accept_ra`, value: "0" },
     // A response needs some route before it gets its mark, and most tasks have no default route for IPv6.
-    { kind: "route", ns, route: { destination: everywhere, link, table: markBase } },
-    { kind: "rule", ns, rule: { family: 6, mark: 0, table: markBase, priority: lastPriority } },
+    { kind: "route", ns, route: { destination: everywhere, link, table: routingTables.meshIpv6.id } },
+    {
+      kind: "rule",
+      ns,
+      rule: { family: 6, mark: 0, table: routingTables.meshIpv6.id, priority: routingTables.meshIpv6.firstRule },
+    },
   ];
 }
 
@@ -75,48 +82,40 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
 function tableObjects({ path, link, address, ports }: MeshTask): readonly KernelObject[] {
   const family = familyOf(address);
   const { ip, address: type } = nftKeywords(family);
-  const refusal = family === 4 ? "" : `\n    oifname "${link}" ct state new meta l4proto tcp reject with tcp reset`;
-  const isMarked = `ct mark & ${hex(markMask)} == ${hex(markBase)}`;
+  const refusal = family === 6 && `oifname "${link}" ct state new meta l4proto tcp reject with tcp reset`;
+  const isMarked = hasMark("ct", marks.entry);
   const toEntry = `${isMarked} ct direction reply meta mark set ct mark ${ip} daddr set ct mark map @learntReturns`;
-  const body = `  map redirects { type inet_proto . inet_service : ${type} . inet_service; }
-  set unchanged { type inet_proto . inet_service; }
-  map learntEntries { type ether_addr : mark; }
-  map learntReturns { type mark : ${type}; }
-  set callers { type ${type} . inet_proto . inet_service . inet_service; size 65535; flags dynamic,timeout; timeout 3m; }
-  chain entered {
-    type filter hook prerouting priority ${afterOthers}; policy accept;
-    iifname "${link}" ct direction original ct mark 0 ct mark set ether saddr map @learntEntries
-    ${toEntry}
-  }
-  chain arrive {
-    type nat hook prerouting priority dstnat; policy accept;
-    iifname "${link}" ${ip} daddr ${address} dnat ${ip} to meta l4proto . th dport map @redirects
-  }
-  chain input {
-    type filter hook input priority mangle; policy accept;
-    iifname != "${link}" accept
-    meta l4proto { udp, sctp } ${isMarked} update @callers { ${ip} saddr . meta l4proto . th sport . th dport }
-    ct state established,related accept
-    ct status dnat accept
-    ${ip} daddr ${address} meta l4proto . th dport @unchanged accept
-    meta l4proto { tcp, udp, sctp } drop
-  }
-  chain answer {
-    type filter hook output priority raw; policy accept;
-    meta l4proto { udp, sctp } ${ip} saddr != ${address} ${ip} daddr . meta l4proto . th dport . th sport @callers ${ip} saddr set ${address}
-  }
-  chain back {
-    type route hook output priority ${afterOthers}; policy accept;
-    ${toEntry}
-  }
-  chain routed {
-    type filter hook postrouting priority ${beforeOthers}; policy accept;
-    ${isMarked} ct direction reply ${ip} daddr set ct original ${ip} saddr
-  }
-  chain output {
-    type filter hook output priority filter; policy accept;${refusal}
-    oifname "${link}" ct state new meta l4proto { tcp, udp, sctp } drop
-  }`;
+  const body = nftLines([
+    `map redirects { type inet_proto . inet_service : ${type} . inet_service; }`,
+    "set unchanged { type inet_proto . inet_service; }",
+    "map learntEntries { type ether_addr : mark; }",
+    `map learntReturns { type mark : ${type}; }`,
+    `set callers { type ${type} . inet_proto . inet_service . inet_service; size 65535; flags dynamic,timeout; timeout 3m; }`,
+    baseChain(nftTables.meshTask, "entered", [
+      `iifname "${link}" ct direction original ct mark 0 ct mark set ether saddr map @learntEntries`,
+      toEntry,
+    ]),
+    baseChain(nftTables.meshTask, "arrive", [
+      `iifname "${link}" ${ip} daddr ${address} dnat ${ip} to meta l4proto . th dport map @redirects`,
+    ]),
+    baseChain(nftTables.meshTask, "input", [
+      `iifname != "${link}" accept`,
+      `meta l4proto { udp, sctp } ${isMarked} update @callers { ${ip} saddr . meta l4proto . th sport . th dport }`,
+      "ct state established,related accept",
+      "ct status dnat accept",
+      `${ip} daddr ${address} meta l4proto . th dport @unchanged accept`,
+      "meta l4proto { tcp, udp, sctp } drop",
+    ]),
+    baseChain(nftTables.meshTask, "answer", [
+      `meta l4proto { udp, sctp } ${ip} saddr != ${address} ${ip} daddr . meta l4proto . th dport . th sport @callers ${ip} saddr set ${address}`,
+    ]),
+    baseChain(nftTables.meshTask, "back", [toEntry]),
+    baseChain(nftTables.meshTask, "routed", [`${isMarked} ct direction reply ${ip} daddr set ct original ${ip} saddr`]),
+    baseChain(nftTables.meshTask, "output", [
+      refusal,
+      `oifname "${link}" ct state new meta l4proto { tcp, udp, sctp } drop`,
+    ]),
+  ]);
   const element = meshElements(path, family);
   const published = [...new Map(ports.map((port) => [`${port.protocol} ${port.publishedPort}`, port])).values()];
   return [
@@ -135,7 +134,7 @@ function tableObjects({ path, link, address, ports }: MeshTask): readonly Kernel
 export function entryObjects({ path, link, ipv6 }: MeshTask, entry: IpAddress): readonly KernelObject[] {
   const ns: Netns = { path };
   const [, b = 0, c = 0, d = 0] = ipToBytes(entry);
-  const mark = markBase + b * 0x10000 + c * 0x100 + d;
+  const mark = marks.entry.value + b * 0x10000 + c * 0x100 + d;
   const returnRoute = (returnAddress: IpAddress, gateway: IpAddress): readonly KernelObject[] => {
     const family = familyOf(gateway);
     const element = meshElements(path, family);

@@ -1,6 +1,6 @@
 // The table of the bridge family. It pins addresses to ports, so that the judging table can trust them.
 import { familyOf, type MacAddress } from "../../base/ip.ts";
-import type { Netns, NftElement, NftTable } from "../../kernel/mod.ts";
+import { baseChain, type Netns, type NftElement, type NftTable, nftLines, nftTables } from "../../kernel/mod.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
 import { guardTable, portElements } from "../firewall/source-guard-table.ts";
 import type { Endpoint } from "../model.ts";
@@ -15,30 +15,30 @@ const discovery = "ip6 hoplimit 255 icmpv6 type { nd-neighbor-solicit, nd-neighb
  * network.
  */
 export function bridgeTable(ns: Netns): NftTable {
-  const body = `${guardTable(ns).body}
-  set senders { type ifname; }
-  set receivers { type ifname; }
-  set judged4 { type ifname . ipv4_addr; }
-  set judged6 { type ifname . ipv6_addr; }
-  chain sending {
-    type filter hook prerouting priority -290; policy accept;
-    iifname != @senders accept
-    iifname . ip saddr @judged4 accept
-    iifname . ip6 saddr @judged6 accept
-    ether type arp accept
-    ${discovery}
-    ip6 daddr ff02::/16 icmpv6 type { mld-listener-report, mld-listener-done, mld2-listener-report } accept
-    drop
-  }
-  chain receiving {
-    type filter hook forward priority -300; policy accept;
-    oifname != @receivers accept
-    ether type ip oifname . ip daddr @judged4 accept
-    ether type ip6 oifname . ip6 daddr @judged6 accept
-    ether type arp accept
-    ${discovery}
-    drop
-  }`;
+  const body = nftLines([
+    guardTable(ns).body,
+    "set senders { type ifname; }",
+    "set receivers { type ifname; }",
+    "set judged4 { type ifname . ipv4_addr; }",
+    "set judged6 { type ifname . ipv6_addr; }",
+    baseChain(nftTables.policyBridge, "sending", [
+      "iifname != @senders accept",
+      "iifname . ip saddr @judged4 accept",
+      "iifname . ip6 saddr @judged6 accept",
+      "ether type arp accept",
+      discovery,
+      "ip6 daddr ff02::/16 icmpv6 type { mld-listener-report, mld-listener-done, mld2-listener-report } accept",
+      "drop",
+    ]),
+    baseChain(nftTables.policyBridge, "receiving", [
+      "oifname != @receivers accept",
+      "ether type ip oifname . ip daddr @judged4 accept",
+      "ether type ip6 oifname . ip6 daddr @judged6 accept",
+      "ether type arp accept",
+      discovery,
+      "drop",
+    ]),
+  ]);
   return { family: "bridge", name: policyTableName, body, isWhole: true, ...(ns === "host" && { isGuard: true }) };
 }
 
@@ -50,14 +50,15 @@ export const ingressTable: NftTable = {
   family: "bridge",
   name: policyTableName,
   isWhole: true,
-  body: `  set tasks { type ifname; }
-  set entries { type ether_addr; }
-  chain forward {
-    type filter hook forward priority -300; policy accept;
-    ether type arp accept
-    oifname @tasks ether saddr != @entries drop
-    iifname @tasks ether daddr != @entries drop
-  }`,
+  body: nftLines([
+    "set tasks { type ifname; }",
+    "set entries { type ether_addr; }",
+    baseChain(nftTables.policyIngress, "forward", [
+      "ether type arp accept",
+      "oifname @tasks ether saddr != @entries drop",
+      "iifname @tasks ether daddr != @entries drop",
+    ]),
+  ]),
 };
 
 function element(set: string, ...key: readonly string[]): NftElement {

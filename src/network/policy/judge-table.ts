@@ -11,13 +11,12 @@
  * packet's mark, which is only free in an overlay's namespace. On the host, members are exact addresses.
  */
 import type { IpFamily } from "../../base/ip.ts";
-import type { NftTable } from "../../kernel/mod.ts";
-import { hex } from "../firewall/host-table.ts";
+import { addMark, baseChain, chain, hasMark, marks, type NftTable, nftTables } from "../../kernel/mod.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
-import { flowReportRules, reversedMark, silentReportRules } from "../flows/report-rules.ts";
+import { flowReportRules, silentReportRules } from "../flows/report-rules.ts";
 import { portProtocols, type Side, sides } from "./rules.ts";
 
-export const policyTableName = "weft-policy";
+export const policyTableName = nftTables.policy.name;
 
 /** Whose namespace a table is in. */
 export type TableKind = "host" | "overlay";
@@ -28,9 +27,6 @@ const families = [4, 6] as const;
 const tuples = ["original", "reply"] as const;
 /** Linux takes clients' ports from here on. */
 const firstEphemeralPort = 32768;
-
-/** The bit in a connection's mark that keeps its first packet from being reported twice. */
-const judgedEarlyMark = 0x20000000;
 
 const tables = new Map<TableKind, NftTable>();
 
@@ -44,10 +40,6 @@ export function judgeTable(kind: TableKind): NftTable {
   };
   tables.set(kind, table);
   return table;
-}
-
-function chain(name: string, rules: readonly string[]): string {
-  return `chain ${name} {\n${rules.map((rule) => `  ${rule}\n`).join("")}}`;
 }
 
 function body(kind: TableKind): string {
@@ -78,16 +70,20 @@ function body(kind: TableKind): string {
       "tcp flags & syn == syn drop",
       ...byFamily((family) => `goto reply${family}`),
     ]),
-    chain("forward", [
+    baseChain(nftTables.policy, "forward", [
       ...hookRules("forward"),
       "ct state new tcp flags & syn == 0 jump pickUp",
-      `ct mark & ${hex(reversedMark)} != 0 goto reversed`,
+      `${hasMark("ct", marks.reversed)} goto reversed`,
       ...byFamily((family) => `goto original${family}`),
     ]),
     ...(kind === "host"
       ? [
           earlyChain(),
-          chain("input", [...hookRules("input"), "ct direction reply accept", ...byFamily((f) => `goto local${f}`)]),
+          baseChain(nftTables.policy, "input", [
+            ...hookRules("input"),
+            "ct direction reply accept",
+            ...byFamily((f) => `goto local${f}`),
+          ]),
         ]
       : []),
   ].join("\n");
@@ -102,20 +98,18 @@ function byFamily(statement: (family: IpFamily) => string): readonly string[] {
  * refusal would come from the translated address, and the caller would ignore it.
  */
 function earlyChain(): string {
-  return chain("prerouting", [
-    "type filter hook prerouting priority dstnat - 10; policy accept;",
+  return baseChain(nftTables.policy, "prerouting", [
     "ct state != new accept",
     "iifname != @bridges accept",
     "fib daddr type != local accept",
     ...byFamily((family) => `ct status & confirmed == 0 jump judgeLocal${family}`),
-    `ct mark set ct mark | ${hex(judgedEarlyMark)}`,
+    addMark("ct", marks.judgedEarly),
   ]);
 }
 
 /** The chains come before the host's own table and an administrator's rules, whose `accept` does not undo a refusal. */
 function hookRules(hook: "forward" | "input"): readonly string[] {
   return [
-    `type filter hook ${hook} priority filter - 21; policy accept;`,
     ...(hook === "input" ? ["iif lo accept"] : []),
     "ct state invalid,untracked goto stateless",
     "ct state related accept",
@@ -285,7 +279,7 @@ function hostChains(family: IpFamily): readonly string[] {
       `${everywhere} goto clients${family}`,
     ]),
     chain(`local${family}`, [
-      `ct status & confirmed == 0 ct mark & ${hex(judgedEarlyMark)} != 0 accept`,
+      `ct status & confirmed == 0 ${hasMark("ct", marks.judgedEarly)} accept`,
       `goto judgeLocal${family}`,
     ]),
   ];
@@ -297,7 +291,7 @@ function hostChains(family: IpFamily): readonly string[] {
  * what it routes in any case.
  */
 function pickUpChain(kind: TableKind): string {
-  const mark = `ct mark set ct mark | ${hex(reversedMark)}`;
+  const mark = addMark("ct", marks.reversed);
   return chain("pickUp", [
     ...(kind === "host" ? ["iifname . oifname != @filtered return", "ct status dnat return"] : []),
     `tcp sport >= ${firstEphemeralPort} return`,

@@ -1,5 +1,5 @@
 import { familyOf, type IpAddress, parseCidr } from "../../base/ip.ts";
-import { type KernelObject, linkOfSysctl, type Netns } from "../../kernel/mod.ts";
+import { baseChain, type KernelObject, linkOfSysctl, type Netns, nftTables } from "../../kernel/mod.ts";
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { hasMulticast, multicastRoutes } from "../drivers/overlay/mod.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
@@ -102,12 +102,11 @@ function dnsTable(
   hasDnsChains: boolean,
 ): KernelObject {
   const [fromLoopback, requested] = hasDnsChains ? [" ip saddr 127.0.0.0/8", " ip daddr 127.0.0.0/8"] : ["", ""];
-  const body = `  chain output {
-    type filter hook output priority -300; policy accept;
-    ip daddr ${embeddedDnsAddress}${fromLoopback} udp dport 53 udp dport set ${dns.udpPort}
-    ip daddr ${embeddedDnsAddress}${fromLoopback} tcp dport 53 tcp dport set ${dns.tcpPort}
-    ip saddr ${embeddedDnsAddress}${requested} udp sport ${dns.udpPort} udp sport set 53
-    ip saddr ${embeddedDnsAddress}${requested} tcp sport ${dns.tcpPort} tcp sport set 53
-  }`;
-  return { kind: "nft-table", ns, table: { family: "ip", name: "weft-dns", body } };
+  const body = baseChain(nftTables.dns, "output", [
+    `ip daddr ${embeddedDnsAddress}${fromLoopback} udp dport 53 udp dport set ${dns.udpPort}`,
+    `ip daddr ${embeddedDnsAddress}${fromLoopback} tcp dport 53 tcp dport set ${dns.tcpPort}`,
+    `ip saddr ${embeddedDnsAddress}${requested} udp sport ${dns.udpPort} udp sport set 53`,
+    `ip saddr ${embeddedDnsAddress}${requested} tcp sport ${dns.tcpPort} tcp sport set 53`,
+  ]);
+  return { kind: "nft-table", ns, table: { family: "ip", name: nftTables.dns.name, body } };
 }

@@ -1,5 +1,13 @@
 import { familyOf, type IpAddress, type IpFamily, parseIp } from "../../base/ip.ts";
-import { lateTablePrefix, type NftElement, type NftTable } from "../../kernel/mod.ts";
+import {
+  baseChain,
+  chain,
+  lateTablePrefix,
+  type NftElement,
+  type NftTable,
+  nftLines,
+  nftTables,
+} from "../../kernel/mod.ts";
 import type { ServiceState } from "./service-table.ts";
 import { nearestOf } from "./service-table.ts";
 import { affinitySlots, assignByHash, assignSlots, slotCounts } from "./slots.ts";
@@ -22,22 +30,19 @@ function tableOf(ip: "ip" | "ip6", { type, loopback }: { readonly type: string; 
     family: ip,
     name: balancerTableName,
     isWhole: true,
-    body: `  map services { type ${type} : verdict; }
-  map slots { typeof ${ip} daddr . numgen random mod 2 : ${ip} daddr; }
-${slotCounts.map((count) => `  chain spread${count} { dnat ${ip} to ${ip} daddr . numgen random mod ${count} map @slots; }`).join("\n")}
-  chain stay { dnat ${ip} to ${ip} daddr . jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed} map @slots; }
-  chain untracked {
-    type filter hook output priority raw; policy accept;
-    ${ip} daddr ${loopback} notrack
-  }
-  chain prerouting {
-    type nat hook prerouting priority dstnat; policy accept;
-    ${ip} daddr vmap @services
-  }
-  chain output {
-    type nat hook output priority -100; policy accept;
-    ${ip} daddr vmap @services
-  }`,
+    body: nftLines([
+      `map services { type ${type} : verdict; }`,
+      `map slots { typeof ${ip} daddr . numgen random mod 2 : ${ip} daddr; }`,
+      ...slotCounts.map((count) =>
+        chain(`spread${count}`, [`dnat ${ip} to ${ip} daddr . numgen random mod ${count} map @slots`]),
+      ),
+      chain("stay", [
+        `dnat ${ip} to ${ip} daddr . jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed} map @slots`,
+      ]),
+      baseChain(nftTables.services, "untracked", [`${ip} daddr ${loopback} notrack`]),
+      baseChain(nftTables.services, "prerouting", [`${ip} daddr vmap @services`]),
+      baseChain(nftTables.services, "output", [`${ip} daddr vmap @services`]),
+    ]),
   };
 }
 

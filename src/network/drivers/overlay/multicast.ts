@@ -2,7 +2,7 @@
 import { EngineError } from "../../../base/errors.ts";
 import { parseGoBool } from "../../../base/go-values.ts";
 import { type IpAddress, parseCidr } from "../../../base/ip.ts";
-import type { KernelObject, Netns, NftTable } from "../../../kernel/mod.ts";
+import { baseChain, type KernelObject, type Netns, type NftTable, nftLines, nftTables } from "../../../kernel/mod.ts";
 import type { NetworkSpec } from "../../model.ts";
 
 const optionKey = "weft.multicast";
@@ -44,18 +44,16 @@ const tunnelledArp = "0x88b5";
  */
 export const arpTable: NftTable = {
   family: "bridge",
-  name: "weft-arp",
-  body: `  set learntAnswered { type ipv4_addr; }
-  chain prerouting {
-    type filter hook prerouting priority -400; policy accept;
-    ether type ${tunnelledArp} iifname "vxlan*" ether type set arp
-  }
-  chain postrouting {
-    type filter hook postrouting priority 0; policy accept;
-    ether type != arp accept
-    arp operation request arp daddr ip @learntAnswered accept
-    oifname "vxlan*" ether type set ${tunnelledArp}
-  }`,
+  name: nftTables.arp.name,
+  body: nftLines([
+    "set learntAnswered { type ipv4_addr; }",
+    baseChain(nftTables.arp, "prerouting", [`ether type ${tunnelledArp} iifname "vxlan*" ether type set arp`]),
+    baseChain(nftTables.arp, "postrouting", [
+      "ether type != arp accept",
+      "arp operation request arp daddr ip @learntAnswered accept",
+      `oifname "vxlan*" ether type set ${tunnelledArp}`,
+    ]),
+  ]),
 };
 
 /** Keeps ARP requests for an address on this host, which answers them itself. */

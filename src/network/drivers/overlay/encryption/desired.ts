@@ -1,11 +1,11 @@
 import type { IpAddress } from "../../../../base/ip.ts";
 import { Secret } from "../../../../base/secret.ts";
-import type { KernelObject } from "../../../../kernel/mod.ts";
+import { type KernelObject, marks } from "../../../../kernel/mod.ts";
 import type { KeyRing, RingKey } from "./key-ring.ts";
 import { spiOf } from "./spi.ts";
 
-/** The mark of frames to encrypt, and the id of our states and policies. compat: (reference: network-data-plane 3.4) */
-export const securityMark = 0xd0c4e3;
+/** The mark of frames to encrypt, and the id of our states and policies. */
+export const securityMark = marks.encrypt.value;
 
 /** The tunnel ends on this host and another one. */
 interface HostPair {

@@ -1,10 +1,10 @@
 import { familyOf } from "../../../../base/ip.ts";
-import type { KernelObject, NftTable } from "../../../../kernel/mod.ts";
+import { baseChain, chain, type KernelObject, type NftTable, nftLines, nftTables } from "../../../../kernel/mod.ts";
 import type { OverlayHost } from "../desired.ts";
 import { securityMark } from "./desired.ts";
 
 /** The name of the table for all encrypted networks. The table exists while one of them has an endpoint here. */
-export const guardTable = "weft-encrypted";
+export const guardTable = nftTables.encrypted.name;
 /** Dynamic sets that count stopped frames, by VNI. */
 export const stoppedSets = { out: "stoppedOut", in: "stoppedIn" } as const;
 /** The set of guarded VNIs. */
@@ -60,31 +60,25 @@ function table(family: "ip" | "ip6", port: number): NftTable {
   const counting = (set: string) => `set ${set} { typeof ${vniOfFrame}; size 65535; flags dynamic; }`;
   const { errors, udp, port: quotedPort, vni } = quotes[family];
   const count = (set: string) => `add @${set} { ${vniOfFrame} counter }`;
-  const body = `
-set ${vniSet} { typeof ${vniOfFrame}; }
-${counting(stoppedSets.out)}
-${counting(stoppedSets.in)}
-chain leading {
-  type route hook output priority mangle; policy accept;
-  ${frames} meta mark set ${securityMark}
-}
-chain leaving {
-  type filter hook postrouting priority 2000000000; policy accept;
-  ${frames} rt ipsec missing ${count(stoppedSets.out)} drop
-  ${frames} rt ipsec missing drop
-  meta mark ${securityMark} meta l4proto udp rt ipsec missing ${count(stoppedSets.out)} drop
-  meta mark ${securityMark} meta l4proto udp rt ipsec missing drop
-  ${errors} ${udp} ${quotedPort} ${port} ${vni} @${vniSet} rt ipsec missing drop
-}
-chain coming {
-  type filter hook input priority raw; policy accept;
-  ${frames} jump unlessOurs
-}
-chain unlessOurs {
-  ipsec in reqid ${securityMark} return
-  ipsec in spnum 1 reqid ${securityMark} return
-  ${count(stoppedSets.in)} drop
-  drop
-}`;
-  return { family, name: guardTable, body: body.trim(), isGuard: true };
+  const body = nftLines([
+    `set ${vniSet} { typeof ${vniOfFrame}; }`,
+    counting(stoppedSets.out),
+    counting(stoppedSets.in),
+    baseChain(nftTables.encrypted, "leading", [`${frames} meta mark set ${securityMark}`]),
+    baseChain(nftTables.encrypted, "leaving", [
+      `${frames} rt ipsec missing ${count(stoppedSets.out)} drop`,
+      `${frames} rt ipsec missing drop`,
+      `meta mark ${securityMark} meta l4proto udp rt ipsec missing ${count(stoppedSets.out)} drop`,
+      `meta mark ${securityMark} meta l4proto udp rt ipsec missing drop`,
+      `${errors} ${udp} ${quotedPort} ${port} ${vni} @${vniSet} rt ipsec missing drop`,
+    ]),
+    baseChain(nftTables.encrypted, "coming", [`${frames} jump unlessOurs`]),
+    chain("unlessOurs", [
+      `ipsec in reqid ${securityMark} return`,
+      `ipsec in spnum 1 reqid ${securityMark} return`,
+      `${count(stoppedSets.in)} drop`,
+      "drop",
+    ]),
+  ]);
+  return { family, name: guardTable, body, isGuard: true };
 }

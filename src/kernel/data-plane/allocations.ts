@@ -1,0 +1,199 @@
+// Every number that Weft shares with other programs in a network namespace: marks, routing tables, and the priorities of
+// routing rules and chains. `node tools/manual.ts` makes docs/data-plane.md from this file.
+
+/** The kinds of network namespaces. Egress gateways, peers and the mesh have sandboxes without a process. */
+export type NamespaceKind = "host" | "overlay" | "container" | "mesh" | "gateway" | "peer";
+
+export interface Allocation {
+  readonly where: readonly NamespaceKind[];
+  readonly purpose: string;
+}
+
+/** A packet or connection has the mark if its bits under `mask` equal `value`. */
+export interface Mark extends Allocation {
+  readonly on: "packet" | "connection" | "both";
+  readonly value: number;
+  readonly mask: number;
+  /** The further bits that carry a number. */
+  readonly data?: number;
+}
+
+const allBits = 0xffffffff;
+
+function bit(value: number) {
+  return { value, mask: value };
+}
+
+// biome-ignore format: a table
+export const marks = {
+  forward: { where: ["host"], on: "packet", ...bit(0x02000000), purpose: "Weft allows this forwarded packet. Its rule in other firewalls accepts by this bit" },
+  bypass: { where: ["host"], on: "packet", ...bit(0x04000000), purpose: "Set by an administrator's rules, to pass the table `weft`" },
+  forged: { where: ["host"], on: "packet", ...bit(0x08000000), purpose: "The source does not belong on the masqueraded bridge that the packet came from" },
+  reversed: { where: ["host", "overlay"], on: "connection", ...bit(0x10000000), purpose: "Tracking began with a packet from the server" },
+  judgedEarly: { where: ["host"], on: "connection", ...bit(0x20000000), purpose: "Network policy has reported the first packet before translation" },
+  // compat: dockerd's number, which is also the reqid of IPsec states (reference: network-data-plane 3.4)
+  encrypt: { where: ["host"], on: "packet", value: 0xd0c4e3, mask: allBits, purpose: "A VXLAN packet of an encrypted network" },
+  identity: { where: ["overlay"], on: "packet", value: 0, mask: 0, data: allBits, purpose: "The identity of the other end, while network policy evaluates a packet" },
+  slot: { where: ["mesh"], on: "packet", value: 0, mask: 0, data: allBits, purpose: "The slot that the balancer picked" },
+  entry: { where: ["container"], on: "both", value: 0x57000000, mask: 0xff000000, data: 0xffffff, purpose: "The node by which a client entered the mesh" },
+  alias: { where: ["peer"], on: "both", value: 1, mask: allBits, purpose: "The peer called an alias of the subnet" },
+} as const satisfies Record<string, Mark>;
+
+/** A routing table, and the priorities of the rules that select it. */
+export interface RoutingTable extends Allocation {
+  readonly id: number;
+  readonly firstRule: number;
+  readonly ruleCount: number;
+}
+
+// biome-ignore format: a table
+export const routingTables = {
+  // The id is "weft" in ASCII. The rules come before those of VPNs, which take all traffic.
+  tunnels: { where: ["host"], id: 0x77656674, firstRule: 5100, ruleCount: 5, purpose: "Routes to other hosts through WireGuard tunnels" },
+  egressReplies: { where: ["container"], id: 0x58000000, firstRule: 30_000, ruleCount: 1, purpose: "Replies of host-mode ports, in a task with `weft.egress`" },
+  // The rule comes after the main table.
+  meshIpv6: { where: ["container"], id: 0x57000000, firstRule: 40_000, ruleCount: 1, purpose: "Replies to IPv6 clients of the mesh, in a task without a default route" },
+} as const satisfies Record<string, RoutingTable>;
+
+/** The NFLOG group of the flow log: "we" in ASCII. */
+export const flowLogGroup = 0x7765;
+
+export type Hook = "prerouting" | "input" | "forward" | "output" | "postrouting";
+
+export interface BaseChain {
+  /** The chain's type; `filter` if none is given. */
+  readonly type?: "nat" | "route";
+  readonly hook: Hook;
+  readonly priority: number;
+  /** The verdict at the chain's end; `accept` if none is given. */
+  readonly policy?: "drop";
+  /** The namespaces that have the chain, if they are fewer than the table's. */
+  readonly where?: readonly NamespaceKind[];
+  readonly purpose: string;
+}
+
+export interface TableLayout<Chain extends string = string> {
+  /** The table's name, or its beginning if that ends in a hyphen. */
+  readonly name: string;
+  readonly where: readonly NamespaceKind[];
+  /** Whether the table sees frames on bridges, and not IP packets. */
+  readonly isBridge?: boolean;
+  /** When the table exists. */
+  readonly when: string;
+  readonly chains: Readonly<Record<Chain, BaseChain>>;
+}
+
+/** The kernel's own priorities (linux/netfilter_ipv4.h). It runs all `nat` chains at `dstnat` or `srcnat`. */
+export const priorities = { raw: -300, conntrack: -200, mangle: -150, dstnat: -100, filter: 0, srcnat: 100 } as const;
+const { raw, mangle, dstnat, filter, srcnat } = priorities;
+/** Priorities outside those that firewalls use. */
+const [beforeOthers, afterOthers] = [-1000, 1000];
+
+/** Our nftables tables with their base chains. Chains of equal priority would run in the order of their last change. */
+// biome-ignore format: a table
+export const nftTables = {
+  host: { name: "weft", where: ["host"], when: "always", chains: {
+    guard: { hook: "prerouting", priority: raw, purpose: "Keeps others from loopback addresses" },
+    // wg-quick overwrites the marks of UDP packets at `mangle`.
+    markForged: { hook: "prerouting", priority: mangle + 5, purpose: "Marks forged sources" },
+    prerouting: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Translates published ports" },
+    toTunnels: { hook: "input", priority: filter - 10, purpose: "Drops containers' VXLAN packets and forged sources" },
+    input: { hook: "input", priority: afterOthers, purpose: "Passes on what the host's input rules allowed, for ports that obey them" },
+    forward: { hook: "forward", priority: filter - 10, purpose: "Isolates networks, and marks what it allows" },
+    output: { type: "nat", hook: "output", priority: dstnat, purpose: "Translates published ports for the host's programs" },
+    postrouting: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Masquerades" },
+  } },
+  anchor: { name: "weft-anchor", where: ["host"], when: "while weftd runs", chains: {
+    postrouting: { type: "nat", hook: "postrouting", priority: srcnat + 50, purpose: "Keeps translation on during a flush" },
+  } },
+  user: { name: "user-weft", where: ["host"], when: "always", chains: {
+    forward: { hook: "forward", priority: filter - 20, purpose: "Holds the administrator's rules" },
+  } },
+  closed: { name: "weft-closed", where: ["host"], when: "Weft turned forwarding on", chains: {
+    forward: { hook: "forward", priority: filter - 5, purpose: "Drops what the host did not forward before" },
+  } },
+  policy: { name: "weft-policy", where: ["host", "overlay"], when: "network policy", chains: {
+    prerouting: { hook: "prerouting", priority: dstnat - 10, where: ["host"], purpose: "Evaluates containers' calls to published ports" },
+    input: { hook: "input", priority: filter - 21, where: ["host"], purpose: "Evaluates connections to the host" },
+    forward: { hook: "forward", priority: filter - 21, purpose: "Evaluates containers' connections" },
+  } },
+  egress: { name: "weft-egress", where: ["host"], when: "`weft.egress`", chains: {
+    forward: { hook: "forward", priority: filter - 16, purpose: "Refuses what avoids the gateway" },
+    source: { type: "nat", hook: "postrouting", priority: srcnat - 5, purpose: "Gives a gateway's traffic its address" },
+  } },
+  floating: { name: "weft-floating", where: ["host"], when: "floating addresses", chains: {
+    prerouting: { hook: "prerouting", priority: mangle - 1, purpose: "Refuses a port at addresses that its service does not name" },
+    input: { hook: "input", priority: filter - 15, purpose: "Closes the host's own ports at a floating address" },
+    forward: { hook: "forward", priority: filter - 15, purpose: "Resets connections that no holder knows" },
+  } },
+  handover: { name: "weft-handover-", where: ["host"], when: "a floating address has moved here", chains: {
+    prerouting: { hook: "prerouting", priority: mangle - 10, purpose: "Passes older connections to the previous holder" },
+  } },
+  underlay: { name: "weft-underlay", where: ["host"], when: "tunnels", chains: {
+    spoofed: { hook: "prerouting", priority: raw - 1, purpose: "Drops tunnel addresses outside the tunnels" },
+    kept: { hook: "prerouting", priority: mangle - 2, purpose: "Limits nodes' own addresses in tunnels to gossip and VXLAN" },
+    ports: { type: "nat", hook: "prerouting", priority: dstnat + 1, purpose: "Translates the fallback port" },
+    plain: { hook: "input", priority: filter - 11, purpose: "Drops VXLAN from outside the tunnels" },
+    probes: { hook: "input", priority: 300, purpose: "Separates probes from WireGuard's packets" },
+    passing: { hook: "forward", priority: filter - 14, purpose: "Relays, and limits the segment size of the mesh's clients" },
+    leaving: { hook: "output", priority: raw, purpose: "Gives probes WireGuard's port, and keeps VXLAN in the tunnels" },
+  } },
+  encrypted: { name: "weft-encrypted", where: ["host"], when: "encrypted networks", chains: {
+    coming: { hook: "input", priority: raw, purpose: "Drops frames that came without encryption" },
+    leading: { type: "route", hook: "output", priority: mangle, purpose: "Marks frames for encryption" },
+    leaving: { hook: "postrouting", priority: 2_000_000_000, purpose: "Drops frames that would leave without encryption" },
+  } },
+  doctor: { name: "weft-doctor-", where: ["host"], when: "`weft doctor` tests a path", chains: {
+    in: { hook: "prerouting", priority: -400, purpose: "Counts frames" },
+    out: { hook: "postrouting", priority: 400, purpose: "Counts frames" },
+  } },
+  sourceGuard: { name: "weft-guard", where: ["host", "overlay"], isBridge: true, when: "the source guard", chains: {
+    prerouting: { hook: "prerouting", priority: -300, purpose: "Passes only a container's own addresses" },
+    input: { hook: "input", priority: -300, purpose: "Keeps router advertisements and tagged frames from the host" },
+  } },
+  policyBridge: { name: "weft-policy", where: ["host", "overlay"], isBridge: true, when: "network policy, with the chains of `weft-guard`", chains: {
+    sending: { hook: "prerouting", priority: -290, purpose: "Passes only sources that the rules know" },
+    receiving: { hook: "forward", priority: -300, purpose: "Passes only destinations that the rules know" },
+  } },
+  policyIngress: { name: "weft-policy", where: ["overlay"], isBridge: true, when: "network policy, on `ingress`", chains: {
+    forward: { hook: "forward", priority: -299, purpose: "Limits a task to the nodes that evaluate its clients" },
+  } },
+  arp: { name: "weft-arp", where: ["overlay"], isBridge: true, when: "multicast", chains: {
+    prerouting: { hook: "prerouting", priority: -400, purpose: "Restores ARP from other hosts" },
+    postrouting: { hook: "postrouting", priority: 0, purpose: "Carries ARP past the VXLAN device" },
+  } },
+  dns: { name: "weft-dns", where: ["container"], when: "user-defined networks", chains: {
+    output: { hook: "output", priority: raw, purpose: "Redirects 127.0.0.11:53 to weftd" },
+  } },
+  services: { name: "weft-services", where: ["container", "gateway", "peer"], when: "a network has services", chains: {
+    prerouting: { type: "nat", hook: "prerouting", priority: dstnat + 1, purpose: "Balances virtual IPs for forwarded packets" },
+    untracked: { hook: "output", priority: raw + 1, purpose: "Exempts loopback from tracking" },
+    output: { type: "nat", hook: "output", priority: dstnat, purpose: "Balances virtual IPs" },
+  } },
+  // A task's own rules run between `routed` and the chains at `afterOthers`, so they never see a return address.
+  meshTask: { name: "weft-mesh", where: ["container"], when: "the task has ports in the mesh", chains: {
+    arrive: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Translates the published port to the task's" },
+    entered: { hook: "prerouting", priority: afterOthers, purpose: "Marks a connection with its entry node" },
+    input: { hook: "input", priority: mangle, purpose: "Closes other ports on `ingress`" },
+    answer: { hook: "output", priority: raw + 2, purpose: "Gives UDP replies the address that was called" },
+    output: { hook: "output", priority: filter, purpose: "Refuses the task's own connections on `ingress`" },
+    back: { type: "route", hook: "output", priority: afterOthers, purpose: "Routes replies to the entry node" },
+    routed: { hook: "postrouting", priority: beforeOthers, purpose: "Restores the client's address after routing" },
+  } },
+  mesh: { name: "weft-mesh", where: ["mesh"], when: "always", chains: {
+    prerouting: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Picks a task" },
+    forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Passes published ports, and limits the segment size" },
+    postrouting: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Hides the client's address where it cannot be kept" },
+  } },
+  gateway: { name: "weft-egress", where: ["gateway"], when: "always", chains: {
+    forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Passes the gateway's users" },
+    source: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Masquerades" },
+  } },
+  peer: { name: "weft-peer", where: ["peer"], when: "always", chains: {
+    to_subnet: { hook: "prerouting", priority: raw, purpose: "Translates aliases to subnets" },
+    input: { hook: "input", priority: filter, purpose: "Admits the peer to its resolver only" },
+    forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Passes the peer to its networks" },
+    source: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Masquerades" },
+    to_alias: { hook: "postrouting", priority: srcnat + 10, purpose: "Translates subnets to aliases" },
+  } },
+} as const satisfies Record<string, TableLayout>;
