@@ -29,12 +29,12 @@ export const backupCommands: readonly Command[] = [
 If autolock is on, the backup is encrypted with the unlock key. Otherwise it contains the host's keys in the clear: encrypt it with --passphrase-file, or keep it as safe as the host.`,
     takes: [
       { name: "FILE", about: "the file to write; - for standard output" },
-      { name: "VOLUME", about: "with --volumes: only these volumes", isOptional: true, isRepeated: true },
+      { name: "VOLUME", about: "only these volumes", requires: ["volumes"], isOptional: true, isRepeated: true },
     ],
     options: {
       volumes: { about: "include the files in volumes: in those named after FILE, or in all" },
       images: { about: "include all images, so that restoring needs no registry" },
-      list: { about: "show what FILE contains and whether it is complete; write nothing" },
+      list: { about: "show what FILE contains and whether it is complete; write nothing", excludes: ["volumes", "images"] },
       ...passphrase,
     },
     example: "weft backup --volumes /backups/host1.weft",
@@ -66,8 +66,6 @@ async function backup(
   { words: [file = "", ...names], has, value }: ParsedArguments,
   signal: AbortSignal,
 ): Promise<void> {
-  if (names.length > 0 && !has("volumes"))
-    throw new Error(`weft backup: --volumes is missing before the volume ${names[0]}`);
   const key = await keyOf(value("passphrase-file"));
   const body = {
     volumes: has("volumes") ? (names.length > 0 ? names : "all") : [],

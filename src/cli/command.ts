@@ -20,7 +20,14 @@ export interface Command {
   readonly run: (given: ParsedArguments, signal: AbortSignal) => Promise<number | undefined>;
 }
 
-export interface Argument {
+/** The rules for combining options and arguments. Options are named without dashes, arguments in capitals. */
+interface Relations {
+  readonly requires?: readonly string[];
+  /** It is enough that one of two names the other. */
+  readonly excludes?: readonly string[];
+}
+
+export interface Argument extends Relations {
   readonly name: string;
   readonly about: string;
   readonly isOptional?: boolean;
@@ -28,8 +35,9 @@ export interface Argument {
   readonly isRepeated?: boolean;
 }
 
-export interface Option {
+export interface Option extends Relations {
   readonly about: string;
+  readonly isRequired?: boolean;
   readonly short?: string;
   /** The value's name in the help text; undefined for a flag. */
   readonly value?: string;
@@ -80,7 +88,46 @@ export function parseArguments(command: Command, args: readonly string[]): Parse
   if (missing !== undefined) throw new UsageError(command, `${missing.name} is missing: ${missing.about}`);
   const extra = takes.at(-1)?.isRepeated === true ? undefined : words[takes.length];
   if (extra !== undefined) throw new UsageError(command, `unexpected argument "${extra}"`);
-  return given(words, parsed.values);
+  const line = given(words, parsed.values);
+  checkCombination(command, line);
+  return line;
+}
+
+function checkCombination(command: Command, { words, has, value }: ParsedArguments): void {
+  const { takes = [], options = {} } = command;
+  for (const [name, { isRequired, about }] of Object.entries(options)) {
+    if (isRequired === true && !value(name)) throw new UsageError(command, `--${name} is missing: ${about}`);
+  }
+  const present = new Map<string, Relations>([
+    ...Object.entries(options).filter(([name]) => has(name)),
+    ...takes.slice(0, words.length).map((argument) => [argument.name, argument] as const),
+  ]);
+  for (const [name, { requires = [], excludes = [] }] of present) {
+    const excluded = excludes.find((other) => present.has(other));
+    if (excluded !== undefined) {
+      throw new UsageError(command, `${spell(name)} cannot be used with ${spell(excluded)}: leave one out`);
+    }
+    const missing = requires.find((other) => !present.has(other));
+    if (missing !== undefined) {
+      const about = (options[missing] ?? takes.find((argument) => argument.name === missing))?.about;
+      throw new UsageError(command, `${spell(name)} requires ${spell(missing)} (${about})`);
+    }
+  }
+}
+
+/** An option or argument as the usage shows it. */
+function spell(name: string): string {
+  return /^[a-z]/.test(name) ? `--${name}` : name;
+}
+
+/** The help text of an option or argument, with the rules for combining it. */
+function describe({ about, isRequired, requires = [], excludes = [] }: Option): string {
+  return [
+    about,
+    ...(isRequired === true ? ["required"] : []),
+    ...(requires.length > 0 ? [`requires ${requires.map(spell).join(" and ")}`] : []),
+    ...(excludes.length > 0 ? [`not with ${excludes.map(spell).join(" or ")}`] : []),
+  ].join("; ");
 }
 
 function given(words: readonly string[], values: Readonly<Record<string, unknown>>): ParsedArguments {
@@ -101,9 +148,10 @@ function optionProblem(message: string, known: readonly string[]): string {
 
 /** The command and its arguments in one line. Pure. */
 export function usageOf({ name, takes = [], options = {}, handsOn }: Command): string {
-  const flags = Object.entries(options).map(
-    ([option, { value }]) => `[--${option}${value === undefined ? "" : ` ${value}`}]`,
-  );
+  const flags = Object.entries(options).map(([option, { value, isRequired }]) => {
+    const shown = `--${option}${value === undefined ? "" : ` ${value}`}`;
+    return isRequired === true ? shown : `[${shown}]`;
+  });
   const words = takes.map(({ name: word, isOptional, isRepeated }) => {
     const shown = isRepeated === true ? `${word}...` : word;
     return isOptional === true ? `[${shown}]` : shown;
@@ -114,14 +162,15 @@ export function usageOf({ name, takes = [], options = {}, handsOn }: Command): s
 /** The text that `--help` prints. Pure. */
 export function helpOf(command: Command): string {
   const { summary, details, takes = [], options = {}, handsOn, example } = command;
-  const flags = Object.entries(options).map(([name, { short, value, about }]) => {
+  const flags = Object.entries(options).map(([name, option]) => {
+    const { short, value } = option;
     const long = `--${name}${value === undefined ? "" : ` ${value}`}`;
-    return [short === undefined ? long : `-${short}, ${long}`, about] as const;
+    return [short === undefined ? long : `-${short}, ${long}`, describe(option)] as const;
   });
   const parts = [
     `Usage:  ${usageOf(command)}`,
     `${summary}.${details === undefined ? "" : `\n${details}`}`,
-    ...(takes.length === 0 ? [] : [`Arguments:\n${columns(takes.map(({ name, about }) => [name, about]))}`]),
+    ...(takes.length === 0 ? [] : [`Arguments:\n${columns(takes.map((one) => [one.name, describe(one)]))}`]),
     ...(flags.length === 0 ? [] : [`Options:\n${columns(flags)}`]),
     ...(handsOn === undefined ? [] : [`Arguments and options are those of ${handsOn}.`]),
     `Example:\n${example.replace(/^/gm, "  ")}`,

@@ -28,6 +28,14 @@ for (const command of commands) {
     parseArguments(command, found.rest);
   });
 
+  test(`weft ${name} requires and excludes only options and arguments that it has`, () => {
+    const known = [...Object.keys(options), ...takes.map((argument) => argument.name)];
+    for (const { about, requires = [], excludes = [] } of [...Object.values(options), ...takes]) {
+      for (const other of [...requires, ...excludes]) assert.ok(known.includes(other), other);
+      assert.doesNotMatch(about, /^with --|\(required/, "a rule that is only in the help text is not checked");
+    }
+  });
+
   test(`weft ${name} refuses what it does not know, with its own usage`, () => {
     assert.equal(findCommand(name.split(" ")).command, command);
     const refuses = (args: readonly string[], message: RegExp) =>
@@ -66,4 +74,33 @@ test("a command that is not there is distinguished from one that is half said", 
   assert.equal(findCommand(["doctor"]).command.name, "doctor");
   assert.equal(findCommand(["doctor", "encryption"]).command.name, "doctor encryption");
   assert.equal(findCommand(["registry"]).command.name, "registry ls");
+});
+
+test("options that contradict or need each other are refused before anything runs", () => {
+  const parse = (line: string) => {
+    const { command, rest } = findCommand(line.split(" "));
+    parseArguments(command, rest);
+  };
+  for (const [line, message] of [
+    ["take-over --json", /--json requires --check/],
+    ["take-over --back --json", /--json requires --check/],
+    ["take-over --finish --back", /--back cannot be used with --finish/],
+    ["take-over --check --back", /--check cannot be used with --back/],
+    ["take-over --check --finish", /--check cannot be used with --finish/],
+    ["backup file data", /VOLUME requires --volumes/],
+    ["backup --list --images file", /--list cannot be used with --images/],
+    ["dashboard --tlscert file", /--tlscert requires --tlskey/],
+    ["dashboard --tlskey file", /--tlskey requires --tlscert/],
+    ["doctor web", /A requires B \(the container that it cannot reach\)/],
+    ["doctor --port 80", /--port requires A/],
+    ["flows -f --since 1h", /--follow cannot be used with --since/],
+    ["http enable --staging --ca production", /--staging cannot be used with --ca/],
+    ["peer add alice --network=", /--network is missing/],
+    ["registry login -u deploy example.com", /--password-stdin is missing/],
+  ] as const) {
+    assert.throws(() => parse(line), message, line);
+  }
+  for (const line of ["take-over --check --json --leave", "take-over --back --leave", "backup --volumes file a b"]) {
+    parse(line);
+  }
 });

@@ -21,6 +21,6 @@ test("what others can reach needs a certificate", async () => {
   const run = (...args: readonly string[]) =>
     dashboardCommand.run(parseArguments(dashboardCommand, args), new AbortController().signal);
   await assert.rejects(run("--listen", "0.0.0.0:9338"), /add --tlscert and --tlskey, or leave out --listen/);
-  await assert.rejects(run("--tlscert", "cert.pem"), /needed together/);
+  assert.throws(() => run("--tlscert", "cert.pem"), /--tlscert requires --tlskey/);
   await assert.rejects(run("--tlscert", "/no/cert", "--tlskey", "/no/key"), /cannot read \/no\/cert: ENOENT/);
 });

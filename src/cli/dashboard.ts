@@ -16,8 +16,12 @@ export const dashboardCommand: Command = {
 It talks to the daemon in DOCKER_HOST, or to the one on this host. On a manager it shows the whole swarm.`,
   options: {
     listen: { value: "ADDRESS:PORT", about: `the address for browsers (default 127.0.0.1:${usualPort})` },
-    tlscert: { value: "FILE", about: "the page's certificate; required unless the address is a loopback address" },
-    tlskey: { value: "FILE", about: "the certificate's key" },
+    tlscert: {
+      value: "FILE",
+      about: "the page's certificate; required unless the address is a loopback address",
+      requires: ["tlskey"],
+    },
+    tlskey: { value: "FILE", about: "the certificate's key", requires: ["tlscert"] },
   },
   example: "weft dashboard",
   run: async ({ value }, signal) => {
@@ -68,13 +72,7 @@ export function parseListen(text: string | undefined): { host: string; port: num
 }
 
 async function readTls(certFile: string | undefined, keyFile: string | undefined) {
-  if (certFile === undefined && keyFile === undefined) return undefined;
-  if (certFile === undefined || keyFile === undefined) {
-    throw new EngineError(
-      "invalid",
-      "weft dashboard: --tlscert and --tlskey are needed together: one of them is missing",
-    );
-  }
+  if (certFile === undefined || keyFile === undefined) return undefined;
   const read = (path: string) =>
     readFile(path).catch((cause: unknown) => {
       throw new EngineError("invalid", `weft dashboard: cannot read ${path}: ${messageOf(cause)}`, { cause });

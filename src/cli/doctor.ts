@@ -1,5 +1,4 @@
 import type { DoctorReport, EncryptionResponse, Finding, PathReport } from "../api/mod.ts";
-import { EngineError } from "../base/errors.ts";
 import type { Command } from "./command.ts";
 import { callDaemon } from "./daemon.ts";
 import { formatEncryption } from "./doctor-encryption.ts";
@@ -20,19 +19,17 @@ A and B are names or ids of containers, tasks (web.1) or services. On a manager 
 go from A to B and back, and a TCP connection is opened to each port that B serves. The exit status is 2 if nothing was
 found but no packets could be sent between them.`,
     takes: [
-      { name: "A", about: "the container that connects", isOptional: true },
+      { name: "A", about: "the container that connects", isOptional: true, requires: ["B"] },
       { name: "B", about: "the container that it cannot reach", isOptional: true },
     ],
     options: {
-      port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber },
+      port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber, requires: ["A", "B"] },
       all: { about: "also list the checks that passed" },
       json: { about: "print JSON" },
     },
     example: "weft doctor web.1 db --port 5432",
     run: async ({ words: [from, to], has, value }, signal) => {
-      if (from !== undefined) {
-        if (to === undefined)
-          throw new EngineError("invalid", `weft doctor: name a second container, which ${from} does not reach`);
+      if (from !== undefined && to !== undefined) {
         const query = new URLSearchParams({ from, to, port: value("port") ?? "" });
         const report = (await callDaemon(`/weft/doctor/path?${query}`, process.env, signal)) as PathReport;
         print(formatPath(report, has("all")), report, has("json"));

@@ -2,7 +2,7 @@ import type { Flow, FlowsReport, Peer } from "../api/mod.ts";
 import { EngineError } from "../base/errors.ts";
 import { allVisible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
-import { type Command, UsageError } from "./command.ts";
+import type { Command } from "./command.ts";
 import { callDaemon, jsonLines, sendToDaemon } from "./daemon.ts";
 import type { OptionValue } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
@@ -24,7 +24,7 @@ export const flowsCommand: Command = {
 On a manager it shows the whole swarm, elsewhere this host.`,
   takes: [{ name: "NAME", about: "a service, container, stack or outside host (default: all)", isOptional: true }],
   options: {
-    follow: { short: "f", about: "print new flows until Ctrl-C" },
+    follow: { short: "f", about: "print new flows until Ctrl-C", excludes: ["since"] },
     since: sinceOption,
     refused: { about: "only flows that were refused, or would be without audit mode" },
     json: { about: "print JSON; with --follow, one flow in each line" },
@@ -33,7 +33,6 @@ On a manager it shows the whole swarm, elsewhere this host.`,
   run: async ({ words: [name = ""], has, value }, signal) => {
     const path = `/weft/flows?${new URLSearchParams({ name, ...sinceParameter(value("since")), ...(has("refused") && { refused: "1" }) })}`;
     if (has("follow")) {
-      if (has("since")) throw new UsageError(flowsCommand, "--follow prints only new flows: leave out --since");
       await follow(`${path}&follow=1`, { isJson: has("json") }, signal);
       return 0;
     }

@@ -23,7 +23,10 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
       http: { value: "PORT", about: "the port for HTTP on every node (default 80)", takes: portNumber },
       https: { value: "PORT", about: "the port for HTTPS on every node (default 443)", takes: portNumber },
       email: { value: "ADDRESS", about: "get certificates from Let's Encrypt, with this contact address" },
-      staging: { about: "get test certificates from Let's Encrypt's staging server; browsers do not trust them" },
+      staging: {
+        about: "get test certificates from Let's Encrypt's staging server; browsers do not trust them",
+        excludes: ["ca"],
+      },
       ca: {
         value: "URL",
         about: "get certificates from this ACME server; production: Let's Encrypt; none: stop ordering",

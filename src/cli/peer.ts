@@ -3,7 +3,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import type { GatewayStatus, PeerProfile, PeerStatus } from "../api/mod.ts";
 import { tryParseCidr } from "../base/ip.ts";
-import { type Command, UsageError } from "./command.ts";
+import type { Command } from "./command.ts";
 import { callDaemon, responseOf, sendToDaemon } from "./daemon.ts";
 import { partsOf, portNumber } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
@@ -17,7 +17,12 @@ The device then reaches SERVICE.NETWORK.weft and the addresses on these networks
 Run it on a manager, or name one in DOCKER_HOST.`,
   takes: [{ name: "NAME", about: "the device's name, as policy and the flow log show it" }],
   options: {
-    network: { value: "NETWORK", about: "an overlay that it may reach (required; may be repeated)", isRepeated: true },
+    network: {
+      value: "NETWORK",
+      about: "an overlay that it may reach (may be repeated)",
+      isRequired: true,
+      isRepeated: true,
+    },
     via: {
       value: "NODE[=HOST]",
       about:
@@ -35,7 +40,6 @@ Run it on a manager, or name one in DOCKER_HOST.`,
   example: "weft peer add alice --network back",
   run: async ({ words: [name = ""], value, has }, signal) => {
     const networks = partsOf(value("network") ?? "");
-    if (networks.length === 0) throw new UsageError(addCommand, "--network is missing: the overlay that it may reach");
     const { privateKey, publicKey } = newKeyPair();
     const via = partsOf(value("via") ?? "").map(parseVia);
     const port = has("port") ? Number(value("port")) : undefined;

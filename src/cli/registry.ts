@@ -12,17 +12,14 @@ export const registryCommands: readonly Command[] = [
     details: "Run it on a manager, or name one in DOCKER_HOST. The credentials are checked with the registry first.",
     takes: [server],
     options: {
-      username: { short: "u", value: "USER", about: "the user name (required)" },
+      username: { short: "u", value: "USER", about: "the user name", isRequired: true },
       // There is no option for the password itself, because it would end up in the shell's history and in lists of
       // processes.
-      "password-stdin": { about: "read the password from standard input (required)" },
+      "password-stdin": { about: "read the password from standard input", isRequired: true },
     },
     example: "weft registry login -u deploy --password-stdin registry.example.com < password",
-    run: async ({ words: [name = ""], has, value }, signal) => {
+    run: async ({ words: [name = ""], value }, signal) => {
       const username = value("username");
-      if (username === undefined) throw new Error("weft registry login: -u USER is missing");
-      if (!has("password-stdin"))
-        throw new Error("weft registry login: --password-stdin is missing: the password is read from standard input");
       const input = Buffer.concat(await Array.fromAsync(process.stdin)).toString();
       const password = input.replace(/\r?\n$/, "");
       await callDaemon("/weft/registries", process.env, signal, { server: name, username, password });

@@ -7,13 +7,13 @@ export const takeOverCommand: Command = {
   name: "take-over",
   summary: "Take this host over from Docker, with its containers, images, volumes and networks",
   details: `Nothing is copied, and you can go back. Containers are down while Docker stops and Weft starts.
---check and --json change nothing, and Docker goes on running.`,
+--check changes nothing, and Docker goes on running.`,
   options: {
-    check: { about: "only say what will come, what will not and why" },
-    json: { about: "with --check: print JSON" },
+    check: { about: "only say what will come, what will not and why", excludes: ["back", "finish"] },
+    json: { about: "print JSON", requires: ["check"] },
     leave: { about: "go on even if something cannot come along" },
     "unlock-key-file": { value: "PATH", about: "a file with the unlock key of a swarm whose managers are locked" },
-    back: { about: "go back to Docker, with the newest files of its containers and volumes" },
+    back: { about: "go back to Docker, with the newest files of its containers and volumes", excludes: ["finish"] },
     finish: { about: "later: make Weft independent of Docker's directories; there is no way back then" },
   },
   example: "weft take-over --check",
