@@ -1,3 +1,5 @@
+import { managerCauses, workloadCauses } from "../problems/mod.ts";
+
 /**
  * Every cause that the doctor can name. Codes never change their meaning. 1xx names, 2xx data path, 3xx host, 4xx
  * swarm, 5xx encryption, 6xx applications, 7xx WireGuard tunnels, 8xx the edges of the network.
@@ -59,6 +61,7 @@ export const causes = {
   WEFT413: "a node of the swarm is down",
   WEFT414: "the swarm has no leader",
   WEFT415: "a node of the swarm has a full disk",
+  ...managerCauses,
   WEFT501: "something between two hosts drops encrypted packets",
   WEFT502: "a host cannot decrypt what another one sends",
   WEFT504: "an encrypted network has no key or no IPsec state",
@@ -69,6 +72,7 @@ export const causes = {
   WEFT602: "the application takes new connections too slowly",
   WEFT603: "a container does not run or is not healthy",
   WEFT604: "two containers share no network",
+  ...workloadCauses,
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts find no path to each other",
   WEFT703: "a tunnel runs over TCP",

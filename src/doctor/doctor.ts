@@ -12,6 +12,7 @@ import { probeHost } from "./host/probes.ts";
 import { type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Samples } from "./host/readings.ts";
 import { isLost } from "./host/underlay.ts";
+import { readWorkloads, type WorkloadSources, workloadCheck } from "./host/workloads.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
 import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
 import { QueryHandler, type QueryHandlerOptions } from "./path/query-handler.ts";
@@ -56,7 +57,7 @@ export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<
   readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
   readonly containers: QueryHandlerOptions["containers"];
   readonly networks: ReadOptions["networks"] & QueryHandlerOptions["networks"];
-  readonly swarm: ReadOptions["swarm"] & Pick<Swarm, "queryNode">;
+  readonly swarm: ReadOptions["swarm"] & WorkloadSources["swarm"] & Pick<Swarm, "queryNode">;
   readonly policy: ExamineOptions["policy"];
   /** The longest write of the store in the last minute. */
   readonly slowestWriteMs: () => number;
@@ -99,7 +100,9 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const isOver = !needsSecondSample(first);
       if (!isOver) await clock.sleep(sampleIntervalMs, signal);
       const second = isOver ? first : await readHost(sources, signal);
-      const { findings, checks } = diagnoseHost([first, { ...second, tries, missingFiles, peers }], only);
+      const workloads =
+        only.length === 0 || only.includes(workloadCheck.name) ? await readWorkloads(options) : undefined;
+      const { findings, checks } = diagnoseHost([first, { ...second, tries, missingFiles, peers, workloads }], only);
       return {
         node: options.node,
         time: clock.wall().toISOString(),

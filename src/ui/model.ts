@@ -1,4 +1,5 @@
 import type { AddressStatus, Finding, Flow, NodeTraffic, NodeTunnels, PeerStatus } from "../api/mod.ts";
+import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../problems/mod.ts";
 
 /** The lists of objects that the page knows. The server reads them from Docker's API. */
 export interface Lists {
@@ -24,15 +25,9 @@ export interface HostView {
   readonly version: string;
 }
 
-export interface NodeView {
-  readonly id: string;
-  readonly name: string;
+export interface NodeView extends NodeFacts {
   readonly isManager: boolean;
   readonly isLeader: boolean;
-  /** For managers `reachable` or `unreachable`; empty for workers. */
-  readonly reachability: string;
-  /** One of `ready`, `down`, `disconnected`, `unknown`. */
-  readonly state: string;
   readonly message: string;
   /** One of `active`, `pause`, `drain`. */
   readonly availability: string;
@@ -43,13 +38,8 @@ export interface NodeView {
   readonly changedMs: number;
 }
 
-export interface ServiceView {
-  readonly id: string;
-  readonly name: string;
+export interface ServiceView extends ServiceFacts {
   readonly stack: string;
-  readonly mode: "replicated" | "global" | "replicated-job" | "global-job";
-  /** undefined: one task on each node that fits. */
-  readonly replicas: number | undefined;
   readonly image: string;
   readonly ports: readonly PortView[];
   readonly networks: readonly Attachment[];
@@ -57,9 +47,6 @@ export interface ServiceView {
   readonly address?: string | undefined;
   readonly affinity?: string | undefined;
   readonly egress?: string | undefined;
-  /** The state of the last update, such as `updating`, `paused` or `rollback_paused`; empty when there was none. */
-  readonly update: string;
-  readonly updateMessage: string;
   readonly createdMs: number;
 }
 
@@ -77,19 +64,8 @@ export interface Attachment {
   readonly address: string;
 }
 
-export interface TaskView {
+export interface TaskView extends TaskFacts {
   readonly id: string;
-  /** The service's id; empty for a plain container on a swarm network. */
-  readonly service: string;
-  readonly slot: number;
-  readonly node: string;
-  /** Docker's name for the state, such as `running`, `preparing` or `failed`. */
-  readonly state: string;
-  readonly desired: string;
-  readonly sinceMs: number;
-  readonly createdMs: number;
-  /** The reason why the task has failed or waits. */
-  readonly error: string;
   readonly container: string;
   /** The name of a plain container, if its node has reported it. */
   readonly containerName: string;
@@ -110,14 +86,10 @@ export interface NetworkView {
   readonly createdMs: number;
 }
 
-export interface ContainerView {
-  readonly id: string;
-  readonly name: string;
+export interface ContainerView extends ContainerFacts {
   readonly image: string;
   /** Docker's name for the state, such as `running`, `exited` or `restarting`. */
   readonly state: string;
-  /** The state with details, such as `running (unhealthy)` or `exited (1)`. */
-  readonly status: string;
   readonly ports: readonly string[];
   readonly networks: readonly Attachment[];
 }

@@ -28,6 +28,7 @@ const modules = [
   "kernel",
   "store",
   "wire",
+  "problems",
   "base",
 ];
 /**
@@ -41,7 +42,7 @@ const openTo: Readonly<Record<string, readonly string[]>> = { swarm: ["node", "m
 const narrow: Readonly<Record<string, readonly string[]>> = {
   lab: ["host", "kernel", "base"],
   host: ["network", "kernel", "base"],
-  ui: ["api", "base"],
+  ui: ["api", "problems", "base"],
   // This needs the API for the types of the daemon's answers.
   cli: ["ui", "take-over", "lab", "host", "api", "base"],
 };

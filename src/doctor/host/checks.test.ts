@@ -107,6 +107,7 @@ const healthy: HostReadings = {
   counters,
   volumeRemarks: [],
   missingFiles: complete,
+  workloads: { nowMs: 0, nodes: [], services: [], tasks: [], containers: [] },
   peers: [],
   runtimes: [
     { name: "runc", version: "1.1.5+ds1", source: "1.1.5+ds1-1+deb12u1" },

@@ -12,6 +12,7 @@ import { findOldEncryption, findSwarmProblems } from "./swarm.ts";
 import { tunnelPathCheck } from "./tunnel-paths.ts";
 import { underlayCheck, withoutLostPaths } from "./underlay.ts";
 import { vulnerabilityCheck } from "./vulnerabilities.ts";
+import { workloadCheck } from "./workloads.ts";
 
 /** A table that is filled to this part counts as nearly full. */
 const nearlyFull = 0.8;
@@ -205,6 +206,7 @@ export const hostChecks: readonly HostCheck[] = [
   },
   peerCheck,
   ...edgeChecks,
+  workloadCheck,
 ];
 
 function table(

@@ -3,6 +3,7 @@ import type { EdgeReport, PeerStatus } from "../../edge/mod.ts";
 import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipProblems } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport } from "../../network/mod.ts";
+import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../../problems/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
 import type { HostLoad } from "./load.ts";
 
@@ -47,8 +48,19 @@ export interface HostReadings {
   readonly peers?: readonly PeerStatus[] | undefined;
   /** Missing in regular checks, for which it costs too much. */
   readonly missingFiles?: MissingFiles | undefined;
+  /** Missing in regular checks. */
+  readonly workloads?: WorkloadReadings | undefined;
   /** Undefined for regular looks, which send nothing. */
   readonly tries: HostProbes | undefined;
+}
+
+/** Only managers know nodes, services and tasks. */
+export interface WorkloadReadings {
+  readonly nowMs: number;
+  readonly nodes: readonly NodeFacts[];
+  readonly services: readonly ServiceFacts[];
+  readonly tasks: readonly TaskFacts[];
+  readonly containers: readonly ContainerFacts[];
 }
 
 /** The answers to packets that the doctor has sent. */

@@ -1,9 +1,10 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import type { Condition } from "../../problems/mod.ts";
 import type { PortView } from "../model.ts";
 import { shortImage } from "./format.ts";
 import { linkTo } from "./route.ts";
-import type { Condition, Placed } from "./state.ts";
+import type { Placed } from "./state.ts";
 
 export type Tone = "good" | "busy" | "warning" | "trouble" | "off";
 

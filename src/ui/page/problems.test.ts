@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Finding } from "../../api/mod.ts";
+import { countTasks } from "../../problems/mod.ts";
 import { type DockerService, type DockerTask, nodeView, serviceView, taskView } from "../docker.ts";
 import { nodeOf, serviceOf, taskOf } from "../fake.ts";
 import type { Message } from "../model.ts";
-import { countOf, findProblems } from "./problems.ts";
+import { findProblems } from "./problems.ts";
 import { applyMessage, emptyState, indexOf } from "./state.ts";
 
 const nowMs = Date.parse("2026-01-01T12:00:00Z");
@@ -119,7 +120,7 @@ test("what replaces a task takes its place", () => {
     ["b", "c"],
   );
   const service = index.services[0];
-  assert.deepEqual(service && countOf(service, index), { running: 2, wanted: 2 });
+  assert.deepEqual(service && countTasks(service, index), { running: 2, wanted: 2 });
 });
 
 test("colours stay when something newer comes", () => {
@@ -131,4 +132,14 @@ test("colours stay when something newer comes", () => {
   assert.equal(new Set(all.values()).size, 12, "all differ");
   const fewer = see({ services: services.slice(0, 7) }).hues;
   for (const [id, hue] of fewer) assert.equal(all.get(id), hue, id);
+});
+
+test("a job's failure is shown until its slot has completed, on whichever node", () => {
+  const services = [{ ID: "s1", Spec: { Name: "dump", Mode: { ReplicatedJob: {} } } }];
+  const failed = taskOf("a", 0, { CreatedAt: ago(9000), Status: { State: "failed", Timestamp: ago(8000) } });
+  assert.deepEqual(problemsOf({ services, tasks: [failed] }), [
+    "warning: A task of dump failed. dump.0 on loom: failed.",
+  ]);
+  const retried = taskOf("b", 0, { CreatedAt: ago(60), NodeID: "n2", Status: { State: "complete" } });
+  assert.deepEqual(problemsOf({ services, tasks: [failed, retried] }), []);
 });

@@ -1,9 +1,10 @@
-import type { CauseCode, Finding } from "../../api/mod.ts";
+import type { Finding } from "../../api/mod.ts";
 import { shell } from "../../base/foreign-text.ts";
-import type { NodeView, ServiceView } from "../model.ts";
+import { findWorkloadProblems, managerCauses, type WorkloadProblem, workloadCauses } from "../../problems/mod.ts";
+import type { NodeView } from "../model.ts";
 import { duration, plural } from "./format.ts";
 import { linkTo } from "./route.ts";
-import type { Index, Placed } from "./state.ts";
+import type { Index } from "./state.ts";
 
 /** A problem that needs a person: what it is, why it exists, and what to do. */
 export interface Problem {
@@ -19,16 +20,16 @@ export interface Problem {
   readonly link: string;
 }
 
-/** A task may take this long to start before it counts as a problem. */
-const timeoutMs = 15_000;
-/** Only failures within this time are counted. */
-const recentMs = 600_000;
-
 /**
- * The doctor's findings about the swarm and its nodes that are not shown, because the page itself sees these problems
- * at once and knows more about them.
+ * The doctor's findings that are not shown, because the page itself sees these problems at once.
  */
-const seenHere: readonly CauseCode[] = ["WEFT402", "WEFT403", "WEFT412", "WEFT413"];
+const seenHere: readonly string[] = [
+  ...Object.keys({ ...workloadCauses, ...managerCauses }),
+  "WEFT402",
+  "WEFT403",
+  "WEFT412",
+  "WEFT413",
+];
 
 /** Finds all problems, the worst first. Pure. */
 export function findProblems(index: Index, nowMs: number): readonly Problem[] {
@@ -37,8 +38,7 @@ export function findProblems(index: Index, nowMs: number): readonly Problem[] {
     ...swarmProblems(index),
     ...world.findings.filter(({ code }) => !seenHere.includes(code)).map(findingProblem),
     ...index.nodes.flatMap((node) => nodeProblems(node, index, nowMs)),
-    ...index.services.flatMap((service) => serviceProblems(service, index, nowMs)),
-    ...index.containers.flatMap(containerProblems),
+    ...findWorkloadProblems(index, nowMs).map(workloadProblem),
   ];
   return world.isReady ? found.sort((a, b) => Number(b.severity === "trouble") - Number(a.severity === "trouble")) : [];
 }
@@ -82,10 +82,6 @@ function nodeProblems(node: NodeView, index: Index, nowMs: number): readonly Pro
     const reason = `${sentence(node.message)}${strandedOn(node, index)}Is the host ${node.address} on, and its daemon running?`;
     return [{ ...about, severity: "trouble", title: `${node.name} ${since}`, why: reason }];
   }
-  if (node.reachability === "unreachable") {
-    const reason = "The other managers do not reach it on port 2377.";
-    return [{ ...about, severity: "trouble", title: `Manager ${node.name} is unreachable`, why: reason }];
-  }
   return [];
 }
 
@@ -98,88 +94,15 @@ function strandedOn(node: NodeView, index: Index): string {
   return `It ran ${plural(lost.length, "task")} of ${named}${names.length > 5 ? ` and ${names.length - 5} more` : ""}. `;
 }
 
-function serviceProblems(service: ServiceView, index: Index, nowMs: number): readonly Problem[] {
-  const about = { key: service.id, link: linkTo("services", service.name) };
-  const isJob = service.mode.endsWith("-job");
-  const { running, wanted } = countOf(service, index);
-  const history = index.history.get(service.id) ?? [];
-  const failures = history.filter(({ task, condition }) => condition === "failed" && nowMs - task.sinceMs < recentMs);
-  const [latest] = failures;
-  const missing = (index.current.get(service.id) ?? []).filter(({ condition }) => condition !== "running");
-  const isLate = missing.length === 0 || missing.some(({ task }) => nowMs - task.createdMs > timeoutMs);
-  const isOnlyLost =
-    missing.length > 0 && running > 0 && latest === undefined && missing.every(({ condition }) => condition === "lost");
-
-  if (!isJob && running < wanted && !isOnlyLost && (isLate || latest !== undefined)) {
-    const many = failures.length > 1 ? ` ${plural(failures.length, "task")} failed in the last 10 min.` : "";
-    return [
-      {
-        ...about,
-        severity: running === 0 ? "trouble" : "warning",
-        title: running === 0 ? `${service.name} is not running` : `${service.name} runs ${running} of ${wanted}`,
-        why: `${reasonOf(missing, latest)}${many}`,
-        command:
-          latest === undefined
-            ? shell`docker service ps --no-trunc ${service.name}`
-            : shell`docker service logs --tail 50 ${service.name}`,
-      },
-    ];
-  }
-  if (/paused$/.test(service.update)) {
-    const reason = `${sentence(service.updateMessage)}Some tasks still run the old version.`;
-    const title = `The update of ${service.name} has stopped`;
-    return [
-      { ...about, severity: "warning", title, why: reason, command: shell`docker service rollback ${service.name}` },
-    ];
-  }
-  if (failures.length > 2 || (isJob && latest !== undefined)) {
-    const title = isJob ? `A task of ${service.name} failed` : `${service.name} keeps failing`;
-    const reason = `${reasonOf([], latest)} ${plural(failures.length, "task")} failed in the last 10 min.`;
-    return [
-      {
-        ...about,
-        severity: "warning",
-        title,
-        why: reason,
-        command: shell`docker service logs --tail 50 ${service.name}`,
-      },
-    ];
-  }
-  return [];
-}
-
-/** The reason that the waiting task gives, or else the one that failed last. */
-function reasonOf(missing: readonly Placed[], latest: Placed | undefined): string {
-  const waiting = missing.find(({ task }) => task.error !== "");
-  const reported = waiting ?? latest;
-  if (reported !== undefined) {
-    const where = reported.node === undefined ? "" : ` on ${reported.node.name}`;
-    return `${reported.name}${where}: ${(reported.task.error === "" ? reported.task.state : reported.task.error).replace(/\.?$/, ".")}`;
-  }
-  const [first] = missing;
-  if (first === undefined) return "No node runs its tasks.";
-  if (first.condition === "lost") return `${first.name} was on ${first.node?.name}, which is down.`;
-  return `${first.name} is ${first.task.state}.`;
-}
-
-export function countOf(service: ServiceView, index: Index): { readonly running: number; readonly wanted: number } {
-  const current = index.current.get(service.id) ?? [];
-  const running = current.filter(({ condition }) => condition === "running").length;
-  // A service on every node has no wanted number, so it is the number of its current tasks.
-  const given = current.filter(({ condition }) => condition !== "stopping" && condition !== "lost").length;
-  return { running, wanted: service.replicas ?? given };
-}
-
-function containerProblems({ id, name, state, status }: Index["containers"][number]): readonly Problem[] {
-  const about = { key: id, severity: "warning", link: linkTo("containers", name) } as const;
-  const command = shell`docker logs --tail 50 ${name}`;
-  if (status.includes("(unhealthy)")) {
-    return [{ ...about, title: `${name} is unhealthy`, why: "Its health check fails.", command }];
-  }
-  if (state === "restarting") {
-    return [{ ...about, title: `${name} keeps restarting`, why: `It is ${status}. Its output says why.`, command }];
-  }
-  return [];
+function workloadProblem({ code, severity, object, what, evidence, command }: WorkloadProblem): Problem {
+  return {
+    key: `${code} ${object.id}`,
+    severity: severity === "error" ? "trouble" : "warning",
+    title: what,
+    why: evidence.map((fact) => fact.replace(/\.?$/, ".")).join(" "),
+    command,
+    link: linkTo(`${object.kind}s`, object.name),
+  };
 }
 
 function sentence(text: string): string {

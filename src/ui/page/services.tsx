@@ -1,14 +1,14 @@
 import { shell } from "../../base/foreign-text.ts";
+import { countTasks } from "../../problems/mod.ts";
 import type { ServiceView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
 import { Command, Empty, Facts, Image, Ports, State, type Tone, toneOf } from "./components.tsx";
 import { duration } from "./format.ts";
-import { countOf } from "./problems.ts";
 import { linkTo } from "./route.ts";
 import type { Index, Placed } from "./state.ts";
 
 function stateOf(service: ServiceView, index: Index): { readonly tone: Tone; readonly text: string } {
-  const { running, wanted } = countOf(service, index);
+  const { running, wanted } = countTasks(service, index);
   if (service.mode.endsWith("-job"))
     return { tone: running > 0 ? "busy" : "off", text: running > 0 ? `${running} running` : "job" };
   const isFailing = (index.current.get(service.id) ?? []).some(({ condition }) => condition === "failed");

@@ -1,4 +1,5 @@
 import type { AddressStatus, Finding, NodeTunnels, PeerStatus } from "../../api/mod.ts";
+import { groupTasks, type PlacedTask, type TasksByService } from "../../problems/mod.ts";
 import type {
   ContainerView,
   HostView,
@@ -75,22 +76,6 @@ export function applyMessage(world: PageState, message: Message): PageState {
   }
 }
 
-/** The state of a task, reduced to the differences that matter to a person. */
-export type Condition = "running" | "starting" | "stopping" | "failed" | "lost" | "ended";
-
-const startingStates = ["new", "pending", "assigned", "accepted", "preparing", "ready", "starting"];
-const failedStates = ["failed", "rejected", "orphaned"];
-
-export function conditionOf(task: TaskView, node: NodeView | undefined): Condition {
-  const isWanted = task.desired === "running" || task.desired === "ready" || task.desired === "complete";
-  if (failedStates.includes(task.state)) return "failed";
-  const isStarting = startingStates.includes(task.state);
-  if ((!isStarting || !isWanted) && task.state !== "running") return "ended";
-  if (node?.state === "down") return "lost";
-  if (isStarting) return "starting";
-  return isWanted ? "running" : "stopping";
-}
-
 /** Something that is on networks: a service, or a plain container. */
 export interface Member {
   readonly key: string;
@@ -100,7 +85,7 @@ export interface Member {
 }
 
 /** The world sorted by what belongs together. It is computed once for each change. */
-export interface Index {
+export interface Index extends TasksByService<Placed> {
   readonly world: PageState;
   readonly traffic: Traffic;
   readonly nodes: readonly NodeView[];
@@ -108,26 +93,13 @@ export interface Index {
   readonly networks: readonly NetworkView[];
   /** Only plain containers, without those of services. */
   readonly containers: readonly ContainerView[];
-  /**
-   * The tasks of each service that run, start or stop, sorted by slot. A failed task is only there until another one
-   * has its slot.
-   */
-  readonly current: ReadonlyMap<string, readonly Placed[]>;
   readonly onNode: ReadonlyMap<string, readonly Placed[]>;
-  /** All known tasks of each service, the newest first. */
-  readonly history: ReadonlyMap<string, readonly Placed[]>;
   readonly members: readonly Member[];
   /** The colours of services and networks by id, as hues in degrees. */
   readonly hues: ReadonlyMap<string, number>;
 }
 
-export interface Placed {
-  readonly task: TaskView;
-  readonly name: string;
-  readonly service: ServiceView | undefined;
-  readonly node: NodeView | undefined;
-  readonly condition: Condition;
-}
+export type Placed = PlacedTask<TaskView, ServiceView, NodeView>;
 
 /** Sorts `web.10` after `web.9`. The collator is made only once, which is ten times as fast as `localeCompare`. */
 const { compare } = new Intl.Collator("en", { numeric: true });
@@ -135,12 +107,7 @@ const byName = (a: { readonly name: string }, b: { readonly name: string }) => c
 
 export function indexOf(world: PageState): Index {
   const services = [...world.services.values()].sort(byName);
-  const placed = [...world.tasks.values()]
-    .filter(({ service }) => service !== "")
-    .map((task) => place(task, world))
-    .sort((a, b) => b.task.createdMs - a.task.createdMs);
-  const history = Map.groupBy(placed, ({ task }) => task.service);
-  const current = new Map([...history].map(([service, all]) => [service, currentOf(all)]));
+  const { history, current } = groupTasks(world.tasks.values(), world);
   const containers = [...world.containers.values()].sort(byName);
   return {
     world,
@@ -176,27 +143,6 @@ function huesOf(
       taken.add(hue);
       return [id, (hue * 360) / hueCount + 10] as const;
     });
-}
-
-function place(task: TaskView, world: PageState): Placed {
-  const service = world.services.get(task.service);
-  const node = world.nodes.get(task.node);
-  const slot = task.slot > 0 ? String(task.slot) : (node?.name ?? task.node);
-  return { task, service, node, name: `${service?.name ?? task.service}.${slot}`, condition: conditionOf(task, node) };
-}
-
-/** @param all the newest first */
-function currentOf(all: readonly Placed[]): readonly Placed[] {
-  const taken = new Set<string>();
-  const kept = all.filter(({ name, condition, task }) => {
-    const isFirst = !taken.has(name);
-    taken.add(name);
-    if (condition === "ended") return false;
-    // A failed task that was not replaced still shows that its slot is empty. If it was asked to end, there is no such
-    // slot any more.
-    return condition === "failed" ? isFirst && task.desired !== "remove" : true;
-  });
-  return kept.sort(byName);
 }
 
 function serviceMember({ id, name, networks }: ServiceView): Member {

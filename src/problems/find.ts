@@ -1,0 +1,118 @@
+import { shell } from "../base/foreign-text.ts";
+import type { ContainerFacts, NodeFacts, ServiceFacts, WorkloadProblem } from "./model.ts";
+import { countTasks, type PlacedTask, type TasksByService } from "./tasks.ts";
+
+interface Workloads extends TasksByService {
+  readonly nodes: readonly NodeFacts[];
+  readonly services: readonly ServiceFacts[];
+  readonly containers: readonly ContainerFacts[];
+}
+
+type Found = readonly Omit<WorkloadProblem, "object">[];
+
+/** A task may take this long to start before it counts as a problem. */
+const startTimeoutMs = 15_000;
+/** Only failures within this time are counted. */
+const recentMinutes = 10;
+
+export function findWorkloadProblems(workloads: Workloads, nowMs: number): readonly WorkloadProblem[] {
+  const about = (kind: WorkloadProblem["object"]["kind"], { id, name }: Pick<NodeFacts, "id" | "name">, found: Found) =>
+    found.map((problem) => ({ ...problem, object: { kind, id, name } }));
+  return [
+    ...workloads.nodes.flatMap((node) => about("node", node, ofManager(node))),
+    ...workloads.services.flatMap((service) => {
+      const ofTasks = service.mode.endsWith("-job") ? ofJob(service, workloads) : ofService(service, workloads, nowMs);
+      return about("service", service, [...ofTasks, ...ofUpdate(service)]);
+    }),
+    ...workloads.containers.flatMap((container) => about("container", container, ofContainer(container))),
+  ];
+}
+
+function ofManager({ id, name, state, reachability }: NodeFacts): Found {
+  // A node that is down is reported as that.
+  if (state === "down" || reachability !== "unreachable") return [];
+  const evidence = ["The other managers do not reach it on port 2377"];
+  const command = shell`docker node inspect --pretty ${id}`;
+  return [{ code: "WEFT420", severity: "error", what: `Manager ${name} is unreachable`, evidence, command }];
+}
+
+function ofService(service: ServiceFacts, tasks: TasksByService, nowMs: number): Found {
+  const { id, name } = service;
+  const { running, wanted } = countTasks(service, tasks);
+  const failures = (tasks.history.get(id) ?? []).filter(
+    ({ task, condition }) => condition === "failed" && nowMs - task.sinceMs < recentMinutes * 60_000,
+  );
+  const [latest] = failures;
+  const missing = (tasks.current.get(id) ?? []).filter(({ condition }) => condition !== "running");
+  const isLate = missing.length === 0 || missing.some(({ task }) => nowMs - task.createdMs > startTimeoutMs);
+  const isOnlyLost =
+    missing.length > 0 && running > 0 && latest === undefined && missing.every(({ condition }) => condition === "lost");
+  const count = failures.length > 1 ? [`${failures.length} tasks failed in the last ${recentMinutes} min`] : [];
+  const details = { evidence: [reasonOf(missing, latest), ...count], command: inspectCommand(name, latest) };
+
+  if (running < wanted && !isOnlyLost && (isLate || latest !== undefined)) {
+    const what = running === 0 ? `${name} is not running` : `${name} runs ${running} of ${wanted}`;
+    return [{ code: "WEFT610", severity: running === 0 ? "error" : "warning", what, ...details }];
+  }
+  return failures.length > 2
+    ? [{ code: "WEFT611", severity: "warning", what: `${name} keeps failing`, ...details }]
+    : [];
+}
+
+/** A failure counts until its slot has completed, however long ago it was: jobs run while nobody watches. */
+function ofJob({ id, name }: ServiceFacts, { history }: TasksByService): Found {
+  const results = (history.get(id) ?? []).filter(
+    ({ task, condition }) => task.desired !== "remove" && (condition === "failed" || task.state === "complete"),
+  );
+  const failed = [...Map.groupBy(results, (result) => result.name).values()]
+    .map(([newest]) => newest)
+    .find((newest) => newest?.condition === "failed");
+  if (failed === undefined) return [];
+  const details = { evidence: [reasonOf([], failed)], command: inspectCommand(name, failed) };
+  return [{ code: "WEFT613", severity: "warning", what: `A task of ${name} failed`, ...details }];
+}
+
+function ofUpdate({ name, update, updateMessage }: ServiceFacts): Found {
+  if (!update.endsWith("paused")) return [];
+  const isRollback = update === "rollback_paused";
+  return [
+    {
+      code: "WEFT612",
+      severity: "warning",
+      what: `The ${isRollback ? "rollback" : "update"} of ${name} has stopped`,
+      evidence: updateMessage === "" ? [] : [updateMessage],
+      command: isRollback ? inspectCommand(name, undefined) : shell`docker service rollback ${name}`,
+    },
+  ];
+}
+
+/** Only a task that has run has output. */
+function inspectCommand(service: string, failure: PlacedTask | undefined): string {
+  return failure?.task.state === "failed"
+    ? shell`docker service logs --tail 50 ${service}`
+    : shell`docker service ps --no-trunc ${service}`;
+}
+
+/** The reason that the waiting task gives, or else the one that failed last. */
+function reasonOf(missing: readonly PlacedTask[], latest: PlacedTask | undefined): string {
+  const reported = missing.find(({ task }) => task.error !== "") ?? latest;
+  if (reported !== undefined) {
+    const where = reported.node === undefined ? "" : ` on ${reported.node.name}`;
+    return `${reported.name}${where}: ${reported.task.error || reported.task.state}`;
+  }
+  const [first] = missing;
+  if (first === undefined) return "No node runs its tasks";
+  if (first.condition === "lost") return `${first.name} was on ${first.node?.name}, which is down`;
+  return `${first.name} is ${first.task.state}`;
+}
+
+function ofContainer({ name, status }: ContainerFacts): Found {
+  const details = { severity: "warning", command: shell`docker logs --tail 50 ${name}` } as const;
+  if (status.includes("(unhealthy)")) {
+    return [{ code: "WEFT614", what: `${name} is unhealthy`, evidence: ["Its health check fails"], ...details }];
+  }
+  if (status.startsWith("restarting")) {
+    return [{ code: "WEFT615", what: `${name} keeps restarting`, evidence: [`It is ${status}`], ...details }];
+  }
+  return [];
+}

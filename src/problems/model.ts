@@ -1,0 +1,63 @@
+/** The doctor's codes for the problems that this module finds. */
+export const workloadCauses = {
+  WEFT610: "a service runs fewer tasks than it should",
+  WEFT611: "the tasks of a service keep failing",
+  WEFT612: "an update or rollback of a service is paused",
+  WEFT613: "a task of a job has failed",
+  WEFT614: "a container is unhealthy",
+  WEFT615: "a container keeps restarting",
+} as const;
+
+export const managerCauses = { WEFT420: "a manager is unreachable" } as const;
+
+export interface WorkloadProblem {
+  readonly code: keyof typeof workloadCauses | keyof typeof managerCauses;
+  readonly severity: "error" | "warning";
+  readonly object: { readonly kind: "node" | "service" | "container"; readonly id: string; readonly name: string };
+  readonly what: string;
+  readonly evidence: readonly string[];
+  /** A command that solves the problem or shows more about it. */
+  readonly command: string;
+}
+
+export interface NodeFacts {
+  readonly id: string;
+  readonly name: string;
+  /** One of `ready`, `down`, `disconnected`, `unknown`. */
+  readonly state: string;
+  /** For managers `reachable` or `unreachable`; empty for workers. */
+  readonly reachability: string;
+}
+
+export interface ServiceFacts {
+  readonly id: string;
+  readonly name: string;
+  readonly mode: "replicated" | "global" | "replicated-job" | "global-job";
+  /** undefined: one task on each node that fits. */
+  readonly replicas: number | undefined;
+  /** The state of the last update, such as `updating`, `paused` or `rollback_paused`; empty when there was none. */
+  readonly update: string;
+  readonly updateMessage: string;
+}
+
+export interface TaskFacts {
+  /** The service's id; empty for a plain container on a swarm network. */
+  readonly service: string;
+  readonly slot: number;
+  readonly node: string;
+  /** Docker's name for the state, such as `running`, `preparing` or `failed`. */
+  readonly state: string;
+  readonly desired: string;
+  readonly sinceMs: number;
+  readonly createdMs: number;
+  /** The reason why the task has failed or waits. */
+  readonly error: string;
+}
+
+/** A container that is no task of a service. */
+export interface ContainerFacts {
+  readonly id: string;
+  readonly name: string;
+  /** Docker's state with details, such as `running (unhealthy)` or `restarting (1)`. */
+  readonly status: string;
+}

@@ -1,0 +1,83 @@
+import type { NodeFacts, ServiceFacts, TaskFacts } from "./model.ts";
+
+/** The state of a task, reduced to the differences that matter to a person. */
+export type Condition = "running" | "starting" | "stopping" | "failed" | "lost" | "ended";
+
+const startingStates = ["new", "pending", "assigned", "accepted", "preparing", "ready", "starting"];
+const failedStates = ["failed", "rejected", "orphaned"];
+
+function conditionOf(task: TaskFacts, node: NodeFacts | undefined): Condition {
+  const isWanted = task.desired === "running" || task.desired === "ready" || task.desired === "complete";
+  if (failedStates.includes(task.state)) return "failed";
+  const isStarting = startingStates.includes(task.state);
+  if ((!isStarting || !isWanted) && task.state !== "running") return "ended";
+  if (node?.state === "down") return "lost";
+  if (isStarting) return "starting";
+  return isWanted ? "running" : "stopping";
+}
+
+export interface PlacedTask<T = TaskFacts, S = ServiceFacts, N = NodeFacts> {
+  readonly task: T;
+  /** The same for all tasks of a slot, such as `web.1`. */
+  readonly name: string;
+  readonly service: S | undefined;
+  readonly node: N | undefined;
+  readonly condition: Condition;
+}
+
+export interface TasksByService<P = PlacedTask> {
+  /** All known tasks, the newest first. */
+  readonly history: ReadonlyMap<string, readonly P[]>;
+  /** The tasks that run, start or stop, sorted by slot. A failed task is only there until another one has its slot. */
+  readonly current: ReadonlyMap<string, readonly P[]>;
+}
+
+export function groupTasks<T extends TaskFacts, S extends ServiceFacts, N extends NodeFacts>(
+  tasks: Iterable<T>,
+  { services, nodes }: { readonly services: ReadonlyMap<string, S>; readonly nodes: ReadonlyMap<string, N> },
+): TasksByService<PlacedTask<T, S, N>> {
+  const place = (task: T) => {
+    const service = services.get(task.service);
+    const node = nodes.get(task.node);
+    // The slots of a job begin at 0.
+    const slot = task.slot > 0 || service?.mode === "replicated-job" ? task.slot : (node?.name ?? task.node);
+    return {
+      task,
+      service,
+      node,
+      name: `${service?.name ?? task.service}.${slot}`,
+      condition: conditionOf(task, node),
+    };
+  };
+  const placed = [...tasks]
+    .filter(({ service }) => service !== "")
+    .sort((a, b) => b.createdMs - a.createdMs)
+    .map(place);
+  const history = Map.groupBy(placed, ({ task }) => task.service);
+  return { history, current: new Map([...history].map(([service, all]) => [service, currentOf(all)])) };
+}
+
+/** @param all the newest first */
+function currentOf<P extends PlacedTask>(all: readonly P[]): readonly P[] {
+  const taken = new Set<string>();
+  const kept = all.filter(({ name, condition, task }) => {
+    const isFirst = !taken.has(name);
+    taken.add(name);
+    if (condition === "ended") return false;
+    // A failed task that was not replaced still shows that its slot is empty. If it was asked to end, there is no such
+    // slot any more.
+    return condition === "failed" ? isFirst && task.desired !== "remove" : true;
+  });
+  return kept.sort((a, b) => a.task.slot - b.task.slot || a.name.localeCompare(b.name));
+}
+
+export function countTasks(
+  service: ServiceFacts,
+  tasks: TasksByService,
+): { readonly running: number; readonly wanted: number } {
+  const current = tasks.current.get(service.id) ?? [];
+  const running = current.filter(({ condition }) => condition === "running").length;
+  // A service on every node has no wanted number, so it is the number of its current tasks.
+  const given = current.filter(({ condition }) => condition !== "stopping" && condition !== "lost").length;
+  return { running, wanted: service.replicas ?? given };
+}
