@@ -1,10 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { createReadStream, createWriteStream, existsSync } from "node:fs";
-import { type FileHandle, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
+import { createReadStream, existsSync } from "node:fs";
+import { open, readdir, readFile, rm, stat } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { basename, dirname, join } from "node:path";
+import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { BackupContents, RestoreReport } from "../api/mod.ts";
+import { writeFileAtomic } from "../base/atomic-file.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { formatContents, formatTaken } from "./backup-contents.ts";
 import type { Command, ParsedArguments } from "./command.ts";
@@ -34,7 +36,10 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
     options: {
       volumes: { about: "include the files in volumes: in those named after FILE, or in all" },
       images: { about: "include all images, so that restoring needs no registry" },
-      list: { about: "show what FILE contains and whether it is complete; write nothing", excludes: ["volumes", "images"] },
+      list: {
+        about: "show what FILE contains and whether it is complete; write nothing",
+        excludes: ["volumes", "images"],
+      },
       ...passphrase,
     },
     example: "weft backup --volumes /backups/host1.weft",
@@ -72,12 +77,14 @@ async function backup(
     images: has("images"),
     ...(key === undefined ? {} : { passphrase: key }),
   };
-  const request = async (target: NodeJS.WritableStream, until: AbortSignal) => {
+  let id = "";
+  async function* download(until: AbortSignal): AsyncIterable<Uint8Array> {
     const reply = await sendToDaemon({ path: "/weft/backup", json: body }, process.env, until);
-    await pipeline(reply, target, { signal: until });
-    return String(reply.headers["weft-backup"]);
-  };
-  const id = file === "-" ? await request(process.stdout, signal) : await writeWhole(file, request, signal);
+    id = String(reply.headers["weft-backup"]);
+    yield* addAbortSignal(until, reply);
+  }
+  if (file === "-") await pipeline(download(signal), process.stdout, { signal });
+  else await writeWhole(file, download, signal);
   const contents = (await callDaemon(`/weft/backup/${id}`, process.env, signal)) as BackupContents;
   const bytes = file === "-" ? undefined : (await stat(file)).size;
   // This is written to standard error, because standard output may carry the backup.
@@ -85,11 +92,11 @@ async function backup(
 }
 
 /** Replaces the file only when the new one is complete. */
-async function writeWhole<T>(
+async function writeWhole(
   file: string,
-  write: (target: NodeJS.WritableStream, signal: AbortSignal) => Promise<T>,
+  download: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
   signal: AbortSignal,
-): Promise<T> {
+): Promise<void> {
   const part = `${file}.part-${process.pid}-${randomBytes(4).toString("hex")}`;
   const stop = new AbortController();
   const end = () => stop.abort(new Error("interrupted"));
@@ -98,16 +105,8 @@ async function writeWhole<T>(
     const there = await stat(file).catch(() => undefined);
     if (there !== undefined && !there.isFile()) throw new Error("it exists and is not a regular file");
     await removeAbandonedParts(file);
-    const handle = await open(part, "wx", 0o600);
-    const result = await write(
-      createWriteStream(part, { fd: handle, flush: true }),
-      AbortSignal.any([signal, stop.signal]),
-    );
-    await rename(part, file);
-    await syncDirectory(dirname(file));
-    return result;
+    await writeFileAtomic(file, download(AbortSignal.any([signal, stop.signal])), { temporary: part });
   } catch (error) {
-    await rm(part, { force: true });
     if (error instanceof EngineError) throw error;
     throw new Error(`cannot write the backup ${file}: ${messageOf(error)}`, { cause: error });
   }
@@ -120,15 +119,6 @@ async function removeAbandonedParts(file: string): Promise<void> {
   for (const name of await readdir(dirname(file)).catch(() => [])) {
     const pid = name.startsWith(prefix) ? /^(\d+)-[0-9a-f]{8}$/.exec(name.slice(prefix.length))?.[1] : undefined;
     if (pid !== undefined && !existsSync(`/proc/${pid}`)) await rm(join(dirname(file), name)).catch(() => {});
-  }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory: FileHandle = await open(path, "r");
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
   }
 }
 

@@ -1,7 +1,8 @@
-import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { KeyedMutex } from "../base/async.ts";
+import { writeFileAtomic } from "../base/atomic-file.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Log } from "../base/log.ts";
 import { FlowTable, fitFlows } from "./flow-table.ts";
@@ -97,8 +98,8 @@ export class FlowHistory implements AsyncDisposable {
       .rows();
     const temporary = join(directory, "writing");
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    await writeFile(temporary, JSON.stringify({ version: 1, flows: fitFlows(rows, maxHourBytes) }), { mode: 0o600 });
-    await rename(temporary, this.#pathOf(startMs));
+    const text = JSON.stringify({ version: 1, flows: fitFlows(rows, maxHourBytes) });
+    await writeFileAtomic(this.#pathOf(startMs), text, { flush: false, temporary });
   }
 
   /** A damaged file, as a power cut can leave it, reads as an hour with dropped records. */

@@ -1,6 +1,7 @@
 // The file with weftd's environment, in the format of systemd's `EnvironmentFile`.
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
+import { writeFileAtomicSync } from "../base/atomic-file.ts";
 import { readOrUndefined } from "../base/read-text.ts";
 import { removeIfEmpty } from "./files.ts";
 import { hostPaths } from "./model.ts";
@@ -31,9 +32,11 @@ export function readEnvironment(): Variables {
 /** Replaces the file, which only root can read, because it may have credentials. Without variables it is removed. */
 export function writeEnvironment(variables: Variables): void {
   const path = hostPaths.environmentFile;
-  rmSync(path, { force: true });
-  removeIfEmpty(dirname(path));
-  if (Object.keys(variables).length === 0) return;
+  if (Object.keys(variables).length === 0) {
+    rmSync(path, { force: true });
+    removeIfEmpty(dirname(path));
+    return;
+  }
   mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, formatEnvironment(variables), { mode: 0o600 });
+  writeFileAtomicSync(path, formatEnvironment(variables));
 }

@@ -1,5 +1,6 @@
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
+import { writeFileAtomic } from "../base/atomic-file.ts";
 import { messageOf } from "../base/errors.ts";
 import { isCheckout } from "../base/installation.ts";
 import { removeIfEmpty } from "./files.ts";
@@ -101,7 +102,7 @@ export async function setDropIns(paths: readonly string[], text: string | undefi
       removeIfEmpty(dirname(path));
     } else {
       mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, text);
+      await writeFileAtomic(path, text, { mode: 0o644 });
     }
   }
   await systemctl("daemon-reload");

@@ -1,5 +1,6 @@
 import { randomBytes, randomUUID } from "node:crypto";
-import { open, readFile, rename } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
+import { writeFileAtomic } from "../base/atomic-file.ts";
 import { EngineError } from "../base/errors.ts";
 
 /**
@@ -19,7 +20,6 @@ export async function engineId(path: string, first: string = randomUUID()): Prom
   return (await readOrMake(path, () => Buffer.from(first))).toString("utf8").trim();
 }
 
-/** Reads a file, or makes it in one step: its content is first written to another file, synced and renamed. */
 async function readOrMake(path: string, make: () => Buffer): Promise<Buffer> {
   try {
     return await readFile(path);
@@ -27,13 +27,6 @@ async function readOrMake(path: string, make: () => Buffer): Promise<Buffer> {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
   const value = make();
-  const file = await open(`${path}.new`, "w", 0o600);
-  try {
-    await file.writeFile(value);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(`${path}.new`, path);
+  await writeFileAtomic(path, value);
   return value;
 }

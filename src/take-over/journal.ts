@@ -1,6 +1,7 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import * as z from "zod";
+import { writeFileAtomic } from "../base/atomic-file.ts";
 import { syncFileSystem } from "../kernel/files/mod.ts";
 
 const moves = z.array(z.object({ from: z.string(), to: z.string() })).default([]);
@@ -45,9 +46,9 @@ export function readJournal(dataRoot: string): Journal | undefined {
 export async function writeJournal(dataRoot: string, value: Journal): Promise<void> {
   const path = pathOf(dataRoot);
   mkdirSync(dirname(path), { recursive: true, mode: 0o710 });
-  writeFileSync(`${path}.new`, JSON.stringify(value), { mode: 0o600 });
-  renameSync(`${path}.new`, path);
+  // The steps that the note reports must be on disk before it is.
   await syncFileSystem(dataRoot);
+  await writeFileAtomic(path, JSON.stringify(value));
 }
 
 /** Whether a take-over has begun and did not reach its end. */

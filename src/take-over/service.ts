@@ -1,5 +1,6 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { writeFileAtomic } from "../base/atomic-file.ts";
 import { EngineError } from "../base/errors.ts";
 import {
   blockStart,
@@ -108,7 +109,7 @@ export async function startWeftd(dockerd: Dockerd, print: Print): Promise<void> 
   const { flags, config } = inherit(dockerd, ownConfigPath);
   if (config !== undefined) {
     mkdirSync(dirname(ownConfigPath), { recursive: true });
-    writeFileSync(ownConfigPath, `${JSON.stringify(config, undefined, 2)}\n`, { mode: 0o600 });
+    await writeFileAtomic(ownConfigPath, `${JSON.stringify(config, undefined, 2)}\n`);
   }
   if (!isService()) {
     const all = ["-H", "unix:///var/run/docker.sock", ...flags];

@@ -9,10 +9,11 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { readdir, readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
+import { readdir, readFile, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { KeyedMutex, withSignal } from "../../base/async.ts";
+import { writeFileAtomic, writeFileAtomicSync } from "../../base/atomic-file.ts";
 import { ownBytes } from "../../base/disk-usage.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -185,7 +186,7 @@ export class StepStore {
     const now = new Date().toISOString();
     this.#hasNewLayers = false;
     await syncFileSystem(this.#directory);
-    await writeFile(this.#path("synced"), now);
+    await writeFileAtomic(this.#path("synced"), now);
   }
 
   async cache(): Promise<BuildCache | undefined> {
@@ -288,10 +289,7 @@ export class StepStore {
   }
 
   #write(key: string, content: Record): DoneStep {
-    const path = this.#path("steps", key);
-    const scratch = `${path}.${process.hrtime.bigint()}`;
-    writeFileSync(scratch, JSON.stringify(content));
-    renameSync(scratch, path);
+    writeFileAtomicSync(this.#path("steps", key), JSON.stringify(content), { flush: false });
     return this.#stepOf(key, content);
   }
 

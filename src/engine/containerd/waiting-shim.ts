@@ -7,9 +7,9 @@ import {
   realpathSync,
   renameSync,
   rmSync,
-  writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { writeFileAtomicSync } from "../../base/atomic-file.ts";
 import type { Log } from "../../base/log.ts";
 import { findProgram, mayExecute } from "../../base/programs.ts";
 
@@ -35,13 +35,11 @@ export function offerWaitingShim({ root, state, log }: Place): void {
     if (shim === undefined) return;
     // containerd remembers where it found its shim, so the script is replaced and never missing.
     const path = join(root, "opt/bin", name);
-    const fresh = `${path}.new`;
     mkdirSync(join(root, "opt/bin"), { recursive: true });
     mkdirSync(join(state, directoryName), { recursive: true, mode: 0o700 });
-    writeFileSync(fresh, script(shim), { mode: 0o755 });
-    if (mayExecute(fresh)) renameSync(fresh, path);
+    writeFileAtomicSync(path, script(shim), { mode: 0o755, flush: false });
     // The script cannot run, because the data root is mounted without the right to execute.
-    else for (const useless of [fresh, path]) rmSync(useless, { force: true });
+    if (!mayExecute(path)) rmSync(path);
   } catch (error) {
     log.warn("no shim will wait for the next container, so that each starts later", { error });
   }

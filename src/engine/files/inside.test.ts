@@ -59,7 +59,7 @@ test("a directory that is a link to the host is looked for inside the container"
 test("links in the directory lead nowhere", async (t) => {
   const { host, fd, shared } = place(t);
   const secret = join(host, "secret");
-  for (const name of ["a", "a.new", "b"]) symlinkSync(secret, join(shared, name));
+  for (const name of ["a", "a.tmp", "b"]) symlinkSync(secret, join(shared, name));
   using directory = new InsideDirectory(fd, "/run/http");
   assert.throws(() => directory.read("b"), { code: "ELOOP" });
   directory.write("a", "ours");

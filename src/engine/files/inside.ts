@@ -1,15 +1,6 @@
-import {
-  closeSync,
-  constants,
-  fstatSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { closeSync, constants, fstatSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createConnection, type Socket } from "node:net";
+import { writeFileAtomicSync } from "../../base/atomic-file.ts";
 import { openInRoot } from "../../kernel/files/mod.ts";
 
 export interface RunningContainer {
@@ -78,11 +69,7 @@ export class InsideDirectory implements Disposable {
 
   /** Replaces a file in one step: others see the old content or the new one. Only root can read it. */
   write(name: string, text: string): void {
-    const next = this.#place(`${name}.new`);
-    // A link of this name is removed and not followed. `wx` makes sure that none was created meanwhile.
-    rmSync(next, { force: true });
-    writeFileSync(next, text, { flag: "wx", mode: 0o600 });
-    renameSync(next, this.#place(name));
+    writeFileAtomicSync(this.#place(name), text, { flush: false });
   }
 
   remove(name: string): void {

@@ -1,7 +1,7 @@
-import { createReadStream, createWriteStream, existsSync } from "node:fs";
-import { copyFile, link, mkdir, readdir, realpath, rename, rm, symlink } from "node:fs/promises";
+import { createReadStream, existsSync } from "node:fs";
+import { copyFile, link, mkdir, open, readdir, realpath, rename, rm, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { pipeline } from "node:stream/promises";
+import { writeFileAtomic } from "../../base/atomic-file.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
@@ -80,12 +80,12 @@ export async function detachBlobs(containerdRoot: string, otherDisk: "keep" | "c
     await rm(fresh, { force: true });
     try {
       await link(await realpath(path), fresh);
+      await rename(fresh, path);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
       if (otherDisk === "keep") continue;
-      await pipeline(createReadStream(path), createWriteStream(fresh, { mode: 0o444, flush: true }));
+      await writeFileAtomic(path, (await open(path)).createReadStream(), { mode: 0o444, temporary: fresh });
     }
-    await rename(fresh, path);
   }
 }
 

@@ -1,9 +1,10 @@
 // Tells containerd which shim and program run a container. Names and errors are Docker's.
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { writeFileAtomicSync } from "../../base/atomic-file.ts";
 import { EngineError } from "../../base/errors.ts";
 import { OptionsSchema } from "../../wire/gen/github.com/containerd/containerd/runtime/v2/runc/options/oci_pb.ts";
 
@@ -119,7 +120,6 @@ function ensureScript(directory: string, command: readonly string[]): string {
   const path = join(directory, createHash("sha256").update(script).digest("hex"));
   if (existsSync(path)) return path;
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  writeFileSync(`${path}.new`, script, { mode: 0o700, flush: true });
-  renameSync(`${path}.new`, path);
+  writeFileAtomicSync(path, script, { mode: 0o700 });
   return path;
 }

@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Writable } from "node:stream";
+import { writeFileAtomic } from "../../base/atomic-file.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -68,8 +68,7 @@ export async function startHolder(file: string, store: readonly [number, number]
   const pid = child.pid ?? 0;
   const holder: Holder = { pid, startedAt: startTime(pid) ?? "" };
   try {
-    await writeFile(`${file}.new`, `${pid} ${holder.startedAt}\n`, { mode: 0o600 });
-    await rename(`${file}.new`, file);
+    await writeFileAtomic(file, `${pid} ${holder.startedAt}\n`, { flush: false });
     crashPoint("socket-holder.named");
     const words = child.stdin as Writable; // requested above
     await new Promise<void>((resolve, reject) => {

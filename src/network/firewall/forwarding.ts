@@ -1,5 +1,6 @@
-import { mkdirSync, readdirSync, readFileSync, readlinkSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { writeFileAtomicSync } from "../../base/atomic-file.ts";
 import type { IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { field, parseStored, schemaOf } from "../../base/stored-json.ts";
@@ -208,8 +209,7 @@ function life(): string {
 
 function remember(path: string, before: BeforeForwarding): void {
   mkdirSync(join(path, ".."), { recursive: true });
-  writeFileSync(`${path}.new`, JSON.stringify({ life: life(), ...before }));
-  renameSync(`${path}.new`, path);
+  writeFileAtomicSync(path, JSON.stringify({ life: life(), ...before }), { flush: false });
 }
 
 const storedSchema = schemaOf<BeforeForwarding & { readonly life: string }>({

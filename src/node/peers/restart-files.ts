@@ -1,6 +1,7 @@
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
+import { writeFileAtomicSync } from "../../base/atomic-file.ts";
 import { parseIp } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { GossipKey } from "../../gossip/mod.ts";
@@ -61,8 +62,7 @@ function restartFile<T>(name: string, schema: z.ZodType<T>, options: RestartFile
       try {
         mkdirSync(directory, { recursive: true, mode: 0o700 });
         const sealed = seal.seal(Buffer.from(JSON.stringify(schema.encode(value))), context);
-        writeFileSync(`${path}.new`, sealed, { mode: 0o600 });
-        renameSync(`${path}.new`, path);
+        writeFileAtomicSync(path, sealed, { flush: false });
       } catch (error) {
         log.debug("cannot save gossip's state for a restart", { path, error });
         discard(path);

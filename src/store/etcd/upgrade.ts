@@ -1,7 +1,8 @@
 import { execFile } from "node:child_process";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { writeFileAtomic } from "../../base/atomic-file.ts";
 import { EngineError } from "../../base/errors.ts";
 import { isOlder, parseVersion } from "./program.ts";
 
@@ -31,14 +32,14 @@ export function mayFollow(version: string, before: string | undefined): boolean 
  */
 export async function checkUpgrade(directory: string, version: string): Promise<void> {
   const note = join(directory, "version");
-  // The note is empty if it was written on a full disk.
+  // The note is empty if an earlier release wrote it on a full disk.
   const noted = await readFile(note, "utf8").catch(() => "");
   const before = noted || (await guessVersion(directory));
   if (before !== "none" && !mayFollow(version, before)) {
     const text = `etcd ${version} cannot use the data of etcd ${before ?? "3.5"}: ${remedy}`;
     throw new EngineError("unavailable", text);
   }
-  if (noted !== version) await writeFile(note, version);
+  if (noted !== version) await writeFileAtomic(note, version);
 }
 
 /** Guesses the version for data without a note: 3.6 and later name their version in it. */

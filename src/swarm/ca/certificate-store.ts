@@ -1,6 +1,7 @@
 import { createPrivateKey } from "node:crypto";
-import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { writeFileAtomic } from "../../base/atomic-file.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { Secret } from "../../base/secret.ts";
 import type { Seal } from "../../store/mod.ts";
@@ -69,15 +70,7 @@ export class CertificateStore {
   }
 
   async #replace(name: string, bytes: Uint8Array, mode: number): Promise<void> {
-    const path = join(this.#directory, name);
-    const file = await open(`${path}.tmp`, "w", mode);
-    try {
-      await file.writeFile(bytes);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(`${path}.tmp`, path);
+    await writeFileAtomic(join(this.#directory, name), bytes, { mode });
   }
 }
 

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
-import { closeSync, constants, readFileSync, readSync, renameSync, writeFileSync } from "node:fs";
+import { closeSync, constants, readFileSync, readSync } from "node:fs";
 import * as z from "zod";
+import { writeFileAtomicSync } from "../../../base/atomic-file.ts";
 import { field, parseStored, schemaOf } from "../../../base/stored-json.ts";
 import { openSync } from "../../files/disk.ts";
 
@@ -55,8 +56,7 @@ export function readIndex(path: string): Index | undefined {
 }
 
 export function writeIndex(path: string, files: Index): void {
-  writeFileSync(`${path}.new`, JSON.stringify({ boot: boot(), files: [...files] }));
-  renameSync(`${path}.new`, path);
+  writeFileAtomicSync(path, JSON.stringify({ boot: boot(), files: [...files] }), { flush: false });
 }
 
 /** The digests of a file's parts. */
