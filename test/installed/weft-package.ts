@@ -9,8 +9,8 @@ import type { BootedHost } from "../support/booted-host.ts";
 import { command, succeeds, takeTurn } from "../support/lab.ts";
 
 export const architecture = process.arch === "x64" ? "amd64" : "arm64";
-/** The last commit of release 0.1.0. */
-const lastRelease = "4e93dbd8";
+/** The commits of the releases that upgrades are tested from, oldest first. */
+export const releases = ["4e93dbd8", "23c88544"] as const;
 
 /** Runs a command that may use npm, whose own Node does not know the host's certificate authorities. */
 export function runWithNpm(...words: readonly string[]): Promise<string> {
@@ -32,19 +32,12 @@ export async function currentPackage(): Promise<string> {
   });
 }
 
-/** The package of the last release, built from this repository's history. */
-export function releasedPackage(): Promise<string> {
-  return buildOnce(`${home}/.weft/tools/release-${lastRelease}`, async (output) => {
+/** The package of an earlier release, built from this repository's history. */
+export function releasedPackage(commit: (typeof releases)[number] = releases[0]): Promise<string> {
+  return buildOnce(`${home}/.weft/tools/release-${commit}`, async (output) => {
     const tree = mkdtempSync(join(tmpdir(), "weft-release-"));
     try {
-      await runWithNpm(
-        "bash",
-        "-ec",
-        'set -o pipefail; git -C "$0" archive "$1" | tar -x -C "$2"',
-        home,
-        lastRelease,
-        tree,
-      );
+      await runWithNpm("bash", "-ec", 'set -o pipefail; git -C "$0" archive "$1" | tar -x -C "$2"', home, commit, tree);
       await runWithNpm(`${tree}/weft`, "package", output);
     } finally {
       rmSync(tree, { recursive: true });
