@@ -14,6 +14,8 @@ export type Occurrence =
   | { readonly kind: "health"; readonly isFailure: boolean }
   /** An object was put back that somebody had removed from the kernel. `object` is its kind. */
   | { readonly kind: "repair"; readonly object: string }
+  /** The main thread did not get to its timers for a while. */
+  | { readonly kind: "stall"; readonly stalledMs: number }
   /** A container has requested a name. `rcode` is the code of the answer (RFC 1035 s4.1.1). */
   | { readonly kind: "dns"; readonly source: "internal" | "external"; readonly rcode: number }
   /** The flow log has recorded connections. `service` is the one whose label has judged them. */

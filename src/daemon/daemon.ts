@@ -14,6 +14,7 @@ import type { DaemonOptions } from "./modules/context.ts";
 import { type OpenedModules, openModules } from "./modules.ts";
 import { claimPidFile } from "./pid-file.ts";
 import { reloadAttributes } from "./reload-event.ts";
+import { monitorStalls } from "./stalls/monitor.ts";
 import { stopContainers } from "./stop-containers.ts";
 
 /**
@@ -50,6 +51,7 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   // This module is only loaded if metrics are served.
   const metrics = metricsAddress && (await import("../metrics/mod.ts")).openMetrics({ log });
   const meter = metrics?.meter ?? noMeter;
+  stack.use(monitorStalls({ log, meter, logFormat: config().logFormat }));
   const { promise: listening, resolve: listens } = Promise.withResolvers<void>();
   const identity = { weftRoot, sealKey: key, engineId: id };
   const modules = stack.use(await openModules({ ...options, ...identity, meter, listening }, signal));

@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { type Backups, openBackups } from "../backup/mod.ts";
-import { packageVersion } from "../base/installation.ts";
+import { packageVersion, programPath } from "../base/installation.ts";
 import type { ClusterStore } from "../cluster-store/mod.ts";
 import { type Doctor, openDoctor } from "../doctor/mod.ts";
 import { type Edge, openEdge } from "../edge/mod.ts";
@@ -70,7 +70,10 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   /** Whether containers continue without this process. */
   const outliving = { some: () => false };
   const [store, kernel, containerd] = await openTogether(stack, [
-    openSqliteStore({ path: join(options.weftRoot, "weft.db"), log: log("store") }, signal),
+    openSqliteStore(
+      { path: join(options.weftRoot, "weft.db"), log: log("store"), alsoRuns: programPath("stall-watchdog") },
+      signal,
+    ),
     openKernel({ log: log("kernel"), clock, meter, keeps: true, namespaceNotes: join(execRoot, "netns-made") }, signal),
     openRuntime(options, outliving, signal),
   ]);

@@ -30,6 +30,8 @@ export class WeftMetrics {
   readonly #requests;
   readonly #requestDurations;
   readonly #repairs;
+  readonly #stalls;
+  readonly #stalledSeconds;
   readonly #dns;
   readonly #flows;
   readonly #flowDrops;
@@ -53,6 +55,8 @@ export class WeftMetrics {
       "Objects in the kernel that another program removed and weftd restored",
       ["kind"],
     );
+    this.#stalls = this.#counter("weft_stalls_total", "Stalls of weftd's main thread", []);
+    this.#stalledSeconds = this.#counter("weft_stalled_seconds_total", "Time that weftd's main thread was stalled", []);
     this.#dns = this.#counter("weft_dns_requests_total", "Answered DNS queries of containers", ["source", "rcode"]);
     this.#flows = this.#counter("weft_flow_connections_total", "Connections that network policy has judged", [
       "service",
@@ -72,6 +76,10 @@ export class WeftMetrics {
 
   count(occurrence: Occurrence): void {
     if (occurrence.kind === "repair") this.#repairs.inc({ kind: occurrence.object });
+    if (occurrence.kind === "stall") {
+      this.#stalls.inc();
+      this.#stalledSeconds.inc(occurrence.stalledMs / 1000);
+    }
     if (occurrence.kind === "flows-dropped") this.#flowDrops.inc();
     if (occurrence.kind === "flow") {
       const { service, side, verdict, connections } = occurrence;

@@ -1,5 +1,6 @@
 // The thread that has the database file open. A slow fsync here blocks nobody else.
 import { DatabaseSync } from "node:sqlite";
+import { pathToFileURL } from "node:url";
 import { parentPort, workerData } from "node:worker_threads";
 import { messageOf } from "../base/errors.ts";
 import type { ScrubRequest, WorkerReply, WriteBatch } from "./sqlite.ts";
@@ -7,7 +8,7 @@ import type { Entry } from "./store.ts";
 
 const port = parentPort;
 if (port === null) throw new Error("sqlite-worker.ts runs as a worker thread only");
-const { path } = workerData as { path: string };
+const { path, alsoRuns } = workerData as { path: string; alsoRuns: string | undefined };
 const send = (reply: WorkerReply) => port.postMessage(reply);
 
 /** SQLite's errors SQLITE_FULL, SQLITE_READONLY and SQLITE_IOERR. The last one has details in its higher bits. */
@@ -90,3 +91,9 @@ try {
 } catch (error) {
   send({ kind: "failed-to-open", message: reasonOf(error) });
 }
+
+// An error of the other module must not end the store.
+if (alsoRuns !== undefined)
+  import(pathToFileURL(alsoRuns).href).catch((error: unknown) =>
+    process.emitWarning(`${alsoRuns}: ${messageOf(error)}`),
+  );

@@ -43,11 +43,18 @@ interface Pending {
  * @throws {EngineError} `unavailable` with the file's name if it cannot be opened.
  */
 export async function openSqliteStore(
-  options: { readonly path: string; readonly log: Log },
+  options: {
+    readonly path: string;
+    readonly log: Log;
+    /** The path of a module that shares the worker thread. */
+    readonly alsoRuns?: string;
+  },
   signal: AbortSignal,
 ): Promise<Store & AsyncDisposable & { slowestWriteMs(): number }> {
   signal.throwIfAborted();
-  const worker = new Worker(programPath("store-worker"), { workerData: { path: options.path } });
+  const worker = new Worker(programPath("store-worker"), {
+    workerData: { path: options.path, alsoRuns: options.alsoRuns },
+  });
   const first = await new Promise<WorkerReply>((resolve, reject) => {
     worker.once("message", resolve);
     worker.once("error", reject);

@@ -1,5 +1,6 @@
 // Finds the lines of weftd's log that a run without faults must not have.
 import { readFileSync } from "node:fs";
+import { minStallMs } from "../../src/daemon/stalls/model.ts";
 import type { LabHost } from "../../src/lab/mod.ts";
 
 /** One line for each kind of warning, error or repair that the host has logged, with its count. */
@@ -7,7 +8,17 @@ export function warningsOf({ logFile, hostname }: LabHost): readonly string[] {
   const entries = readFileSync(logFile, "utf8")
     .split("\n")
     .filter((line) => line.startsWith("{"))
-    .map((line) => JSON.parse(line) as { readonly level: string; readonly msg: string });
+    .map(
+      (line) =>
+        JSON.parse(line) as {
+          readonly level: string;
+          readonly msg: string;
+          readonly stalledMs?: number;
+          readonly cpuWaitMs?: number;
+        },
+    )
+    // The hosts of a lab share the processors, so a stall counts only by the time that is left without waiting for one.
+    .filter(({ stalledMs, cpuWaitMs = 0 }) => stalledMs === undefined || stalledMs - cpuWaitMs >= minStallMs);
   const complaints = entries.filter(
     ({ level, msg }) => level === "warn" || level === "error" || msg === "restored what another program removed",
   );
