@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { findImportProblems } from "./checks/imports.ts";
+import { findUncheckedKeys } from "./checks/record-keys.ts";
 import { findManualProblems } from "./manual.ts";
 import { findMisplacedTests } from "./test-runner/choose.ts";
 
@@ -102,6 +103,7 @@ const checks: readonly Check[] = [
   { name: "lint fixture", run: lintFixture },
   { name: "types", run: types },
   { name: "imports between modules", run: () => findImportProblems(home, trackedFiles()) },
+  { name: "keys of records", run: () => findUncheckedKeys(home, trackedFiles()) },
   { name: "folders of tests", run: () => findMisplacedTests(home) },
   { name: "manual", run: () => findManualProblems(trackedFiles()) },
   { name: "comments", run: comments },

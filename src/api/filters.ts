@@ -1,3 +1,4 @@
+import { getOwn } from "../base/records.ts";
 import { invalid } from "./errors.ts";
 
 /** The `filters` parameter. Something matches if it has, for every name, one of the given values. */
@@ -57,7 +58,7 @@ export class Filters {
     const holds = (wanted: string) => {
       const at = wanted.indexOf("=");
       if (at < 0) return Object.hasOwn(labels, wanted);
-      return labels[wanted.slice(0, at)] === wanted.slice(at + 1);
+      return getOwn(labels, wanted.slice(0, at)) === wanted.slice(at + 1);
     };
     return this.get(name).every(holds) && !this.get(`${name}!`).some(holds);
   }

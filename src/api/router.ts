@@ -1,3 +1,4 @@
+import { setOwn } from "../base/records.ts";
 import type { Route } from "./call.ts";
 
 interface Compiled {
@@ -38,7 +39,7 @@ export class Router {
       for (const [i, name] of names.entries()) {
         const value = decode(match[i + 1] as string);
         if (value === undefined) return undefined;
-        params[name] = value;
+        setOwn(params, name, value);
       }
       return { route, params };
     }

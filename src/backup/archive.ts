@@ -3,6 +3,7 @@ import { Readable } from "node:stream";
 import { extract, pack } from "tar-stream";
 import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { setOwn } from "../base/records.ts";
 import { parseStored } from "../base/stored-json.ts";
 import { fixedChunks } from "./chunks.ts";
 import { type BackupContents, formatVersion, parseContents } from "./contents.ts";
@@ -44,7 +45,7 @@ export class ArchiveWriter {
       bytes += chunk.length;
       part += 1;
     }
-    this.#digests[name] = hash.digest("hex");
+    setOwn(this.#digests, name, hash.digest("hex"));
     return bytes;
   }
 

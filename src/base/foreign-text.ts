@@ -1,3 +1,5 @@
+import { getOwn } from "./records.ts";
+
 /**
  * Functions for text that others wrote and that people read or copy: names and errors of nodes, containers, images and
  * registries. Web pages can show such text as it is; terminals and logs need `visible`, and commands need `shell`.
@@ -15,7 +17,7 @@ const short: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t"
  * nothing more, and JSON in one line keeps its meaning. Pure.
  */
 export function visible(text: string): string {
-  return text.replace(acting, (found) => short[found] ?? escaped(found));
+  return text.replace(acting, (found) => getOwn(short, found) ?? escaped(found));
 }
 
 /** Makes the control characters visible in all strings of plain data, including the names of fields. Pure. */

@@ -1,4 +1,5 @@
 import { EngineError } from "./errors.ts";
+import { getOwn } from "./records.ts";
 
 /** The values available in a template: texts and groups of them. */
 export type TemplateValue = string | { readonly [name: string]: TemplateValue } | ReadonlyMap<string, string>;
@@ -104,7 +105,7 @@ class Action {
     const texts = args.map((value) => this.#asText(value));
     if (name === "join") return texts.slice(1).join(texts[0] ?? "");
     const { functions = {} } = this.#scope;
-    const call = Object.hasOwn(functions, name) ? functions[name] : undefined;
+    const call = getOwn(functions, name);
     if (call === undefined) throw refuse(this.#text, `function "${name}" not defined`);
     return call(texts);
   }
@@ -128,7 +129,7 @@ class Action {
 
 function ownField(value: TemplateValue, name: string): TemplateValue | undefined {
   const fields = value as { readonly [name: string]: TemplateValue };
-  return Object.hasOwn(fields, name) ? fields[name] : undefined;
+  return getOwn(fields, name);
 }
 
 const tokenPattern =

@@ -1,3 +1,5 @@
+import { getOwn } from "./records.ts";
+
 /**
  * Reads values as Go does, because users write them for dockerd: truth values, durations and sizes. Each function
  * returns undefined for what Go refuses, so that the caller can say which value it was.
@@ -34,7 +36,7 @@ export function parseGoDuration(text: string): number | undefined {
   const [, sign, parts = ""] = duration.exec(text) ?? [];
   if (sign === undefined) return undefined;
   const ms = [...parts.matchAll(part)].reduce(
-    (sum, [, count, unit = ""]) => sum + Number(count) * (unitsMs[unit] ?? 0),
+    (sum, [, count, unit = ""]) => sum + Number(count) * (getOwn(unitsMs, unit) ?? 0),
     0,
   );
   return sign === "-" ? -ms : ms;

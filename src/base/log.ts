@@ -2,6 +2,7 @@ import { writeSync } from "node:fs";
 import pino from "pino";
 import { visible } from "./foreign-text.ts";
 import { parseJsonObject } from "./json.ts";
+import { setOwn } from "./records.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error" | "fatal";
 export type LogFields = Readonly<Record<string, unknown>>;
@@ -98,7 +99,7 @@ function wrap(logger: pino.Logger, level: () => LogLevel): Log {
 function printable(fields: LogFields | undefined): Record<string, unknown> {
   const out: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(fields ?? {})) {
-    out[key] = value instanceof Error ? (value.stack ?? value.message) : value;
+    setOwn(out, key, value instanceof Error ? (value.stack ?? value.message) : value);
   }
   return out;
 }

@@ -1,4 +1,5 @@
 import { BlockList, isIP } from "node:net";
+import { getOwn } from "./records.ts";
 
 /** The settings for proxies and exceptions, named as in the environment. */
 export type ProxyEnvironment = Readonly<Record<string, string | undefined>>;
@@ -28,7 +29,7 @@ export function proxyFor(url: string, environment: ProxyEnvironment): string | u
 
 /** The value of a variable, which may be written in upper or lower case; empty if it is not set. Pure. */
 export function variable(environment: ProxyEnvironment, name: string): string {
-  return environment[name] || environment[name.toLowerCase()] || "";
+  return getOwn(environment, name) || getOwn(environment, name.toLowerCase()) || "";
 }
 
 /** The proxies as variables for a program, in both spellings, because programs differ in which one they read. Pure. */

@@ -1,3 +1,5 @@
+import { getOwn, setOwn } from "./records.ts";
+
 /** The variables that systemd sets for a unit's main process: sd_notify(3), sd_listen_fds(3), sd_watchdog_enabled(3). */
 const mainProcessOnly = /^(NOTIFY_SOCKET$|LISTEN_|WATCHDOG_)/;
 
@@ -9,7 +11,7 @@ const taken: Record<string, string | undefined> = {};
  */
 export function takeServiceVariables(): void {
   for (const name of Object.keys(process.env).filter((name) => mainProcessOnly.test(name))) {
-    taken[name] = process.env[name];
+    setOwn(taken, name, getOwn(process.env, name));
     delete process.env[name];
   }
 }

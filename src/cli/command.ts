@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
 import { messageOf } from "../base/errors.ts";
 import { nearestName } from "../base/nearest-name.ts";
+import { getOwn } from "../base/records.ts";
 import type { OptionValue } from "./option-values.ts";
 
 /** One command of `weft`: arguments, help text and action. */
@@ -79,7 +80,7 @@ export function parseArguments(command: Command, args: readonly string[]): Parse
     throw new UsageError(command, optionProblem(messageOf(error), Object.keys(options)));
   }
   for (const [name, text] of Object.entries(parsed.values)) {
-    const allowed = options[name]?.takes;
+    const allowed = getOwn(options, name)?.takes;
     if (allowed === undefined || typeof text !== "string" || allowed.fits(text)) continue;
     throw new UsageError(command, `--${name} is ${JSON.stringify(text)}: expected ${allowed.expected}`);
   }
@@ -109,7 +110,7 @@ function checkCombination(command: Command, { words, has, value }: ParsedArgumen
     }
     const missing = requires.find((other) => !present.has(other));
     if (missing !== undefined) {
-      const about = (options[missing] ?? takes.find((argument) => argument.name === missing))?.about;
+      const about = (getOwn(options, missing) ?? takes.find((argument) => argument.name === missing))?.about;
       throw new UsageError(command, `${spell(name)} requires ${spell(missing)} (${about})`);
     }
   }
@@ -133,8 +134,8 @@ function describe({ about, isRequired, requires = [], excludes = [] }: Option): 
 function given(words: readonly string[], values: Readonly<Record<string, unknown>>): ParsedArguments {
   return {
     words,
-    has: (option) => values[option] !== undefined,
-    value: (option) => values[option]?.toString(),
+    has: (option) => getOwn(values, option) !== undefined,
+    value: (option) => getOwn(values, option)?.toString(),
   };
 }
 

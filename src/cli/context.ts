@@ -6,6 +6,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { parseJsonObject } from "../base/json.ts";
+import { getOwn } from "../base/records.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -77,6 +78,6 @@ function readObject(path: string): Json | undefined {
 }
 
 function objectAt(json: Json, key: string): Json {
-  const value = json[key];
+  const value = getOwn(json, key);
   return typeof value === "object" && value !== null ? (value as Json) : {};
 }

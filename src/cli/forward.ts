@@ -3,6 +3,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import type { ForwardTarget } from "../api/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { formatHostPort, type IpAddress, isLoopback, parseIp, tryParseIp } from "../base/ip.ts";
+import { getOwn } from "../base/records.ts";
 import { splice } from "../base/splice.ts";
 import { type Command, UsageError } from "./command.ts";
 import { callDaemon, upgradeAtDaemon } from "./daemon.ts";
@@ -84,7 +85,7 @@ async function listen(server: Server, options: { address: IpAddress; pair: PortP
     await once(server.listen(port, address), "listening");
     return (server.address() as AddressInfo).port;
   } catch (cause) {
-    const reason = listenErrors[(cause as NodeJS.ErrnoException).code ?? ""];
+    const reason = getOwn(listenErrors, (cause as NodeJS.ErrnoException).code ?? "");
     const hasChoice = reason !== undefined && pair.local === undefined;
     if (hasChoice) return await listen(server, { address, pair: { ...pair, local: 0 } });
     const text = `weft forward: cannot listen on ${formatHostPort(address, port)}: ${reason ?? messageOf(cause)}`;

@@ -6,6 +6,7 @@ import { newHexId, shortId } from "../base/ids.ts";
 import type { Cidr, IpAddress } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
+import { getOwn } from "../base/records.ts";
 import { assignPools, globalDefaultPools, type IpamPool, type Network, type NetworkSpec } from "../network/mod.ts";
 import type { Addresses } from "./addresses.ts";
 import type { Kv, KvEntry, Swaps } from "./kv/mod.ts";
@@ -165,7 +166,7 @@ export class Directory {
       signal,
     );
     // A host that died while it removed a network may have left its addresses.
-    const isNew = ({ subnet }: IpamPool) => before.Subnets[poolIdOf({ subnet })] === undefined;
+    const isNew = ({ subnet }: IpamPool) => getOwn(before.Subnets, poolIdOf({ subnet })) === undefined;
     for (const { subnet } of assigned.filter(isNew)) await addresses.forget(subnet, signal);
     return assigned;
   }

@@ -1,6 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../base/errors.ts";
 import { familyOf, formatHostPort, type IpAddress, isLoopback, isUnspecified, tryParseIp } from "../base/ip.ts";
+import { getOwn } from "../base/records.ts";
 import type { LinkInfo } from "../kernel/mod.ts";
 
 /** The parsed options `cluster-store`, `cluster-advertise` and `cluster-store-opts`. */
@@ -125,7 +126,7 @@ function parseAddress(text: string, defaultPort: number, store: string): string 
 }
 
 function parsePeriods(options: GivenClusterStore["options"], kind: ClusterStoreSettings["kind"]) {
-  const isGiven = (name: string) => options[name] !== undefined;
+  const isGiven = (name: string) => getOwn(options, name) !== undefined;
   const givenTtl = seconds(options, "discovery.ttl", 0, 1);
   const heartbeat = isGiven("discovery.heartbeat")
     ? seconds(options, "discovery.heartbeat", 0, 1)
@@ -141,7 +142,7 @@ function parsePeriods(options: GivenClusterStore["options"], kind: ClusterStoreS
 }
 
 function seconds(options: GivenClusterStore["options"], name: string, fallback: number, min: 0 | 1): number {
-  const text = options[name];
+  const text = getOwn(options, name);
   if (text === undefined) return fallback;
   if (/^-?0*$/.test(text) ? min === 1 : text.startsWith("-")) throw new SyntaxError(`${name} must be positive`);
   if (!/^\d{1,8}$/.test(text)) throw new SyntaxError(`${name} is ${JSON.stringify(text)}: expected whole seconds`);

@@ -1,5 +1,6 @@
 import type { ApiSettings } from "../api/mod.ts";
 import { formatCidr } from "../base/ip.ts";
+import { getOwn } from "../base/records.ts";
 import { cgroupDriverOf } from "./cgroup-driver.ts";
 import type { DaemonConfig } from "./config.ts";
 import { containerDefaults } from "./container-defaults.ts";
@@ -11,7 +12,10 @@ export function apiSettings(
   environment: Readonly<Record<string, string | undefined>> = process.env,
 ): ApiSettings {
   const proxy = (name: string) =>
-    config.registry.proxyEnvironment[name] || environment[name] || environment[name.toLowerCase()] || "";
+    getOwn(config.registry.proxyEnvironment, name) ||
+    getOwn(environment, name) ||
+    getOwn(environment, name.toLowerCase()) ||
+    "";
   return {
     debug: config.debug,
     minimumApiVersion: config.minimumApiVersion,

@@ -14,6 +14,7 @@ import {
   tryParseIp,
 } from "../base/ip.ts";
 import type { LogLevel } from "../base/log.ts";
+import { getOwn, setOwn } from "../base/records.ts";
 import { type ClusterStoreSettings, parseClusterStore } from "../cluster-store/mod.ts";
 import { logDrivers, parseLogLimits } from "../engine/mod.ts";
 import type { NetworksConfig } from "../network/mod.ts";
@@ -155,7 +156,7 @@ function checkStatus(given: Given): readonly string[] {
   for (const option of options) {
     const value = given.get(option.name);
     if (value === undefined || sameValue(value, fallbackOf(option))) continue;
-    if (isSoAlready[option.name]?.(value) === true) continue;
+    if (getOwn(isSoAlready, option.name)?.(value) === true) continue;
     if (option.status.kind === "refused") {
       throw new SyntaxError(`--${option.name} is not supported: ${option.status.why}`);
     }
@@ -281,7 +282,7 @@ function parseNetworkOptions(get: Reader): NetworksConfig["networkOptions"] {
     const match = /^([^=]+)=([^=]+)=(.*)$/s.exec(text);
     if (match === null) throw get.refuse("default-network-opt", "it must be driver=option=value");
     const [, driver = "", option = "", value = ""] = match;
-    out[driver] = { ...out[driver], [option]: value };
+    setOwn(out, driver, { ...getOwn(out, driver), [option]: value });
   }
   return out;
 }
@@ -330,7 +331,7 @@ function parseProxies(get: Reader): Readonly<Record<string, string>> {
     const url = get.text(name);
     if (url === "") continue;
     if (!URL.canParse(url)) throw get.refuse(name, "it must be a URL");
-    out[name.toUpperCase().replace("-", "_")] = url;
+    setOwn(out, name.toUpperCase().replace("-", "_"), url);
   }
   if (get.text("no-proxy") !== "") out["NO_PROXY"] = get.text("no-proxy");
   return out;

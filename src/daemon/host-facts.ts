@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { arch, cpus, hostname, machine, release, totalmem } from "node:os";
 import type { HostFacts } from "../api/mod.ts";
 import { packageVersion, sourceCommit } from "../base/installation.ts";
+import { getOwn } from "../base/records.ts";
 import type { Runtime } from "../doctor/mod.ts";
 import { hasAppArmor } from "../engine/mod.ts";
 
@@ -25,7 +26,7 @@ export async function gatherHostFacts(options: {
     kernelVersion: release(),
     operatingSystem: system.name,
     osVersion: system.version,
-    architecture: { x64: "amd64", arm64: "arm64" }[arch() as string] ?? arch(),
+    architecture: getOwn({ x64: "amd64", arm64: "arm64" }, arch() as string) ?? arch(),
     machine: machine(),
     cpus: cpus().length,
     memoryBytes: totalmem(),

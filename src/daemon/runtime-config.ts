@@ -2,6 +2,7 @@
 
 import * as z from "zod";
 import { messageOf } from "../base/errors.ts";
+import { setOwn } from "../base/records.ts";
 import { checkStored } from "../base/stored-json.ts";
 import {
   type ConfiguredRuntime,
@@ -103,16 +104,16 @@ function parseRuntimes(
     const [, name = "", path = ""] = /^([^=]+)=(.+)$/.exec(text) ?? [];
     if (name === "") throw get.refuse("add-runtime", `invalid runtime, expected format: 'name=path', found ${text}`);
     if (isStockRuntime(name)) throw get.refuse("add-runtime", `runtime name '${name}' is reserved`);
-    if (name in runtimes) throw get.refuse("add-runtime", `runtime '${name}' was already defined`);
+    if (Object.hasOwn(runtimes, name)) throw get.refuse("add-runtime", `runtime '${name}' was already defined`);
     try {
       // A path may be a name without directories. containerd's shim searches for it in PATH, as it does for runc.
-      runtimes[name] = path.startsWith("{") ? parseRuntimeEntry(JSON.parse(path)) : { path };
+      setOwn(runtimes, name, path.startsWith("{") ? parseRuntimeEntry(JSON.parse(path)) : { path });
     } catch (error) {
       throw new SyntaxError(`runtime ${name}: ${messageOf(error)}`, { cause: error });
     }
   }
   const defaultRuntime = get.text("default-runtime");
-  if (!isStockRuntime(defaultRuntime) && !(defaultRuntime in runtimes) && !isShimName(defaultRuntime)) {
+  if (!isStockRuntime(defaultRuntime) && !Object.hasOwn(runtimes, defaultRuntime) && !isShimName(defaultRuntime)) {
     throw new SyntaxError(`specified default runtime '${defaultRuntime}' does not exist`);
   }
   return {

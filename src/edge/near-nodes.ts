@@ -1,4 +1,5 @@
 import { type IpAddress, tryParseIp } from "../base/ip.ts";
+import { getOwn } from "../base/records.ts";
 import type { NodeEntry, Resource } from "../swarm/mod.ts";
 
 /** For each label of a node: the addresses of the nodes that have the same value. Pure. */
@@ -8,6 +9,6 @@ export function nearNodesOf(
 ): ReadonlyMap<string, ReadonlySet<IpAddress>> {
   const labels = Object.entries(nodes.find(({ name }) => name === nodeId)?.value.labels ?? {});
   const addressesWith = (key: string, text: string) =>
-    nodes.flatMap(({ value }) => (value.labels[key] === text ? (tryParseIp(value.address) ?? []) : []));
+    nodes.flatMap(({ value }) => (getOwn(value.labels, key) === text ? (tryParseIp(value.address) ?? []) : []));
   return new Map(labels.map(([key, text]) => [key, new Set(addressesWith(key, text))]));
 }

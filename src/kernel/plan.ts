@@ -1,4 +1,5 @@
 import { familyOf } from "../base/ip.ts";
+import { getOwn } from "../base/records.ts";
 import {
   type KernelObject,
   type Link,
@@ -324,8 +325,8 @@ function sameParts(a: NftElements["parts"], b: NftElements["parts"]): boolean {
 function sameData(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (!hasProperties(a) || !hasProperties(b)) return false;
-  for (const key in a) if (!sameData(a[key], b[key])) return false;
-  for (const key in b) if (a[key] === undefined && b[key] !== undefined) return false;
+  for (const key in a) if (!sameData(getOwn(a, key), getOwn(b, key))) return false;
+  for (const key in b) if (getOwn(a, key) === undefined && getOwn(b, key) !== undefined) return false;
   return true;
 }
 

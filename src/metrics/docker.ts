@@ -1,5 +1,6 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { Activity, Occurrence } from "../base/meter.ts";
+import { getOwn } from "../base/records.ts";
 import type { ContainerList } from "../engine/mod.ts";
 import type { MetricSources } from "./sources.ts";
 import type { SwarmView } from "./swarm-view.ts";
@@ -104,7 +105,7 @@ export class DockerMetrics {
   }
 
   answered(route: string, seconds: number): void {
-    const known = requestNames[route];
+    const known = getOwn(requestNames, route);
     if (known?.action !== undefined) this.#containerActions.observe({ action: known.action }, seconds);
     if (known?.function !== undefined) this.#hostFunctions.observe({ function: known.function }, seconds);
   }

@@ -1,6 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../base/errors.ts";
 import type { IpAddress } from "../base/ip.ts";
+import { getOwn, setOwn } from "../base/records.ts";
 import { KnownCertificates, readService, swarmFacts } from "../http-routing/mod.ts";
 import type { Secret, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../wire/gen/swarm_types_pb.ts";
@@ -145,8 +146,8 @@ function serviceTasks(services: readonly Service[], tasks: readonly Task[]): Swa
   return services.flatMap(({ id, spec }) => {
     const mode = spec?.mode;
     if (spec?.annotations === undefined || mode?.case === "replicatedJob" || mode?.case === "globalJob") return [];
-    const replicas = mode?.case === "replicated" ? Number(mode.value.replicas) : (perService[id] ?? 0);
-    return [{ service: spec.annotations.name, wanted: replicas, running: running[id] ?? 0 }];
+    const replicas = mode?.case === "replicated" ? Number(mode.value.replicas) : (getOwn(perService, id) ?? 0);
+    return [{ service: spec.annotations.name, wanted: replicas, running: getOwn(running, id) ?? 0 }];
   });
 }
 
@@ -156,7 +157,7 @@ function stateOf(task: Task): TaskState {
 
 function tally(names: readonly string[]): Readonly<Record<string, number>> {
   const counts: Record<string, number> = {};
-  for (const name of names) counts[name] = (counts[name] ?? 0) + 1;
+  for (const name of names) setOwn(counts, name, (getOwn(counts, name) ?? 0) + 1);
   return counts;
 }
 

@@ -1,5 +1,6 @@
 import { EngineError, messageOf } from "../base/errors.ts";
 import { type IpAddress, tryParseIp } from "../base/ip.ts";
+import { getOwn } from "../base/records.ts";
 import type { Flows } from "../flows/mod.ts";
 import {
   classOf,
@@ -136,7 +137,7 @@ export class PolicyControl {
       if (spec?.annotations === undefined) throw new EngineError("not-found", `service ${serviceId} not found`);
       const { annotations, mode } = spec;
       const result = { name: annotations.name, isJob: mode.case === "replicatedJob" || mode.case === "globalJob" };
-      if (result.isJob || Object.entries(labels).every(([name, value]) => annotations.labels[name] === value))
+      if (result.isJob || Object.entries(labels).every(([name, value]) => getOwn(annotations.labels, name) === value))
         return result;
       const next = { ...spec, annotations: { ...annotations, labels: { ...annotations.labels, ...labels } } };
       try {

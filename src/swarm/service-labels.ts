@@ -1,4 +1,5 @@
 import { nearestName } from "../base/nearest-name.ts";
+import { getOwn } from "../base/records.ts";
 import { trustLabel } from "./state/trust.ts";
 
 /** Labels of services for settings that Docker's API has no field for (docs/labels.md). */
@@ -65,7 +66,7 @@ export function nodeLabelWarnings(labels: Labels): string[] {
 function misspellings(labels: Labels, { names, prefixes, values }: KnownLabels): string[] {
   return Object.entries(labels).flatMap(([label, text]) => {
     if (!label.startsWith("weft.")) return [];
-    const known = values[label];
+    const known = getOwn(values, label);
     if (known !== undefined && !known.includes(text.replace(/^label:.+/, "label:KEY"))) {
       return [`label ${label} has no effect: ${JSON.stringify(text)} is not ${known.join(" or ")}`];
     }

@@ -3,6 +3,7 @@ import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { fetchText } from "../base/http-client.ts";
 import { parseForeignJson } from "../base/json.ts";
+import { getOwn } from "../base/records.ts";
 import { dockerdIn } from "../base/weftd-process.ts";
 import { commandOf } from "../host/mod.ts";
 import { flag, text, texts } from "../wire/json/go-fields.ts";
@@ -103,7 +104,7 @@ function* wordsOf(command: readonly string[]): Generator<{ readonly place?: stri
   const rest = command.slice(1);
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     const [name = "", ...inline] = word.split("=");
-    const place = pathFlags[name];
+    const place = getOwn(pathFlags, name);
     if (place === undefined) yield { value: word };
     else yield { place, value: inline.length > 0 ? inline.join("=") : (rest.shift() ?? "") };
   }

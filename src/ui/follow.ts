@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AddressStatus, DoctorReport, FlowsReport, NodeTraffic, PeerStatus, UnderlayStatus } from "../api/mod.ts";
 import { anySignal } from "../base/async.ts";
 import { hasCode, messageOf } from "../base/errors.ts";
+import { getOwn } from "../base/records.ts";
 import {
   containerView,
   type DockerContainer,
@@ -216,7 +217,7 @@ interface DockerEvent {
 async function heed(events: AsyncIterable<unknown>, looks: Poller): Promise<never> {
   for await (const event of events) {
     const { Type = "", Action = "", Actor = {} } = event as DockerEvent;
-    const kind = eventTypes[Type];
+    const kind = getOwn(eventTypes, Type);
     if (kind === undefined || silentActions.test(Action)) continue;
     const container = Type === "network" ? Actor.Attributes?.["container"] : undefined;
     if (container === undefined) looks.again(kind, Actor.ID);

@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { parseForeignJson } from "../../base/json.ts";
+import { getOwn } from "../../base/records.ts";
 import {
   type BuildRequest,
   type CacheExport,
@@ -75,7 +76,7 @@ export function requestOf(
 /** The limits of `--resource`, `--memory` and the like, which buildx sends since version 0.35. */
 function limitsOf(options: FrontendOptions): BuildRequest["limits"] {
   const number = (name: string) => {
-    const text = options[name] || "0";
+    const text = getOwn(options, name) || "0";
     if (/^\d{1,15}$/.test(text) || (name === "memswap" && text === "-1")) return Number(text);
     throw new EngineError("invalid", `invalid ${name} value: ${text}`);
   };

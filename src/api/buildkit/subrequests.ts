@@ -1,4 +1,5 @@
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import {
   type Description,
   DockerfileError,
@@ -18,7 +19,7 @@ const subjects: Readonly<Record<string, Subject>> = {
 
 /** @throws {EngineError} `unsupported` for other requests. */
 export function subjectOf(requestId: string): Subject {
-  const subject = subjects[requestId];
+  const subject = getOwn(subjects, requestId);
   if (subject !== undefined) return subject;
   throw new EngineError("unsupported", `unsupported request ${requestId}`);
 }

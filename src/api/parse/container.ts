@@ -2,6 +2,7 @@
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { type IpAddress, tryParseIp } from "../../base/ip.ts";
+import { getOwn, setOwn } from "../../base/records.ts";
 import {
   type ContainerDefaults,
   type ContainerSpec,
@@ -123,7 +124,7 @@ function parseHost(host: HostBody, defaults: Defaults, version: ApiVersion): Hos
     // A relative path stays as it is, and the engine refuses it.
     const path = target.startsWith("/") ? cleanPath(target) : target;
     if (path === "/") throw invalid("invalid specification: destination can't be '/'");
-    tmpfs[path] = options;
+    setOwn(tmpfs, path, options);
   }
   refuseDuplicates([...mounts.map((mount) => mount.target), ...Object.keys(tmpfs)]);
   const [rows = 0, columns = 0] = host.ConsoleSize;
@@ -240,7 +241,7 @@ function parseDns(server: string): IpAddress {
 }
 
 function emptyBindingWarnings(bindings: Readonly<Record<string, readonly unknown[]>>): readonly string[] {
-  const ports = Object.keys(bindings).filter((port) => bindings[port]?.length === 0);
+  const ports = Object.keys(bindings).filter((port) => getOwn(bindings, port)?.length === 0);
   if (ports.length === 0) return [];
   return [
     `Following container port(s) have an empty list of port-bindings: ${ports.join(", ")}. Such bindings will be discarded in a future version.`,

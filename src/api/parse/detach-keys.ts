@@ -1,3 +1,5 @@
+import { getOwn } from "../../base/records.ts";
+
 /** Docker's default: ctrl-p, ctrl-q. */
 export const defaultDetachKeys: readonly number[] = [16, 17];
 
@@ -15,7 +17,7 @@ const named: Readonly<Record<string, number>> = {
 /** Parses `--detach-keys`, such as `ctrl-p,ctrl-q`, into bytes; undefined for an unknown key. Pure. */
 export function parseDetachKeys(text: string): readonly number[] | undefined {
   if (text === "") return defaultDetachKeys;
-  const keys = text.split(",").map((key) => (/^[\x20-\x7e]$/.test(key) ? key.charCodeAt(0) : named[key]));
+  const keys = text.split(",").map((key) => (/^[\x20-\x7e]$/.test(key) ? key.charCodeAt(0) : getOwn(named, key)));
   return keys.every((key) => key !== undefined) ? keys : undefined;
 }
 

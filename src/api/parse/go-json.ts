@@ -1,4 +1,5 @@
 import type * as z from "zod";
+import { getOwn } from "../../base/records.ts";
 import { withFieldNames } from "../../wire/json/go-fields.ts";
 import { invalid } from "../errors.ts";
 
@@ -23,14 +24,17 @@ function wanted(issue: z.core.$ZodIssue | undefined): string {
   if (issue?.code === "too_small") return "uint";
   if (issue?.code !== "invalid_type") return "string";
   return (
-    {
-      boolean: "bool",
-      array: "[]string",
-      record: "map[string]string",
-      object: "struct",
-      number: "int64",
-      int: "int64",
-    }[issue.expected as string] ?? String(issue.expected)
+    getOwn(
+      {
+        boolean: "bool",
+        array: "[]string",
+        record: "map[string]string",
+        object: "struct",
+        number: "int64",
+        int: "int64",
+      },
+      issue.expected as string,
+    ) ?? String(issue.expected)
   );
 }
 

@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { type Cidr, type IpAddress, tryParseCidr, tryParseIp } from "../../base/ip.ts";
+import { setOwn } from "../../base/records.ts";
 import type { IpamPoolSpec, NetworkSpec, Scope } from "../../network/mod.ts";
 import { invalid } from "../errors.ts";
 import type { ApiVersion } from "../version.ts";
@@ -88,7 +89,7 @@ function parsePools(pools: readonly PoolBody[]): readonly IpamPoolSpec[] {
       const auxiliary: Record<string, IpAddress> = {};
       for (const [name, value] of Object.entries(pool.AuxiliaryAddresses)) {
         const ip = address("auxiliary address", value, name);
-        if (ip !== undefined) auxiliary[name] = ip;
+        if (ip !== undefined) setOwn(auxiliary, name, ip);
       }
       return {
         ...(subnet === undefined ? {} : { subnet }),

@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import { invalid } from "../errors.ts";
 import type { ApiVersion } from "../version.ts";
 
@@ -60,7 +61,7 @@ function refuseNewer(mount: Json, version: ApiVersion): void {
 }
 
 function known(fields: Json, since: Readonly<Record<string, ApiVersion>>, version: ApiVersion): Json {
-  return Object.fromEntries(Object.entries(fields).filter(([name]) => version >= (since[name] ?? 0)));
+  return Object.fromEntries(Object.entries(fields).filter(([name]) => version >= (getOwn(since, name) ?? 0)));
 }
 
 function json(value: unknown): Json {
@@ -69,6 +70,6 @@ function json(value: unknown): Json {
 
 /** Changes the value of one field; does nothing if it is missing. */
 function mapped(from: Json, field: string, change: (value: Json) => Json): Json {
-  const value = from[field];
+  const value = getOwn(from, field);
   return value === undefined || value === null ? {} : { [field]: change(json(value)) };
 }

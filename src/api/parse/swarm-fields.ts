@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type Duration, DurationSchema } from "@bufbuild/protobuf/wkt";
 import * as z from "zod";
+import { getOwn } from "../../base/records.ts";
 import { invalid } from "../errors.ts";
 
 /** A number that is an int64 in Go. Values beyond JavaScript's precision become the nearest number. */
@@ -44,7 +45,7 @@ export const bytes = z
 export function pick<T>(table: Readonly<Record<string, T>>, word: string, refusal: (word: string) => string): T {
   const lower = word.toLowerCase();
   if (!Object.hasOwn(table, lower)) throw invalid(refusal(word));
-  return table[lower] as T;
+  return getOwn(table, lower) as T;
 }
 
 export function duration(nanoseconds: bigint): Duration {

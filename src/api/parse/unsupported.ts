@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 
 type Raw = Readonly<Record<string, unknown>>;
 
@@ -27,7 +28,8 @@ export function refuseUnsupported(raw: Raw): void {
     throw new EngineError("invalid", "--storage-opt is not supported: containers' file systems have no size limit");
   }
   for (const { field, option, harmless } of refused) {
-    if (!harmless(raw[field])) throw new EngineError("unsupported", `${option} is not supported by this version`);
+    if (!harmless(getOwn(raw, field)))
+      throw new EngineError("unsupported", `${option} is not supported by this version`);
   }
 }
 

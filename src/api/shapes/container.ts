@@ -1,5 +1,6 @@
 import { assertNever } from "../../base/errors.ts";
 import { zeroTime } from "../../base/go-time.ts";
+import { getOwn, setOwn } from "../../base/records.ts";
 import {
   appArmorProfileName,
   appArmorProfileOf,
@@ -156,7 +157,7 @@ function mountOf(mount: MountPoint): Readonly<Record<string, unknown>> {
 function configOf(record: ContainerRecord, version: ApiVersion): Readonly<Record<string, unknown>> {
   const out: Record<string, unknown> = { ...configDefaults };
   for (const [field, value] of Object.entries(record.spec.rawConfig)) {
-    if (configFields.has(field) && value !== undefined) out[field] = value;
+    if (configFields.has(field) && value !== undefined) setOwn(out, field, value);
   }
   const { healthcheck, endpoints } = record.spec;
   // compat: the address now belongs to the first network, but older clients look for it here.
@@ -236,12 +237,12 @@ function networkSettings(record: ContainerRecord, facts: InspectFacts): Readonly
 function inspectPorts(record: ContainerRecord, facts: NetworkFacts): Readonly<Record<string, unknown>> {
   if (!showsPorts(record, facts.sandbox)) return {};
   const out: Record<string, { HostIp: string; HostPort: string }[] | null> = {};
-  for (const exposed of record.spec.exposedPorts) out[exposed] = null;
+  for (const exposed of record.spec.exposedPorts) setOwn(out, exposed, null);
   for (const binding of bindingsOf(facts.sandbox)) {
     const key = `${binding.containerPort}/${binding.protocol}`;
-    const list = out[key] ?? [];
+    const list = getOwn(out, key) ?? [];
     list.push({ HostIp: binding.hostAddress, HostPort: binding.hostPort === 0 ? "" : String(binding.hostPort) });
-    out[key] = list;
+    setOwn(out, key, list);
   }
   return out;
 }

@@ -1,4 +1,5 @@
 import { familyOf } from "../../base/ip.ts";
+import { setOwn } from "../../base/records.ts";
 import type { ContainerRecord } from "../../engine/mod.ts";
 import {
   type Endpoint,
@@ -27,19 +28,27 @@ export function endpointSettings(record: ContainerRecord, facts: NetworkFacts): 
   for (const request of requestsOf(record)) {
     const network = unlessIdPrefixMatch(request, facts.findNetwork(request.network));
     // compat: Docker fills in the network's id at the first start.
-    out[network?.spec.name ?? request.network] = settings(record, request, {
-      networkId: started || facts.version < 44 ? (network?.id ?? "") : "",
-      endpoint: undefined,
-      version: facts.version,
-    });
+    setOwn(
+      out,
+      network?.spec.name ?? request.network,
+      settings(record, request, {
+        networkId: started || facts.version < 44 ? (network?.id ?? "") : "",
+        endpoint: undefined,
+        version: facts.version,
+      }),
+    );
   }
   if (record.state.kind !== "running") return out;
   for (const endpoint of visibleEndpoints(facts.sandbox)) {
-    out[endpoint.networkName] = settings(record, endpoint.request, {
-      networkId: endpoint.networkId,
-      endpoint: facts.findNetwork(endpoint.networkId)?.spec.internal === true ? withoutGateway(endpoint) : endpoint,
-      version: facts.version,
-    });
+    setOwn(
+      out,
+      endpoint.networkName,
+      settings(record, endpoint.request, {
+        networkId: endpoint.networkId,
+        endpoint: facts.findNetwork(endpoint.networkId)?.spec.internal === true ? withoutGateway(endpoint) : endpoint,
+        version: facts.version,
+      }),
+    );
   }
   return out;
 }

@@ -1,3 +1,4 @@
+import { getOwn, setOwn } from "../../base/records.ts";
 import { type ContainerRecord, type HostSpec, maskedPaths, readonlyPaths } from "../../engine/mod.ts";
 
 // Docker's defaults (recorded from 28.5) for fields that the client has left out.
@@ -72,7 +73,9 @@ type Json = Readonly<Record<string, unknown>>;
 
 /** The part of a sent `HostConfig` that is kept for inspect. */
 export function shownHostConfig(sent: Json): Json {
-  return Object.fromEntries(asSent.flatMap((field) => (sent[field] === undefined ? [] : [[field, sent[field]]])));
+  return Object.fromEntries(
+    asSent.flatMap((field) => (getOwn(sent, field) === undefined ? [] : [[field, getOwn(sent, field)]])),
+  );
 }
 
 /** The settings of a container, completed with Docker's defaults. */
@@ -82,8 +85,8 @@ export function completeHostConfig(record: ContainerRecord, facts: { readonly cg
   const sent = shownHostConfig(record.spec.rawHostConfig);
   const out: Record<string, unknown> = { ...defaults };
   for (const [field, value] of Object.entries(sent)) {
-    const isLeftOut = value === null || (value === "" && out[field] !== undefined);
-    if (!isLeftOut) out[field] = value;
+    const isLeftOut = value === null || (value === "" && getOwn(out, field) !== undefined);
+    if (!isLeftOut) setOwn(out, field, value);
   }
   const isLinked = networkMode === "bridge" && host.links.length > 0;
   Object.assign(out, limitsOf(host), {

@@ -1,4 +1,5 @@
 import { zeroTime } from "../../base/go-time.ts";
+import { getOwn } from "../../base/records.ts";
 import type { HistoryEntry, ImageDetail, ImageSummary } from "../../engine/mod.ts";
 import type { ApiVersion } from "../version.ts";
 import { unixSeconds } from "./time.ts";
@@ -116,7 +117,7 @@ function configOf(image: ImageDetail, version: ApiVersion) {
   const { config } = image;
   const own = raw["config"];
   const fields: Readonly<Record<string, unknown>> = typeof own === "object" && own !== null ? { ...own } : {};
-  const kept = ["Healthcheck", "Shell", "ArgsEscaped"].filter((name) => hasValue(fields[name]));
+  const kept = ["Healthcheck", "Shell", "ArgsEscaped"].filter((name) => hasValue(getOwn(fields, name)));
   const set = (list: readonly string[]) => Object.fromEntries(list.map((name) => [name, {}]));
   // compat: since 1.50 an image's configuration has no fields that only a container can have.
   const ofContainers =
@@ -147,7 +148,7 @@ function configOf(image: ImageDetail, version: ApiVersion) {
       Volumes: config.volumes.length === 0 ? null : set(config.volumes),
       WorkingDir: config.workingDirectory,
       ...(config.stopSignal === "" ? {} : { StopSignal: config.stopSignal }),
-      ...Object.fromEntries(kept.map((name) => [name, fields[name]])),
+      ...Object.fromEntries(kept.map((name) => [name, getOwn(fields, name)])),
     },
   };
 }

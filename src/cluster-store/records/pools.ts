@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { type Cidr, formatCidr, ipToBigInt, parseCidr, spanOf, tryParseCidr } from "../../base/ip.ts";
+import { getOwn, setOwn } from "../../base/records.ts";
 import type { IpamPool } from "../../network/mod.ts";
 import { addressSpace } from "./keys.ts";
 
@@ -49,17 +50,17 @@ export function withPool(pools: Pools, pool: Pool): Pools {
   const subnets = { ...pools.Subnets };
   const Pool = formatCidr(pool.subnet);
   const none = { AddressSpace: "", Subnet: "", ChildSubnet: "" };
-  const before = subnets[parent];
-  subnets[parent] = { ParentKey: none, Pool, ...before, RefCount: (before?.RefCount ?? 0) + 1 };
+  const before = getOwn(subnets, parent);
+  setOwn(subnets, parent, { ParentKey: none, Pool, ...before, RefCount: (before?.RefCount ?? 0) + 1 });
   if (pool.ipRange !== undefined) {
     const { first } = spanOf(pool.subnet);
     const range = spanOf(pool.ipRange);
-    subnets[poolIdOf(pool)] = {
+    setOwn(subnets, poolIdOf(pool), {
       ParentKey: { AddressSpace: addressSpace, Subnet: Pool, ChildSubnet: "" },
       Pool,
       Range: { End: Number(range.last - first), Start: Number(range.first - first), Sub: formatCidr(pool.ipRange) },
       RefCount: 1,
-    };
+    });
   }
   return { ...pools, Subnets: subnets };
 }
@@ -75,13 +76,13 @@ export interface PoolsLeft {
 
 export function withoutPool(pools: Pools, pool: Pool): PoolsLeft {
   const subnets = { ...pools.Subnets };
-  if (subnets[poolIdOf(pool)] === undefined) return { pools, subnet: "unknown" };
+  if (getOwn(subnets, poolIdOf(pool)) === undefined) return { pools, subnet: "unknown" };
   if (pool.ipRange !== undefined) delete subnets[poolIdOf(pool)];
   const parent = poolIdOf({ subnet: pool.subnet });
-  const before = subnets[parent];
+  const before = getOwn(subnets, parent);
   const left = (before?.RefCount ?? 1) - 1;
   if (left <= 0 || before === undefined) delete subnets[parent];
-  else subnets[parent] = { ...before, RefCount: left };
+  else setOwn(subnets, parent, { ...before, RefCount: left });
   return { pools: { ...pools, Subnets: subnets }, subnet: left <= 0 ? "unused" : "shared" };
 }
 

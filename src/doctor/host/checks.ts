@@ -1,4 +1,5 @@
 import { shell } from "../../base/foreign-text.ts";
+import { getOwn } from "../../base/records.ts";
 import type { CauseCode } from "../causes.ts";
 import { cause, type HostCheck } from "./check.ts";
 import { edgeChecks } from "./edge.ts";
@@ -173,7 +174,7 @@ export const hostChecks: readonly HostCheck[] = [
     },
     find: ([before, now]) => {
       const evidence = Object.entries(now.counters.beyondAllowance).flatMap(([name, value]) => {
-        const more = value - (before.counters.beyondAllowance[name] ?? value);
+        const more = value - (getOwn(before.counters.beyondAllowance, name) ?? value);
         return more > 0 ? [`${name}: ${more} more just now (ethtool -S)`] : [];
       });
       if (evidence.length === 0) return [];

@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 import type { Runtime } from "./readings.ts";
 import { isBefore } from "./releases.ts";
@@ -78,7 +79,7 @@ export function findVulnerabilities(runtime: Runtime): readonly Cause[] {
 
 function hasHole({ version, source }: Runtime, { fixedIn, debian }: Hole): boolean {
   const [, known = "", update = "0"] = /^(.+?)(?:\+deb\d+u(\d+))?(?:\+b\d+)?$/.exec(source) ?? [];
-  if (stable.includes(known)) return Number(update) < (debian[known] ?? 0);
+  if (stable.includes(known)) return Number(update) < (getOwn(debian, known) ?? 0);
   // Updates of other stable releases of Debian are not judged, because their version does not say what they mend.
   return !/deb\d+u\d+/.test(source) && isBefore(version, fixedIn);
 }

@@ -1,3 +1,5 @@
+import { setOwn } from "../../base/records.ts";
+
 /** A container's counters at one moment, the same for both cgroup versions. Sizes in bytes, times in nanoseconds. */
 export interface ContainerStatistics {
   readonly version: 1 | 2;
@@ -129,7 +131,7 @@ export function interfaceCounters(text: string): Readonly<Record<string, Interfa
     if (match === null || name === "lo") continue;
     const n = rest.split(/\s+/).map(Number);
     const at = (index: number) => n[index] ?? 0;
-    out[name] = {
+    setOwn(out, name, {
       rxBytes: at(0),
       rxPackets: at(1),
       rxErrors: at(2),
@@ -138,7 +140,7 @@ export function interfaceCounters(text: string): Readonly<Record<string, Interfa
       txPackets: at(9),
       txErrors: at(10),
       txDropped: at(11),
-    };
+    });
   }
   return out;
 }
@@ -185,7 +187,7 @@ function unifiedBlkio(text: string): readonly BlkioEntry[] {
 /** Reads lines of the form `name number`. */
 function table(text: string | undefined): Readonly<Record<string, number>> {
   const out: Record<string, number> = {};
-  for (const [, name, value] of (text ?? "").matchAll(/^(\w+) (\d+)$/gm)) out[name as string] = Number(value);
+  for (const [, name, value] of (text ?? "").matchAll(/^(\w+) (\d+)$/gm)) setOwn(out, name as string, Number(value));
   return out;
 }
 

@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import type { ContainerNetworks } from "../../network/mod.ts";
 import { readInterfaces, readStatistics } from "../cgroups/mod.ts";
 import type { ContainerConnection, ContainerStatistics, ContainerTraffic, ContainerUsage } from "../container-api.ts";
@@ -37,7 +38,7 @@ export class Usage implements ContainerUsage {
     if (state.kind !== "running" || endpoints.length === 0) return [];
     const counters = await readInterfaces(state.pid);
     return endpoints.flatMap(({ interfaceName, networkId }) => {
-      const found = counters[interfaceName];
+      const found = getOwn(counters, interfaceName);
       if (found === undefined) return [];
       const { rxBytes: receivedBytes, txBytes: sentBytes } = found;
       return { containerId: id, task: spec.task, networkId, receivedBytes, sentBytes };

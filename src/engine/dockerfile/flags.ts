@@ -1,5 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
 import { nearestName } from "../../base/nearest-name.ts";
+import { getOwn } from "../../base/records.ts";
 
 /** The values of an instruction's flags, by kind. A flag that is not given is undefined, and a list empty. */
 interface FlagValues {
@@ -21,7 +22,7 @@ export function readFlags<Kinds extends Readonly<Record<string, keyof FlagValues
   const values = new Map<string, boolean | string | string[]>();
   for (const flag of given) {
     const [, name = "", value] = /^--([^=]*)(?:=([\s\S]*))?$/.exec(flag) ?? [];
-    const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
+    const kind = getOwn(kinds, name);
     if (kind === undefined) throw invalid(`unknown flag: --${name}${suggestion(name, Object.keys(kinds))}`);
     const earlier = values.get(name);
     if (earlier !== undefined && kind !== "list") throw invalid(`duplicate flag specified: --${name}`);

@@ -1,4 +1,5 @@
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import { readFlags } from "./flags.ts";
 import type { HealthCheck } from "./model.ts";
 import { jsonWords, type Statement } from "./statements.ts";
@@ -35,7 +36,9 @@ function intervalNs(flag: string, text = "0s"): number {
   if (text !== "0" && (text === "" || parts.map(([part]) => part).join("") !== text)) {
     throw invalid(`time: invalid duration ${JSON.stringify(text)}`);
   }
-  const ns = Math.round(parts.reduce((sum, [, value, unit = ""]) => sum + Number(value) * (unitNs[unit] ?? 0), 0));
+  const ns = Math.round(
+    parts.reduce((sum, [, value, unit = ""]) => sum + Number(value) * (getOwn(unitNs, unit) ?? 0), 0),
+  );
   if (ns > 0 && ns < 1e6) throw invalid(`Interval ${JSON.stringify(flag)} cannot be less than 1ms`);
   return ns;
 }

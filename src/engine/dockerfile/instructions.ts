@@ -1,4 +1,5 @@
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import { DockerfileError } from "./error.ts";
 import { readFlags, suggestion } from "./flags.ts";
 import { readHealthCheck } from "./health-check.ts";
@@ -37,7 +38,7 @@ const readers: Readonly<Record<string, Reader>> = {
 export function readInstruction(statement: Statement): Instruction {
   const { word, text, lines, hasEmptyLine } = statement;
   const name = word.toUpperCase();
-  const reader = Object.hasOwn(readers, name) ? readers[name] : undefined;
+  const reader = getOwn(readers, name);
   if (reader !== undefined) return reader(statement, { text, lines, hasEmptyLine });
   throw invalid(`unknown instruction: ${word}${suggestion(name, [...Object.keys(readers), "FROM"])}`);
 }

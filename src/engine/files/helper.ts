@@ -5,6 +5,7 @@ import { readSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { getSystemErrorMessage } from "node:util";
 import { EngineError, type ErrorCode, messageOf } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import { dieWithParent, mountAt, mountFlags } from "../../kernel/files/mod.ts";
 import { readTextFile } from "../runtime-spec/rootfs.ts";
 import { resolveUser } from "../runtime-spec/users.ts";
@@ -154,6 +155,6 @@ try {
   if (code === "EPIPE") process.exit(1);
   if (error instanceof Missing) reply({ kind: "missing" });
   else if (error instanceof EngineError) reply({ kind: "error", code: error.code, message: error.message });
-  else reply({ kind: "error", code: codes[code] ?? "internal", message: wordsOf(error) });
+  else reply({ kind: "error", code: getOwn(codes, code) ?? "internal", message: wordsOf(error) });
   process.exit(1);
 }

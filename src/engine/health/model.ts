@@ -1,3 +1,5 @@
+import { getOwn } from "../../base/records.ts";
+
 /** The settings of `HEALTHCHECK` and `--health-*`. Zero means not set. */
 export interface HealthSpec {
   /** `NONE`, `CMD` with a command, or `CMD-SHELL` with a text. Empty: the image's test. */
@@ -52,7 +54,10 @@ export function imageHealth(rawConfig: Readonly<Record<string, unknown>>): Healt
   const fields = raw as Readonly<Record<string, unknown>>;
   const test = fields["Test"];
   if (!Array.isArray(test)) return undefined;
-  const number = (name: string) => (typeof fields[name] === "number" ? (fields[name] as number) : 0);
+  const number = (name: string) => {
+    const value = getOwn(fields, name);
+    return typeof value === "number" ? value : 0;
+  };
   return {
     test: test.map(String),
     intervalMs: number("Interval") / 1e6,

@@ -1,6 +1,7 @@
 import { KeyedMutex } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
 import type { ImageDetail, ImageToRun } from "../model.ts";
 import { chainIds } from "./codec.ts";
@@ -153,7 +154,7 @@ export class Catalog implements Disposable {
   async #ensureRecord(name: string, stored: StoredImage, labelNames: readonly string[]): Promise<void> {
     const { id, target, layers, contentBytes, document } = stored;
     const found = (await this.#records.current()).get(name);
-    const missing = labelNames.filter((label) => found?.labels[label] === undefined);
+    const missing = labelNames.filter((label) => getOwn(found?.labels, label) === undefined);
     if (found?.digest === target.digest && found.image !== undefined && missing.length === 0) return;
     const labels = Object.fromEntries(missing.map((label) => [label, "true"]));
     const { mediaType, digest, sizeBytes } = target;

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import * as z from "zod";
 import { messageOf } from "../../base/errors.ts";
 import { parseForeignJson } from "../../base/json.ts";
+import { getOwn } from "../../base/records.ts";
 import { anything, text, withFieldNames } from "../../wire/json/go-fields.ts";
 import type { ImageConfig } from "../model.ts";
 import { isDigest } from "./reference.ts";
@@ -197,12 +198,12 @@ const ociNames: Readonly<Record<string, string>> = {
 
 /** The name of a layer's media type that containerd knows. Versions 1.6 and 1.7 lack Docker's name for zstd. */
 export function unpackableType(mediaType: string): string {
-  return ociNames[mediaType] === mediaTypes.ociLayerZstd ? mediaTypes.ociLayerZstd : mediaType;
+  return getOwn(ociNames, mediaType) === mediaTypes.ociLayerZstd ? mediaTypes.ociLayerZstd : mediaType;
 }
 
 /** Makes a manifest for an image that came without one. The same image always gets the same digest. */
 export function encodeManifest(config: Descriptor, layers: readonly Descriptor[]): Uint8Array {
-  const plain = (d: Descriptor) => plainDescriptor({ ...d, mediaType: ociNames[d.mediaType] ?? d.mediaType });
+  const plain = (d: Descriptor) => plainDescriptor({ ...d, mediaType: getOwn(ociNames, d.mediaType) ?? d.mediaType });
   const document = {
     schemaVersion: 2,
     mediaType: mediaTypes.ociManifest,

@@ -3,6 +3,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
+import { getOwn } from "../../base/records.ts";
 import {
   WriteAction,
   WriteContentRequestSchema,
@@ -190,7 +191,7 @@ export async function ensureLabels(
   signal: AbortSignal,
 ): Promise<void> {
   const { info } = await containerd.content.info({ digest }, { signal });
-  const changed = Object.entries(labels).filter(([key, value]) => info?.labels[key] !== value);
+  const changed = Object.entries(labels).filter(([key, value]) => getOwn(info?.labels, key) !== value);
   const paths = changed.map(([key]) => `labels.${key}`);
   if (paths.length === 0) return;
   await containerd.content.update({ info: { digest, labels: { ...labels } }, updateMask: { paths } }, { signal });
@@ -365,7 +366,7 @@ export async function sourcesOf(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { info } = await containerd.content.info({ digest }, { signal });
-  return (info?.labels[sourceLabel(domain)] ?? "").split(",").filter((name) => name !== "");
+  return (getOwn(info?.labels, sourceLabel(domain)) ?? "").split(",").filter((name) => name !== "");
 }
 
 /** Remembers that a repository has this content, so that a later push can ask the registry to copy it. */

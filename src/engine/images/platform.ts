@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 
 /** The operating system and processor that an image was built for. */
 export interface Platform {
@@ -50,7 +51,7 @@ const nodeArchitectures: Readonly<Record<string, string>> = { x64: "amd64", ia32
 
 /** The platform of this host. `processArch` is Node's name for the processor. */
 export function hostPlatform(processArch: string): Platform {
-  return normalise({ os: "linux", architecture: nodeArchitectures[processArch] ?? processArch, variant: "" });
+  return normalise({ os: "linux", architecture: getOwn(nodeArchitectures, processArch) ?? processArch, variant: "" });
 }
 
 /**
@@ -66,7 +67,7 @@ export function parsePlatform(text: string, host: Platform): Platform {
   }
   if (second !== undefined) return normalise({ os: first, architecture: second, variant: variant ?? "" });
   if (operatingSystems.has(first)) return { ...host, os: first };
-  const architecture = aliases[first] ?? first;
+  const architecture = getOwn(aliases, first) ?? first;
   if (architectures.has(architecture)) return normalise({ os: host.os, architecture, variant: "" });
   // compat: containerd/platforms
   throw new EngineError(
@@ -140,7 +141,7 @@ function variantNumber(variant: string): number {
 
 function normalise(platform: Platform): Platform {
   const os = platform.os === "macos" ? "darwin" : platform.os;
-  const architecture = aliases[platform.architecture] ?? platform.architecture;
+  const architecture = getOwn(aliases, platform.architecture) ?? platform.architecture;
   let { variant } = platform;
   if (architecture === "arm64" && (variant === "8" || variant === "v8")) variant = "";
   if (architecture === "arm") variant = variant === "" ? "v7" : variant.startsWith("v") ? variant : `v${variant}`;

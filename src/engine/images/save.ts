@@ -1,6 +1,7 @@
 import { pack } from "tar-stream";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
+import { getOwn, setOwn } from "../../base/records.ts";
 import type { Containerd } from "../containerd/mod.ts";
 import {
   chainIds,
@@ -221,7 +222,7 @@ function repositories(images: readonly Described[]): Readonly<Record<string, Rea
     for (const name of names) {
       const reference = parseReference(name);
       const repository = familiarName(reference);
-      out[repository] = { ...out[repository], [reference.tag ?? defaultTag]: top };
+      setOwn(out, repository, { ...getOwn(out, repository), [reference.tag ?? defaultTag]: top });
     }
   }
   return out;

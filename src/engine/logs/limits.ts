@@ -2,6 +2,7 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { EngineError } from "../../base/errors.ts";
 import { notGoBool, parseGoBool, parseGoSize } from "../../base/go-values.ts";
+import { getOwn } from "../../base/records.ts";
 import { isSender, type OptionRules, type Options, senders } from "./drivers/options.ts";
 
 /** How much of a container's output is kept. */
@@ -47,7 +48,7 @@ const common = ["mode", "max-buffer-size", "cache-disabled", "cache-max-size", "
  */
 export function parseLogLimits(driverName: string, options: Readonly<Record<string, string>>): LogLimits {
   if (driverName === "" || driverName === "none") return { maximumBytes: undefined, maximumFiles: 1, compress: false };
-  const driver = Object.hasOwn(drivers, driverName) ? drivers[driverName] : undefined;
+  const driver = getOwn(drivers, driverName);
   if (driver === undefined) {
     throw new EngineError("invalid", `error looking up logging plugin ${driverName}: plugin "${driverName}" not found`);
   }

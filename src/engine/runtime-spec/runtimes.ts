@@ -6,6 +6,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { writeFileAtomicSync } from "../../base/atomic-file.ts";
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import { OptionsSchema } from "../../wire/gen/github.com/containerd/containerd/runtime/v2/runc/options/oci_pb.ts";
 
 /** An entry of `runtimes` in daemon.json: a program with runc's command line, or a shim of containerd. */
@@ -85,7 +86,7 @@ function encodeRuncOptions(options: ShimOptions, cgroupDriver: RuntimeChoice["cg
   const defaults: ShimOptions = create(OptionsSchema);
   const given = OptionsSchema.fields.map(({ localName }) => [
     localName,
-    optionOf(options, localName, defaults[localName]),
+    optionOf(options, localName, getOwn(defaults, localName)),
   ]);
   // The container's cgroup is named for the daemon's driver, so the option cannot choose another one.
   const all = { ...Object.fromEntries(given), systemdCgroup: cgroupDriver === "systemd" };

@@ -1,4 +1,5 @@
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import { ociResources } from "../cgroups/mod.ts";
 import type { ContainerRecord, HostSpec, MountPoint } from "../model.ts";
 import {
@@ -184,7 +185,7 @@ function seccompFor(input: SpecInput, security: SecurityOptions, bounding: reado
 function namespacesOf(input: SpecInput): OciSpec["linux"]["namespaces"] {
   const { host: options } = input.container.spec;
   const joined = (type: string) => {
-    const path = input.joined[type];
+    const path = getOwn(input.joined, type);
     return path === undefined ? { type } : { type, path };
   };
   return [
@@ -204,7 +205,9 @@ function sysctlsOf(input: SpecInput): Readonly<Record<string, string>> {
   // Settings of interfaces need interfaces, so `network/` writes the user's `net.*` settings when they exist. It does
   // this while the runtime writes the defaults, so both must not write the same settings.
   const own = Object.entries(requested).filter(([name]) => !isPrivate || !name.startsWith("net."));
-  const defaults = Object.entries(privateNetworkSysctls).filter(([name]) => isPrivate && !(name in requested));
+  const defaults = Object.entries(privateNetworkSysctls).filter(
+    ([name]) => isPrivate && !Object.hasOwn(requested, name),
+  );
   return {
     ...Object.fromEntries(defaults),
     ...(spec.domainname === "" || spec.host.utsMode === "host" ? {} : { "kernel.domainname": spec.domainname }),

@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import type { MountPoint } from "../model.ts";
 import type { OciMount } from "./oci.ts";
 
@@ -61,7 +62,7 @@ export function tmpfsMount(destination: string, text: string): OciMount {
   checkTmpfsOptions(text);
   const own = text.split(",").filter((option) => option !== "" && option !== "defaults");
   const strict = Object.keys(strictness).filter(
-    (name) => !own.includes(name) && !own.includes(strictness[name] as string),
+    (name) => !own.includes(name) && !own.includes(getOwn(strictness, name) as string),
   );
   return { destination, type: "tmpfs", source: "tmpfs", options: [...strict, ...own] };
 }

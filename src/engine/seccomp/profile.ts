@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import {
   addedRules,
   type ProfileRule,
@@ -63,7 +64,7 @@ export const defaultProfile: SeccompProfile = {
 
 /** Makes a container's filter from the rules of `from` whose conditions are met. Pure. */
 export function resolveSeccomp(from: SeccompProfile, target: SeccompTarget): OciSeccomp {
-  const family = from.archMap?.find((entry) => entry.architecture === seccompNames[target.architecture]);
+  const family = from.archMap?.find((entry) => entry.architecture === getOwn(seccompNames, target.architecture));
   const architectures = family === undefined ? from.architectures : [family.architecture, ...family.subArchitectures];
   return {
     defaultAction: from.defaultAction,

@@ -1,6 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { parseGoSize } from "../../base/go-values.ts";
+import { getOwn } from "../../base/records.ts";
 import { mountFlags } from "../../kernel/files/mod.ts";
 import type { MountCall } from "../files/model.ts";
 
@@ -23,8 +24,8 @@ export function checkDriverOptions(name: string, options: Options): void {
     if (!accepted.includes(key)) throw refuse(`invalid option: ${JSON.stringify(key)}`);
   }
   for (const [option, needed] of needs) {
-    if (options[option] === undefined) continue;
-    const missing = needed.find((other) => options[other] === undefined);
+    if (getOwn(options, option) === undefined) continue;
+    const missing = needed.find((other) => getOwn(options, other) === undefined);
     if (missing !== undefined) throw refuse(`missing required option: ${JSON.stringify(missing)}`);
   }
   const { size } = options;
@@ -90,9 +91,10 @@ export function mountCallOf(options: Options): MountCall {
   const data: string[] = [];
   for (const word of (options["o"] ?? "").split(",")) {
     if (word === "") continue;
-    if (Object.hasOwn(setting, word)) flags |= setting[word] as number;
-    else if (Object.hasOwn(clearing, word)) flags &= ~(clearing[word] as number);
-    else if (Object.hasOwn(propagating, word)) propagation |= propagating[word] as number;
+    const [set, cleared, propagated] = [setting, clearing, propagating].map((table) => getOwn(table, word));
+    if (set !== undefined) flags |= set;
+    else if (cleared !== undefined) flags &= ~cleared;
+    else if (propagated !== undefined) propagation |= propagated;
     else data.push(word);
   }
   return { type: options["type"] ?? "", source: options["device"] ?? "", flags, data: data.join(","), propagation };

@@ -31,7 +31,7 @@ export function forwardedRules({ httpPort, httpsPort, trusted }: ProxySettings):
   };
   if (trusted.length === 0) {
     return [
-      ...names.filter((name) => !(name in values)).map((name) => `http-request del-header ${name}`),
+      ...names.filter((name) => !Object.hasOwn(values, name)).map((name) => `http-request del-header ${name}`),
       ...Object.entries(values).map(([name, value]) => `http-request set-header ${name} ${value}`),
     ];
   }

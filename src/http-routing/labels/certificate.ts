@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import type { ServiceFacts } from "./target.ts";
 import { LabelError } from "./values.ts";
 
@@ -13,7 +14,7 @@ export function namedCertificate(
   names: { readonly certificate: string; readonly key: string },
 ): string | undefined {
   const find = (label: string) => {
-    const name = labels[label] ?? "";
+    const name = getOwn(labels, label) ?? "";
     if (name === "") return [];
     const secret = secretOf(name);
     if (secret === undefined) throw new LabelError(label, `there is no secret ${JSON.stringify(name)}`);

@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import { LabelError, parsePort } from "./values.ts";
 
 /** The facts of a service against which its labels are read. */
@@ -21,7 +22,7 @@ export interface SecretFacts {
 const namedPortLabel = "weft.port.http";
 
 /** The port in the label; without one, the port in `weft.port.http`, or else the only published port. */
-export function targetPort(facts: ServiceFacts, label: string, text = facts.labels[label]): number {
+export function targetPort(facts: ServiceFacts, label: string, text = getOwn(facts.labels, label)): number {
   if (text !== undefined) return parsePort(label, text);
   const named = facts.labels[namedPortLabel];
   if (named !== undefined) return parsePort(namedPortLabel, named.replace(/\/tcp$/, ""));
@@ -33,7 +34,7 @@ export function targetPort(facts: ServiceFacts, label: string, text = facts.labe
 }
 
 /** The network that the label gives by name or id; without one, the only network. */
-export function targetNetwork(facts: ServiceFacts, label: string, text = facts.labels[label]): string {
+export function targetNetwork(facts: ServiceFacts, label: string, text = getOwn(facts.labels, label)): string {
   const { networks } = facts;
   if (text !== undefined) {
     const found = networks.find(({ id, name }) => id === text || name === text);

@@ -1,5 +1,6 @@
 import { domainToASCII } from "node:url";
 import { nearestName } from "../../base/nearest-name.ts";
+import { getOwn } from "../../base/records.ts";
 import { isSafeToken } from "../haproxy/tokens.ts";
 
 /** A label whose value cannot be followed. */
@@ -115,7 +116,7 @@ const units: Readonly<Record<string, number>> = { "": 1000, ms: 1, s: 1000, m: 6
 /** Parses `10s`, `500ms` or `2m` to milliseconds; a plain number is in seconds. */
 export function parseDuration(label: string, text: string): number {
   const [, number = "", unit = ""] = /^(\d{1,9})(ms|s|m|h|)$/.exec(text.trim()) ?? [];
-  const ms = Number(number) * (units[unit] ?? Number.NaN);
+  const ms = Number(number) * (getOwn(units, unit) ?? Number.NaN);
   if (number === "" || ms <= 0) throw new LabelError(label, `${JSON.stringify(text)} is not a time such as 10s`);
   return ms;
 }

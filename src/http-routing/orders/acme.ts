@@ -3,6 +3,7 @@ import { Agent } from "node:https";
 import * as z from "zod";
 import { fetchText, type HttpResponse } from "../../base/http-client.ts";
 import { parseJsonObject } from "../../base/json.ts";
+import { getOwn } from "../../base/records.ts";
 import type { Secret } from "../../base/secret.ts";
 
 /** An error, as the authority describes it (RFC 8555 section 6.7.1). */
@@ -79,7 +80,7 @@ export class AcmeClient {
    * @throws {Error} with the authority's reason; a `NameRefusal` if the reason is one of several names.
    */
   async post(target: string, payload: object | undefined, signal: AbortSignal): Promise<HttpResponse> {
-    const url = String(this.#directory[target] ?? target);
+    const url = String(getOwn(this.#directory, target) ?? target);
     for (let attempt = 1; ; attempt++) {
       if (this.#nonce === "") await this.#send("HEAD", String(this.#directory["newNonce"] ?? ""), undefined, signal);
       const response = await this.#send("POST", url, this.#signed(url, payload), signal);

@@ -1,6 +1,7 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import { Code, ConnectError, createContextKey, type Interceptor } from "@connectrpc/connect";
 import * as z from "zod";
+import { getOwn } from "../../base/records.ts";
 import { type Identity, type Role, unitOf } from "../../swarm/ca/model.ts";
 import { Leader } from "../../wire/gen/leader_pb.ts";
 import type { Cluster } from "../../wire/gen/swarm_objects_pb.ts";
@@ -82,7 +83,8 @@ export function authorize(method: string, caller: Caller, { cluster, isDemoted }
   // A former manager may ask whether it still is one.
   if (method === "weft.Managers/TellEpoch") return;
   const { nodeId } = identity;
-  if (cluster.blacklistedCertificates[nodeId] !== undefined) throw denied(`node ${nodeId} was removed from swarm`);
+  if (getOwn(cluster.blacklistedCertificates, nodeId) !== undefined)
+    throw denied(`node ${nodeId} was removed from swarm`);
   // Unavailable makes the caller try another manager: calls that it passes on for other nodes may succeed there, and a
   // new manager may be known here in a moment.
   if (roles === managers && isDemoted(nodeId)) {
@@ -96,7 +98,7 @@ export function authorize(method: string, caller: Caller, { cluster, isDemoted }
 export function hasLostRights({ identity }: Caller, { cluster, isDemoted }: CallerRecords): boolean {
   if (identity === undefined) return false;
   const { nodeId, role } = identity;
-  return cluster.blacklistedCertificates[nodeId] !== undefined || (role === "manager" && isDemoted(nodeId));
+  return getOwn(cluster.blacklistedCertificates, nodeId) !== undefined || (role === "manager" && isDemoted(nodeId));
 }
 
 export const pathOf = (method: DescMethod): string => `${method.parent.typeName}/${method.name}`;

@@ -6,6 +6,7 @@ import { withSignal } from "../../base/async.ts";
 import { hasCode } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
+import { getOwn } from "../../base/records.ts";
 import { minimumNodeValidityMs, type Sources } from "../../swarm/ca/authority.ts";
 import { parseBundle } from "../../swarm/ca/chain.ts";
 import type { ExternalCas } from "../../swarm/ca/external-cas.ts";
@@ -109,7 +110,7 @@ export class Certificates {
     const { nodeId } = identity;
     const missing = () =>
       new ConnectError(`node ${nodeId} not found when attempting to renew certificate`, Code.NotFound);
-    if (objects.cluster().blacklistedCertificates[nodeId] !== undefined) {
+    if (getOwn(objects.cluster().blacklistedCertificates, nodeId) !== undefined) {
       throw new ConnectError(`Permission denied: node ${nodeId} was removed from swarm`, Code.PermissionDenied);
     }
     for (;;) {

@@ -1,6 +1,7 @@
 // The leader's checks for floating addresses, and for the service labels that use them.
 import { EngineError } from "../../base/errors.ts";
 import { contains, familyOf, type IpAddress } from "../../base/ip.ts";
+import { getOwn } from "../../base/records.ts";
 import type { Network } from "../../network/mod.ts";
 import { type FloatingAddress, floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
@@ -61,7 +62,7 @@ export function checkEdgeLabels(view: View, spec: ServiceSpec, serviceId: string
       affinityLabelOf(labels) === "" ? "expected the key of a node label, as in label:zone" : undefined,
   };
   for (const [label, problem] of Object.entries(problems)) {
-    if (problem !== undefined) throw new Error(`label ${label}=${JSON.stringify(labels[label])}: ${problem}`);
+    if (problem !== undefined) throw new Error(`label ${label}=${JSON.stringify(getOwn(labels, label))}: ${problem}`);
   }
 }
 

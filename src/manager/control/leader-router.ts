@@ -9,6 +9,7 @@ import {
 } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
+import { getOwn, setOwn } from "../../base/records.ts";
 import { fromLeader, isReset, notProcessed } from "../../swarm/rpc-errors.ts";
 import { callerHeader, callerKey, encodeCaller } from "./authorization.ts";
 
@@ -86,7 +87,7 @@ export class LeaderRouter<Local> implements Disposable {
   serving<S extends DescService>(service: S, own: (local: Local) => Partial<ServiceImpl<S>>): Partial<ServiceImpl<S>> {
     const handlers = service.methods.map((method) => {
       const localHandler = (local: Local) => {
-        const handler = (own(local) as Record<string, Handler | undefined>)[method.localName];
+        const handler = Reflect.get(own(local), method.localName) as Handler | undefined;
         if (handler === undefined) throw new ConnectError(`${method.name} is not served here`, Code.Unimplemented);
         return handler;
       };
@@ -111,7 +112,8 @@ export class LeaderRouter<Local> implements Disposable {
       const client = createClient(method.parent, leader.transport) as unknown as Record<string, Handler>;
       const options = { signal: context.signal, headers: headersFor(context) };
       return {
-        handler: (request) => (client[method.localName] as Handler)(request, options as unknown as HandlerContext),
+        handler: (request) =>
+          (getOwn(client, method.localName) as Handler)(request, options as unknown as HandlerContext),
         errorOf: (error) => asAway(fromLeader(error)),
       };
     };
@@ -161,6 +163,6 @@ interface Target {
 /** Headers for a call that is passed on: those of our own agents, and one that names the caller. */
 function headersFor({ requestHeader, values }: HandlerContext): Record<string, string> {
   const headers: Record<string, string> = { [callerHeader]: encodeCaller(values.get(callerKey)) };
-  for (const [name, value] of requestHeader) if (name.startsWith(ownHeaders)) headers[name] = value;
+  for (const [name, value] of requestHeader) if (name.startsWith(ownHeaders)) setOwn(headers, name, value);
   return headers;
 }

@@ -34,7 +34,7 @@ export function checkServicePolicy(view: View, spec: ServiceSpec, before: Servic
   }
   const ofContainer = spec.task?.runtime.case === "container" ? spec.task.runtime.value.labels : {};
   // A file for both compose and a swarm has the labels in both places.
-  const misplaced = Object.keys(ofContainer).find((label) => isPolicyLabel(label) && !(label in labels));
+  const misplaced = Object.keys(ofContainer).find((label) => isPolicyLabel(label) && !Object.hasOwn(labels, label));
   if (misplaced !== undefined) {
     throw invalid(`invalid container label ${misplaced}: set it on the service, with --label or under deploy.labels`);
   }

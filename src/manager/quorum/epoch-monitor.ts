@@ -4,6 +4,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { anySignal, withSignal } from "../../base/async.ts";
 import type { Clock, Instant } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
+import { getOwn } from "../../base/records.ts";
 import { Scope } from "../../base/scope.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
 import { isForeignCertificate } from "../../swarm/ca/tls-errors.ts";
@@ -153,7 +154,7 @@ export class EpochMonitor implements AsyncDisposable {
   }
 
   #isRemoved(nodeId: string): boolean {
-    return this.#options.objects.cluster().blacklistedCertificates[nodeId] !== undefined;
+    return getOwn(this.#options.objects.cluster().blacklistedCertificates, nodeId) !== undefined;
   }
 
   /** Asks all absent managers. Only one round runs at a time. */

@@ -73,3 +73,10 @@ describe("meetsConstraints()", () => {
     assert.ok(!isMet("node.colour==red") && !isMet("node.colour!=red") && !isMet("node.labels.!=red"));
   });
 });
+
+it("a label that is named like a property of every object is missing like any other", () => {
+  for (const name of Object.getOwnPropertyNames(Object.prototype)) {
+    assert.equal(isMet(`node.labels.${name}==x`), false);
+    assert.equal(isMet(`node.labels.${name}!=x`, `engine.labels.${name}!=x`), true);
+  }
+});

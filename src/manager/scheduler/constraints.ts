@@ -1,6 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
 import { contains, tryParseCidr, tryParseIp } from "../../base/ip.ts";
+import { getOwn } from "../../base/records.ts";
 import { isTrusted } from "../../swarm/state/trust.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeRole, type Placement } from "../../wire/gen/swarm_types_pb.ts";
@@ -78,10 +79,10 @@ function meets(node: Node, constraint: Constraint): boolean {
   }
   // Keys ignore case, but labels' own names do not.
   if (key.startsWith(nodeLabels) && key.length > nodeLabels.length) {
-    return matches(constraint, node.spec?.annotations?.labels[constraint.key.slice(nodeLabels.length)] ?? "");
+    return matches(constraint, getOwn(node.spec?.annotations?.labels, constraint.key.slice(nodeLabels.length)) ?? "");
   }
   if (key.startsWith(engineLabels) && key.length > engineLabels.length) {
-    return matches(constraint, description?.engine?.labels[constraint.key.slice(engineLabels.length)] ?? "");
+    return matches(constraint, getOwn(description?.engine?.labels, constraint.key.slice(engineLabels.length)) ?? "");
   }
   return false;
 }

@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { GenericResource, PlacementPreference } from "../../wire/gen/swarm_types_pb.ts";
 import { Filters } from "./filters.ts";
@@ -149,11 +150,11 @@ function spreadOf({ Preference }: PlacementPreference): readonly Spread[] {
   const lower = descriptor.toLowerCase();
   if (lower.startsWith(nodeLabels) && lower.length > nodeLabels.length) {
     const label = descriptor.slice(nodeLabels.length);
-    return [{ descriptor, labelOf: ({ node }) => node.spec?.annotations?.labels[label] ?? "" }];
+    return [{ descriptor, labelOf: ({ node }) => getOwn(node.spec?.annotations?.labels, label) ?? "" }];
   }
   if (lower.startsWith(engineLabels) && lower.length > engineLabels.length) {
     const label = descriptor.slice(engineLabels.length);
-    return [{ descriptor, labelOf: ({ node }) => node.description?.engine?.labels[label] ?? "" }];
+    return [{ descriptor, labelOf: ({ node }) => getOwn(node.description?.engine?.labels, label) ?? "" }];
   }
   return [];
 }

@@ -1,9 +1,10 @@
+import { getOwn } from "../../base/records.ts";
 import type { Platform } from "../../wire/gen/swarm_types_pb.ts";
 
 /** Go's name of an architecture, in lower case. Nodes report the one from `uname`, images and users mostly Go's. */
 function architectureOf(name: string): string {
   const lower = name.toLowerCase();
-  return aliases[lower] ?? lower;
+  return getOwn(aliases, lower) ?? lower;
 }
 
 const aliases: Readonly<Record<string, string>> = { x86_64: "amd64", aarch64: "arm64" };

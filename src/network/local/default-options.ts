@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import type { NetworksConfig } from "../config.ts";
 import type { NetworkSpec } from "../model.ts";
 
@@ -11,7 +12,7 @@ const enableKeys = { ipv4: "com.docker.network.enable_ipv4", ipv6: "com.docker.n
  */
 export function withDefaultOptions(spec: NetworkSpec, defaults: NetworksConfig["networkOptions"]): NetworkSpec {
   // A configuration-only network has no options except those that were requested.
-  const more = spec.configFrom === undefined ? (defaults[spec.driver] ?? {}) : {};
+  const more = spec.configFrom === undefined ? (getOwn(defaults, spec.driver) ?? {}) : {};
   const options = { ...more, ...spec.options };
   return {
     ...spec,
@@ -22,7 +23,7 @@ export function withDefaultOptions(spec: NetworkSpec, defaults: NetworksConfig["
 }
 
 function flagOf(options: NetworkSpec["options"], key: string): boolean | undefined {
-  const text = options[key];
+  const text = getOwn(options, key);
   if (text === undefined || text === "") return undefined;
   if (/^(1|t|T|TRUE|true|True)$/.test(text)) return true;
   if (/^(0|f|F|FALSE|false|False)$/.test(text)) return false;

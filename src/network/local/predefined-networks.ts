@@ -3,6 +3,7 @@ import { KeyedMutex } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Cidr } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
+import { getOwn } from "../../base/records.ts";
 import type { Kernel } from "../../kernel/mod.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { NetworksConfig } from "../config.ts";
@@ -107,7 +108,7 @@ export class PredefinedNetworks {
 /** The parts in which two specs differ, in words for a warning. */
 function changedFields(before: NetworkSpec, after: NetworkSpec): readonly string[] {
   const keys = [...new Set([...Object.keys(before.options), ...Object.keys(after.options)])];
-  const changed = keys.filter((key) => before.options[key] !== after.options[key]);
+  const changed = keys.filter((key) => getOwn(before.options, key) !== getOwn(after.options, key));
   const isSame = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b);
   return [
     ...changed.map((key) => key.split(".").at(-1) ?? key),

@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 
 /** The directories where plugins announce themselves (reference: network-data-plane 12.1). */
 export interface PluginDirectories {
@@ -76,7 +77,10 @@ function parseJson(file: string, text: string): PluginAddress {
     throw new EngineError("invalid", `plugin file ${file} has no "Addr": expected the plugin's URL`);
   }
   const fields = (typeof tls === "object" && tls !== null ? tls : {}) as Readonly<Record<string, unknown>>;
-  const name = (key: string) => (typeof fields[key] === "string" && fields[key] !== "" ? fields[key] : undefined);
+  const name = (key: string) => {
+    const value = getOwn(fields, key);
+    return typeof value === "string" && value !== "" ? value : undefined;
+  };
   const caFile = name("CAFile");
   return addressOf(file, url, {
     // compat: no CA, no verification.

@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { MacAddress } from "../../base/ip.ts";
+import { getOwn } from "../../base/records.ts";
 import type { Kernel } from "../../kernel/mod.ts";
 import { parentAttachmentOf } from "../drivers/parent/attachment.ts";
 import type { Endpoint, NetworkSpec } from "../model.ts";
@@ -22,7 +23,7 @@ type Setting = keyof typeof settings;
 /** Refuses the values that dockerd refuses. Pure. @throws {EngineError} in its words. */
 export function checkAdvertising({ options }: Pick<NetworkSpec, "options">): void {
   for (const [key, { first, last }] of Object.entries(settings)) {
-    const text = options[key];
+    const text = getOwn(options, key);
     if (text === undefined) continue;
     const kind = key.endsWith("_ms") ? "integer milliseconds" : "an integer";
     // compat: both.

@@ -1,6 +1,7 @@
 import { Hub } from "../../base/async.ts";
 import { valueFor } from "../../base/groups.ts";
 import type { Cidr, IpAddress } from "../../base/ip.ts";
+import { getOwn } from "../../base/records.ts";
 import { type Balancing, balancingOf, usualBalancing } from "../balancing.ts";
 import type { ServicePort, TaskEndpoint } from "../model.ts";
 import type { ServiceSettings } from "../service-settings.ts";
@@ -224,7 +225,7 @@ export class ServiceTable {
     const tasks = [...(this.#networks.get(networkId)?.get(serviceId)?.values() ?? [])];
     const ofTasks = virtualIpOf(tasks);
     // Tasks that were made in endpoint mode dnsrr get no virtual IP.
-    return ofTasks && (this.#settingsOf(serviceId, tasks)?.virtualIps[networkId] ?? ofTasks);
+    return ofTasks && (getOwn(this.#settingsOf(serviceId, tasks)?.virtualIps, networkId) ?? ofTasks);
   }
 
   /** The other virtual IPs in the tasks' records, except those that have become another service's. */

@@ -1,3 +1,4 @@
+import { getOwn, setOwn } from "../../base/records.ts";
 import type { ContainerSpec } from "../../engine/mod.ts";
 import type { PortPublish } from "../../network/mod.ts";
 import type { Mount } from "../../wire/gen/swarm_types_pb.ts";
@@ -34,9 +35,9 @@ function portBindings(publish: readonly PortPublish[]): Readonly<Record<string, 
   const out: Record<string, Json[]> = {};
   for (const { protocol, containerPort, hostPortFirst } of publish) {
     const key = `${containerPort}/${protocol}`;
-    const bindings = out[key] ?? [];
+    const bindings = getOwn(out, key) ?? [];
     bindings.push({ HostIp: "", HostPort: hostPortFirst === 0 ? "" : String(hostPortFirst) });
-    out[key] = bindings;
+    setOwn(out, key, bindings);
   }
   return out;
 }

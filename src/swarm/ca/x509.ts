@@ -4,6 +4,7 @@ import "reflect-metadata";
 import { createPrivateKey, type KeyObject, webcrypto } from "node:crypto";
 import * as x509 from "@peculiar/x509";
 import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
 import { Secret } from "../../base/secret.ts";
 
 x509.cryptoProvider.set(webcrypto as Crypto);
@@ -57,7 +58,7 @@ export function parsePrivateKey(pem: Secret<string>): KeyObject {
  * refuse.
  */
 export function signingAlgorithmOf(key: KeyObject) {
-  const curve = curves[key.asymmetricKeyDetails?.namedCurve ?? ""];
+  const curve = getOwn(curves, key.asymmetricKeyDetails?.namedCurve ?? "");
   if (key.asymmetricKeyType === "ec" && curve !== undefined) return { name: "ECDSA", ...curve };
   if (key.asymmetricKeyType === "rsa" && (key.asymmetricKeyDetails?.modulusLength ?? 0) >= minRsaBits) {
     return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };

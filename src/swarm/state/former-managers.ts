@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import { NodeRole, type Peer } from "../../wire/gen/swarm_types_pb.ts";
 import type { View } from "./objects.ts";
 
@@ -9,7 +10,7 @@ export function formerManagers(view: Pick<View, "get" | "list">): readonly Peer[
   const { weftFormerManagers = [], blacklistedCertificates = {} } = view.list("cluster")[0] ?? {};
   return weftFormerManagers.filter(({ nodeId }) => {
     const node = view.get("node", nodeId);
-    if (node === undefined) return blacklistedCertificates[nodeId] !== undefined;
+    if (node === undefined) return getOwn(blacklistedCertificates, nodeId) !== undefined;
     return node.role === NodeRole.WORKER && node.certificate?.role === NodeRole.MANAGER;
   });
 }

@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeRole, NodeStatus_State, TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
@@ -91,6 +92,6 @@ function updateStateOf({ updateStatus }: Service): string | undefined {
 /** The name of a value in Docker's spelling, such as `rollback_started`. */
 function enumName(values: Readonly<Record<string, number>>, value: number): string | undefined {
   return Object.keys(values)
-    .find((name) => values[name] === value)
+    .find((name) => getOwn(values, name) === value)
     ?.toLowerCase();
 }

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { getOwn } from "../../base/records.ts";
 
 // These schemas decode JSON as Go does: unknown fields are ignored, and null and missing fields have the zero value.
 export const text = z
@@ -67,7 +68,7 @@ export function withFieldNames(schema: z.core.$ZodType, value: unknown): unknown
   return Object.fromEntries(
     entries.map(([key, item]) => {
       const name = names.get(foldedName(key));
-      const field = name === undefined ? undefined : fields[name];
+      const field = name === undefined ? undefined : getOwn(fields, name);
       return name === undefined || field === undefined ? [key, item] : [name, withFieldNames(field, item)];
     }),
   );

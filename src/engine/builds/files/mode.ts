@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
+import { getOwn } from "../../../base/records.ts";
 
 /** Gives the new permissions of a file or directory. */
 export type ModeChange = (mode: number, isDirectory: boolean) => number;
@@ -57,7 +58,7 @@ export function parseMode(text: string): ModeChange {
 function permissionsOf(letters: string, mode: number, isDirectory: boolean): number {
   if (letters === "u" || letters === "g" || letters === "o") return (mode >> shifts[letters]) & 7;
   let permissions = 0;
-  for (const letter of letters) permissions |= bits[letter] ?? 0;
+  for (const letter of letters) permissions |= getOwn(bits, letter) ?? 0;
   if (letters.includes("X") && (isDirectory || (mode & 0o111) !== 0)) permissions |= 1;
   return permissions;
 }

@@ -1,5 +1,6 @@
 import { posix } from "node:path";
 import { EngineError } from "../../../base/errors.ts";
+import { getOwn } from "../../../base/records.ts";
 import { suggestion } from "../../dockerfile/flags.ts";
 import { fieldsOf } from "../../dockerfile/mount-fields.ts";
 import type { Mount, Owned, Source } from "./plan.ts";
@@ -132,7 +133,7 @@ function readField(field: string, expand: MountTarget["expand"]): readonly [stri
   const [, written = "", value] = /^([^=]*)(?:=([\s\S]*))?$/.exec(field) ?? [];
   const name = written.toLowerCase();
   if (!keys.includes(name)) throw invalid(`unexpected key '${name}' in '${field}'${suggestion(name, keys)}`);
-  const key = aliases[name] ?? name;
+  const key = getOwn(aliases, name) ?? name;
   if (value === undefined && !switches.includes(key)) {
     throw invalid(`invalid field '${field}' must be a key=value pair`);
   }

@@ -1,4 +1,5 @@
 import { EngineError } from "../../../base/errors.ts";
+import { getOwn } from "../../../base/records.ts";
 import { variablesOf } from "../../dockerfile/config.ts";
 import { atLines, DockerfileError } from "../../dockerfile/error.ts";
 import { suggestion } from "../../dockerfile/flags.ts";
@@ -230,7 +231,10 @@ class Planner {
       this.#missing.set(JSON.stringify(base), { ...base, lines: stage.lines });
       return { base, platform, start: undefined };
     }
-    const text = (key: string) => (typeof document[key] === "string" ? document[key] : "");
+    const text = (key: string) => {
+      const value = getOwn(document, key);
+      return typeof value === "string" ? value : "";
+    };
     const settings = { author: text("author"), config: imagePart(document["config"]) };
     const [os, architecture, variant] = [text("os"), text("architecture"), text("variant")];
     const own = architecture === "" ? platform : platformString({ os: os || "linux", architecture, variant });

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError } from "../../../base/errors.ts";
+import { getOwn } from "../../../base/records.ts";
 import { hostPlatform } from "../../images/mod.ts";
 
 /** Go's names of processors, by those of QEMU, which also name its entries in binfmt_misc. */
@@ -25,8 +26,8 @@ const related: Readonly<Record<string, readonly string[]>> = { amd64: ["386"], a
 export function refuseForeign(platform: string, binfmt = "/proc/sys/fs/binfmt_misc"): void {
   const { architecture: own } = hostPlatform(process.arch);
   const [, wanted = own] = platform.split("/");
-  if (wanted === own || related[own]?.includes(wanted) === true) return;
-  if (isRegistered(binfmt, `qemu-${emulated[wanted] ?? wanted}`)) return;
+  if (wanted === own || getOwn(related, own)?.includes(wanted) === true) return;
+  if (isRegistered(binfmt, `qemu-${getOwn(emulated, wanted) ?? wanted}`)) return;
   const remedy = `install an emulator ("apt install qemu-user-static" on Debian), or build on such a host`;
   throw new EngineError("unsupported", `cannot run commands for ${platform} on linux/${own}: ${remedy}`);
 }

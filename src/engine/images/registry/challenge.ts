@@ -1,3 +1,5 @@
+import { setOwn } from "../../../base/records.ts";
+
 /** An authentication request in `WWW-Authenticate` (RFC 9110 section 11.6.1). */
 export interface Challenge {
   /** The scheme in lower case, such as `bearer` or `basic`. */
@@ -41,7 +43,7 @@ export function parseChallenges(header: string): readonly Challenge[] {
     take(space);
     const value = text[at] === '"' ? quoted() : take(token);
     if (value === undefined) break;
-    current.parameters[word.toLowerCase()] = value;
+    setOwn(current.parameters, word.toLowerCase(), value);
   }
   return challenges;
 

@@ -1,6 +1,7 @@
 import { createHash, createHmac } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
+import { setOwn } from "../../../base/records.ts";
 import { fieldsOf, HttpClient, type HttpRequest } from "./http.ts";
 import { type Options, refuse } from "./options.ts";
 import { type Environment, sorted } from "./sink.ts";
@@ -26,7 +27,9 @@ export async function findCredentials(
   const profile = profileOf(environment);
   const { aws_access_key_id: storedId, aws_secret_access_key: stored } = profile;
   // Going on to the instance's role would send the logs in the name of another account than the one that was meant.
-  const other = ["role_arn", "credential_process", "sso_session", "sso_start_url"].find((name) => name in profile);
+  const other = ["role_arn", "credential_process", "sso_session", "sso_start_url"].find((name) =>
+    Object.hasOwn(profile, name),
+  );
   if (other !== undefined || environment["AWS_WEB_IDENTITY_TOKEN_FILE"]) {
     refuse(`awslogs cannot use ${other ?? "AWS_WEB_IDENTITY_TOKEN_FILE"}: give weftd keys, or the instance a role`);
   }
@@ -82,7 +85,7 @@ function profileOf(environment: Environment): Readonly<Record<string, string>> {
     for (const line of readFileSync(path, "utf8").split("\n")) {
       section = /^\s*\[\s*(?:profile\s+)?(.*?)\s*\]/.exec(line)?.[1] ?? section;
       const [, key, value = ""] = /^\s*(\w+)\s*=\s*(\S*)/.exec(line) ?? [];
-      if (section === name && key !== undefined) settings[key.toLowerCase()] = value;
+      if (section === name && key !== undefined) setOwn(settings, key.toLowerCase(), value);
     }
   }
   return settings;

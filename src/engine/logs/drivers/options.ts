@@ -2,6 +2,7 @@
 // compat: every message in this file is Docker's.
 import { EngineError } from "../../../base/errors.ts";
 import { notGoBool, parseGoBool, parseGoDuration, parseGoSize } from "../../../base/go-values.ts";
+import { getOwn } from "../../../base/records.ts";
 import { regularExpression } from "../regular-expression.ts";
 
 export type Options = Readonly<Record<string, string>>;
@@ -90,7 +91,7 @@ export function refuse(text: string): never {
 
 /** The truth value of an option; undefined if it is missing or empty. */
 export function flagOf(options: Options, name: string): boolean | undefined {
-  const text = options[name];
+  const text = getOwn(options, name);
   return text ? (parseGoBool(text) ?? refuse(notGoBool(text))) : undefined;
 }
 
@@ -179,7 +180,7 @@ export function parseGelf(options: Options) {
     if (integerIn(text, 0) === undefined) refuse(`"${name}" must be a positive integer`);
   }
   const unknown = (name: string) =>
-    refuse(`unknown value "${options[name]}" for log opt "${name}" for gelf log driver`);
+    refuse(`unknown value "${getOwn(options, name)}" for log opt "${name}" for gelf log driver`);
   const compression = options["gelf-compression-type"] ?? "gzip";
   if (!["gzip", "zlib", "none"].includes(compression)) unknown("gelf-compression-type");
   const level = integerIn(options["gelf-compression-level"] ?? "1", -1, 9) ?? unknown("gelf-compression-level");
@@ -190,20 +191,20 @@ export function parseGelf(options: Options) {
 function checkAwslogs(options: Options): void {
   if (!options["awslogs-group"]) refuse("must specify a value for log opt 'awslogs-group'");
   for (const name of ["awslogs-create-group", "awslogs-create-stream"]) {
-    const text = options[name];
+    const text = getOwn(options, name);
     if (text && parseGoBool(text) === undefined) {
       refuse(`must specify valid value for log opt '${name}': ${notGoBool(text)}`);
     }
   }
   for (const name of ["awslogs-force-flush-interval-seconds", "awslogs-max-buffered-events"]) {
-    const text = options[name];
+    const text = getOwn(options, name);
     if (text && integerIn(text, 1) === undefined)
       refuse(`must specify a positive integer for log opt '${name}': ${text}`);
   }
   const [byTime, byPattern] = ["awslogs-datetime-format", "awslogs-multiline-pattern"];
-  const given = [byTime, byPattern].filter((name) => name in options).length;
+  const given = [byTime, byPattern].filter((name) => Object.hasOwn(options, name)).length;
   if (given === 2) refuse(`you cannot configure log opt '${byTime}' and '${byPattern}' at the same time`);
-  regularExpression(options[byPattern] ?? "");
+  regularExpression(getOwn(options, byPattern) ?? "");
   const format = options["awslogs-format"];
   if (format && format !== "json/emf") refuse(`unsupported log format '${format}'`);
   if (format && given > 0) {

@@ -1,6 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { readFileSync, statSync } from "node:fs";
 import { type ConnectionOptions, createSecureContext, getCACertificates } from "node:tls";
+import { getOwn } from "../../../base/records.ts";
 import { openConnection } from "./connection.ts";
 import { type Address, type Options, parseSyslog, refuse } from "./options.ts";
 import { type Destination, fractionOf, type Message, type Sink, type SinkContext } from "./sink.ts";
@@ -41,7 +42,10 @@ function isSocket(path: string): boolean {
 }
 
 function tlsOf(options: Options): ConnectionOptions {
-  const read = (name: string) => (options[name] ? readFileSync(options[name], "utf8") : undefined);
+  const read = (name: string) => {
+    const path = getOwn(options, name);
+    return path ? readFileSync(path, "utf8") : undefined;
+  };
   // compat: the option counts whatever its value is.
   const rejectUnauthorized = !("syslog-tls-skip-verify" in options);
   const ca = rejectUnauthorized ? read("syslog-tls-ca-cert") : undefined;

@@ -2,6 +2,7 @@
 import { EngineError } from "../../../base/errors.ts";
 import { notGoBool, parseGoBool } from "../../../base/go-values.ts";
 import { familyOf, type IpAddress, type IpFamily, tryParseIp } from "../../../base/ip.ts";
+import { getOwn } from "../../../base/records.ts";
 import type { NetworkSpec } from "../../model.ts";
 
 export const bridgeOptionKeys = {
@@ -61,7 +62,7 @@ export function parseBridgeOptions(options: NetworkSpec["options"]): BridgeOptio
 }
 
 function parse(options: NetworkSpec["options"]): BridgeOptions {
-  const text = (key: string): string | undefined => (options[key] === "" ? undefined : options[key]);
+  const text = (key: string): string | undefined => (getOwn(options, key) === "" ? undefined : getOwn(options, key));
   const flag = (key: string, otherwise: boolean): boolean => {
     const value = text(key);
     if (value === undefined) return otherwise;

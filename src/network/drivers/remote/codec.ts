@@ -9,6 +9,7 @@ import {
   tryParseIp,
   tryParseMac,
 } from "../../../base/ip.ts";
+import { getOwn } from "../../../base/records.ts";
 import type { Endpoint, IpamPool, Network } from "../../model.ts";
 import type { RemotePorts } from "../driver.ts";
 
@@ -116,7 +117,7 @@ interface EndpointResponse {
 export function decodeEndpoint(json: unknown, requested: EndpointResponse): EndpointResponse {
   const fields = ((json as { Interface?: unknown }).Interface ?? {}) as Readonly<Record<string, unknown>>;
   const take = <T>(key: string, before: T | undefined, parse: (text: string) => T | undefined): T | undefined => {
-    const text = fields[key];
+    const text = getOwn(fields, key);
     if (text === undefined || text === "" || text === null) return before;
     if (before !== undefined) {
       throw new EngineError("internal", "driver attempted to replace existing interface data, a bug in the driver");
