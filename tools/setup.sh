@@ -257,11 +257,12 @@ setup_crun() {
   echo "$crun" >"$crun/made-for"
 }
 
-# Installs the programs for the examples' image, and those that send requests to services in tests. nginx is only
-# unpacked, because its package would start it.
+# Installs the programs for the examples' image, and those that send requests to services in tests. nginx and
+# PostgreSQL are only unpacked, because their packages would start them.
 setup_test_apps() {
   need_packages redis-tools wrk openssh-client
   unpack_packages here nginx nginx
+  unpack_packages bookworm postgres postgresql-15 postgresql-client-15 libpq5 libicu72 libldap-2.5-0 libxml2 libreadline8
   PATH="$PATH:$home/.weft/tools/nginx/usr/sbin"
 }
 

@@ -5,19 +5,23 @@ import { fileURLToPath } from "node:url";
 import { command, type TestLab } from "./lab.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
-const archive = `${home}.weft/weft-examples.tar`;
 
 export const appImage = "weft-examples:latest";
 
-/** Makes the image's archive if it does not exist yet, and returns its path. */
-export async function appArchive(): Promise<string> {
+export function appArchive(): Promise<string> {
+  return imageArchive("weft-examples", "examples/image");
+}
+
+/** Has a script make an image's archive if it does not exist yet, and returns its path. */
+export async function imageArchive(name: string, script: string): Promise<string> {
+  const archive = `${home}.weft/${name}.tar`;
   if (!existsSync(archive)) {
     await mkdir(`${home}.weft`, { recursive: true });
     const path = `${process.env["PATH"]}:${home}.weft/tools/nginx/usr/sbin`;
     // Two test files may build the image at the same time.
     const unfinished = `${archive}.${process.pid}`;
-    const made = await command(["env", `PATH=${path}`, `${home}examples/image`, unfinished]);
-    if (made.code !== 0) throw new Error(`cannot make the examples' image: ${made.output}`);
+    const made = await command(["env", `PATH=${path}`, `${home}${script}`, unfinished]);
+    if (made.code !== 0) throw new Error(`cannot make the image ${name}: ${made.output}`);
     await rename(unfinished, archive);
   }
   return archive;

@@ -1,0 +1,13 @@
+// An image with PostgreSQL, psql and pg_isready. Like the official one, it creates a database if its data directory is
+// empty. The user postgres needs no password.
+import { imageArchive } from "./app-image.ts";
+import type { TestLab } from "./lab.ts";
+
+export const postgresImage = "weft-postgres:latest";
+
+/** The data directory is /var/lib/postgresql/data. */
+export async function loadPostgresImage(lab: TestLab): Promise<void> {
+  const path = await imageArchive("weft-postgres", "tools/postgres-image");
+  const changes = ['CMD ["start-postgres"]', "STOPSIGNAL SIGINT", "ENV PGUSER=postgres"].flatMap((one) => ["-c", one]);
+  await Promise.all(lab.hosts.map(({ number }) => lab.ok(number, "import", ...changes, path, postgresImage)));
+}
