@@ -185,7 +185,7 @@ find_program() {
 # Installs what unit tests, the simulation and the first tier (test/files.ts) use. dockerd is never started by its
 # package.
 setup_first_tests() {
-  need_packages tcpdump openssl iputils-ping iptables libdevmapper1.02.1 haproxy pebble wireguard-go
+  need_packages tcpdump openssl iputils-ping iptables libdevmapper1.02.1 haproxy pebble wireguard-go wireguard-tools
   unpack_packages bookworm docker-20 docker.io
   unpack_packages here etcd etcd-server
 }
@@ -237,7 +237,7 @@ setup_test_peers() {
 # Gets the programs that the tests and the benchmark of peers, floating addresses and multicast use.
 setup_edge_peers() {
   # keepalived does not start without a configuration. avahi would, so only its libraries are installed.
-  need_packages wireguard-tools qrencode keepalived libavahi-core7 libdaemon0 libdbus-1-3 libexpat1
+  need_packages qrencode keepalived libavahi-core7 libdaemon0 libdbus-1-3 libexpat1
   unpack_packages here avahi avahi-daemon
 }
 

@@ -14,7 +14,7 @@ export function doctor(lab: TestLab, number: number, ...words: readonly string[]
  * Findings about this machine: what its kernel lacks, how busy and full it is, and whether its name server answers a
  * lab's hosts.
  */
-const ofThisMachine = new Set(["WEFT106", "WEFT312", "WEFT313", "WEFT314", "WEFT320", "WEFT321", "WEFT408"]);
+export const ofThisMachine = new Set(["WEFT106", "WEFT312", "WEFT313", "WEFT314", "WEFT320", "WEFT321", "WEFT408"]);
 
 /** The findings of `weft doctor` on a host. */
 export async function findingsOn(lab: TestLab, number: number): Promise<DoctorReport["findings"]> {

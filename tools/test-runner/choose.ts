@@ -37,7 +37,7 @@ const pathOf = (name: string) => `test/${name}.test.ts`;
 /** The folders with the files of each part. The parts run in this order. */
 const folders: Readonly<Record<PartName, readonly string[]>> = {
   check: [],
-  unit: ["src/**/*.test.ts", "tools/**/*.test.ts", "test/faults/*.test.ts", "test/fuzz/*.test.ts"],
+  unit: ["src/**/*.test.ts", "tools/**/*.test.ts", "test/{connectivity,faults,fuzz}/*.test.ts"],
   simulation: ["test/simulation/**/*.test.ts"],
   integration: ["test/conformance/*.test.ts", "test/integration/**/*.test.ts"],
   // These tests install the Debian package on hosts that boot with systemd.
@@ -170,7 +170,7 @@ export function testsOf(home: string, changed: readonly string[]): readonly stri
   const dependents = dependentsOf(imports, changed);
   const helpers = dependentsOf(
     imports,
-    changed.filter((path) => /^test\/(integration|installed|full-kernel|conformance)\//.test(path)),
+    changed.filter((path) => /^test\/(integration|installed|full-kernel|conformance|connectivity)\//.test(path)),
   );
   const sources = changed.filter((path) => path.startsWith("src/") && !/\.test\.ts$|\/testdata\//.test(path));
   const testsAbout = (path: string) =>

@@ -1,0 +1,109 @@
+// Brings one combination up, and lets its event happen.
+import { eventually, scaledTimeout } from "../support/lab.ts";
+import { lookUp, type Query } from "./clients.ts";
+import { docker, type Hosts, type Role, roles, runIn } from "./hosts.ts";
+import { multicastGroup, partnerName } from "./layout.ts";
+import { configureLinks, outsideNamespace } from "./outside.ts";
+import type { Scenario } from "./paths.ts";
+import { connectPeer } from "./peer.ts";
+import { Servers } from "./servers.ts";
+import { addLabels, createServices, findTask, type Task } from "./services.ts";
+import { switchSwarmFeatures, untilTunnelsFit } from "./swarm-features.ts";
+
+export interface Deployment extends Scenario {
+  readonly hosts: Hosts;
+  readonly servers: Servers;
+  readonly server: Task;
+  readonly clients: Readonly<Record<Role, Task>>;
+  readonly peerResolver: string | undefined;
+}
+
+type Setup = Pick<Deployment, "hosts" | "combination" | "layout">;
+
+const masquerade =
+  "table ip vpn { chain out { type nat hook postrouting priority srcnat; fib saddr type != local masquerade; }; }";
+
+/** @param cleanup gets all that must be removed afterwards. */
+export async function deploy(setup: Setup, cleanup: AsyncDisposableStack): Promise<Deployment> {
+  const { hosts, combination, layout } = setup;
+  const { names } = layout;
+  const outside = outsideNamespace(hosts);
+  await configureLinks(hosts, setup);
+  await switchSwarmFeatures(hosts, setup);
+  cleanup.use(await createServices(hosts, setup));
+  const peer = combination.peer === "on" ? cleanup.use(await connectPeer(hosts, layout)) : undefined;
+  const servers = cleanup.use(new Servers());
+  servers.echo({ namespace: outside, address: layout.partner });
+  servers.serveNames(outside, layout.partner);
+
+  const taskOn = (role: Role, service: string) => findTask(hosts[role], { service, network: names.network });
+  const server = await startServer({ ...setup, servers }, undefined);
+  const clients = { manager: await taskOn("manager", names.client), worker: await taskOn("worker", names.client) };
+  for (const { namespace } of Object.values(clients)) {
+    for (const address of ["0.0.0.0", "::"]) servers.echo({ namespace, address });
+  }
+  if (combination.egress === "service") await runIn((await taskOn("worker", names.vpn)).namespace, "nft", masquerade);
+  if (combination.labels === "added") await addLabels(hosts, setup);
+  if (combination.tunnels === "on") await untilTunnelsFit(hosts, combination);
+
+  // The rules allow the partner's address once a task has looked it up.
+  for (const role of roles) await untilResolved(clients[role].namespace, { name: partnerName });
+  const resolve = (query: Query) => untilResolved(server.namespace, query);
+  const allocation = {
+    server: server.addresses,
+    clients: { manager: clients.manager.addresses, worker: clients.worker.addresses },
+    virtualIp: {
+      4: await resolve({ name: names.server }),
+      6: combination.ipv6 === "direct" ? await resolve({ name: names.server, type: "AAAA" }) : "",
+    },
+    peer: peer && {
+      address: await untilResolved(clients.worker.namespace, { name: `peer.${names.peer}` }),
+      alias: await untilResolved(outside, { name: `${names.server}.${names.network}.weft`, resolver: peer.resolver }),
+    },
+  };
+  return { ...setup, allocation, servers, server, clients, peerResolver: peer?.resolver };
+}
+
+async function startServer(
+  { hosts, combination, layout: { names }, servers }: Setup & Pick<Deployment, "servers">,
+  except: Task | undefined,
+): Promise<Task> {
+  const task = await findTask(hosts[combination.server], { service: names.server, network: names.network, except });
+  const group = combination.multicast === "on" ? multicastGroup : undefined;
+  servers.echo({ namespace: task.namespace, address: "0.0.0.0", group });
+  servers.echo({ namespace: task.namespace, address: "::" });
+  return task;
+}
+
+function untilResolved(namespace: string, query: Query): Promise<string> {
+  return eventually(`${query.name} has an address`, scaledTimeout(30_000), async () => {
+    return (await lookUp(namespace, query, AbortSignal.timeout(scaledTimeout(2000))).catch(() => "")) || undefined;
+  });
+}
+
+/** @returns the deployment as it is afterwards. */
+export async function causeEvent(deployment: Deployment): Promise<Deployment> {
+  const { hosts, combination, layout, allocation } = deployment;
+  switch (combination.event) {
+    case "none":
+      return deployment;
+    case "restart":
+      await Promise.all(roles.map((role) => hosts[role].restartDaemon()));
+      return deployment;
+    case "flush":
+      await Promise.all(roles.map((role) => flushRules(hosts[role].namespace)));
+      return deployment;
+    case "update": {
+      await docker(hosts.manager, "service", "update", "--detach", "--force", layout.names.server);
+      const server = await startServer(deployment, deployment.server);
+      return { ...deployment, server, allocation: { ...allocation, server: server.addresses } };
+    }
+  }
+}
+
+async function flushRules(namespace: string): Promise<void> {
+  const tables = async () => new Set((await runIn(namespace, "nft", "list tables")).match(/\S+ weft\S*/g));
+  const before = await tables();
+  await runIn(namespace, "nft", "flush ruleset");
+  await eventually("the tables are back", scaledTimeout(30_000), async () => before.isSubsetOf(await tables()));
+}

@@ -1,0 +1,64 @@
+// The suite's view of the hosts, and a lab as one way to get them.
+
+import { callDaemon } from "../../src/cli/daemon.ts";
+import { namespacePath } from "../../src/lab/model.ts";
+import { command, restart, succeeds, type TestLab } from "../support/lab.ts";
+
+export const roles = ["manager", "worker"] as const;
+export type Role = (typeof roles)[number];
+
+/** A machine on the hosts' LAN. It shares this machine's kernel, and all paths are as this process sees them. */
+export interface Machine {
+  /** The path of its network namespace. */
+  readonly namespace: string;
+  /** Its interface on the LAN. */
+  readonly link: string;
+}
+
+/** A node of the swarm. It has the image `toolbox` and HAProxy. */
+export interface Host extends Machine {
+  /** Its address in the LAN's /24, in which .50 and .60 are free. */
+  readonly address: string;
+  readonly socket: string;
+  /** The directory that is `/` for its weftd. */
+  readonly root: string;
+  /** Replaces weftd while containers run. Resolves when the new one answers. */
+  restartDaemon(): Promise<void>;
+}
+
+export interface Hosts extends Readonly<Record<Role, Host>> {
+  /** At most 10 characters that no other run on this machine uses. */
+  readonly name: string;
+  /** The hosts' default gateway. It has no route to anywhere else. */
+  readonly router: Machine;
+}
+
+/** @param lab has a swarm of two hosts. */
+export function hostsOfLab(lab: TestLab): Hosts {
+  const host = (number: number): Host => {
+    const { namespace, address, socket } = lab.host(number);
+    const restartDaemon = () => restart(lab, number);
+    return { namespace: namespacePath(namespace), link: "eth0", address, socket, root: "/", restartDaemon };
+  };
+  const router = { namespace: namespacePath(lab.lab.switchNamespace), link: "br0" };
+  return { name: lab.lab.name, router, manager: host(1), worker: host(2) };
+}
+
+export function docker({ socket }: Host, ...words: readonly string[]): Promise<string> {
+  return succeeds(`docker ${words.join(" ")}`, () => command(["docker", "-H", `unix://${socket}`, ...words]));
+}
+
+/** Sends the request of a `weft` command without starting a program. */
+export async function request<T>({ socket }: Host, path: string, body?: object): Promise<T> {
+  return (await callDaemon(path, { DOCKER_HOST: `unix://${socket}` }, new AbortController().signal, body)) as T;
+}
+
+export function runIn(namespace: string, ...words: readonly string[]): Promise<string> {
+  return succeeds(words.join(" "), () => command(["nsenter", `--net=${namespace}`, ...words]));
+}
+
+/** Runs the lines as commands of `ip`. */
+export function ipBatch(namespace: string, lines: readonly string[]): Promise<string> {
+  const input = `${lines.join("\n")}\n`;
+  return succeeds(input, () => command(["nsenter", `--net=${namespace}`, "ip", "-batch", "-"], { input }));
+}

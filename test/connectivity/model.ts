@@ -1,0 +1,80 @@
+// The result that the manual promises for each path, given the labels of labels.ts. Pure, and it uses none of Weft's
+// code. MTUs, tunnels and encryption do not appear here, because they must change nothing.
+import type { Role } from "./hosts.ts";
+import { ports } from "./layout.ts";
+import type { Path, Scenario } from "./paths.ts";
+
+export type Verdict = "allowed" | "audited" | "refused";
+
+export type Expectation =
+  /** The server sees a source in one of these addresses or subnets. */
+  | { readonly kind: "passes"; readonly sources: readonly string[] }
+  /** Nothing reaches the server. */
+  | { readonly kind: "blocked" };
+
+const ingressSubnets = { 4: "10.0.0.0/24", 6: "fd77:6566:7400::/48" } as const;
+const gatewayBridgeSubnets = "172.16.0.0/12";
+
+export function expectationOf(path: Path, scenario: Scenario): Expectation {
+  if (isClosed(path, scenario) || verdictOf(path, scenario) === "refused") return { kind: "blocked" };
+  return { kind: "passes", sources: sourcesOf(path, scenario) };
+}
+
+/** Whether the port is not published at the path's address. */
+export function isClosed({ via, entry }: Path, { combination }: Scenario): boolean {
+  return combination.floating === "only" && via === "mesh" && entry !== "floating";
+}
+
+export function verdictOf({ from, targetPort }: Path, scenario: Scenario): Verdict {
+  const isCallerListed = from.kind === "outside" ? from.subnet === "listed" : from.kind !== "server";
+  return isCallerListed && targetPort === ports.listed ? "allowed" : verdictOnUnlisted(scenario);
+}
+
+export function verdictOnUnlisted({ combination }: Scenario): Verdict {
+  return ({ none: "allowed", audit: "audited", enforce: "refused" } as const)[combination.policy];
+}
+
+function sourcesOf(path: Path, scenario: Scenario): readonly string[] {
+  const { combination, layout, allocation } = scenario;
+  const { from, via, family } = path;
+  switch (from.kind) {
+    case "client":
+      return [via === "gateway" ? outgoingSource(from.host, scenario) : allocation.clients[from.host][family]];
+    case "server":
+      return [allocation.server[family]];
+    case "peer":
+      return allocation.peer === undefined ? [] : [allocation.peer.address];
+    case "outside":
+      if (isRelayed(path, scenario)) return [via === "host port" ? gatewayBridgeSubnets : ingressSubnets[4]];
+      if (via === "mesh" && combination.clientAddress === "hidden") return [ingressSubnets[family]];
+      return [layout.outsideClients[from.subnet][family]];
+  }
+}
+
+/** The source of a task's connections and DNS queries to the outside. */
+export function outgoingSource(host: Role, { combination, layout }: Scenario): string {
+  return {
+    none: layout.entries[host][4],
+    node: layout.egressAddress,
+    floating: layout.entries.floating[4],
+    // The VPN service runs on the worker.
+    service: layout.entries.worker[4],
+  }[combination.egress];
+}
+
+/** Whether weftd carries an IPv6 client's connection on over IPv4. */
+function isRelayed({ from, via, family }: Path, { combination }: Scenario): boolean {
+  return from.kind === "outside" && family === 6 && !(via === "mesh" && combination.ipv6 === "direct");
+}
+
+/** Whether a connection that was opened before the event must go on. */
+export function survivesEvent(path: Path, scenario: Scenario): boolean {
+  const { event } = scenario.combination;
+  if (event === "update") return path.to === "partner";
+  return event !== "restart" || !isRelayed(path, scenario);
+}
+
+/** Whether the flow log must have the path's connections under the caller's name. */
+export function isLogged(path: Path, scenario: Scenario): boolean {
+  return scenario.combination.policy !== "none" && path.via !== "HTTP route" && !isClosed(path, scenario);
+}

@@ -1,0 +1,74 @@
+// Compares what `weft policy check`, `weft flows` and `weft doctor` say with the model. Each function returns a line for
+// each difference.
+import type { CheckReport, DoctorReport, FlowsReport, PathReport } from "../../src/api/mod.ts";
+import { ofThisMachine } from "../support/doctor.ts";
+import type { Deployment } from "./deployment.ts";
+import { request, roles } from "./hosts.ts";
+import { partnerName } from "./layout.ts";
+import { isLogged, verdictOf } from "./model.ts";
+import { type Path, pathsOf, protocolsOf } from "./paths.ts";
+
+/** The paths' connections by the names that users know them by, each once. */
+function connectionsOf(paths: readonly Path[], deployment: Deployment) {
+  const { names, outsideClients } = deployment.layout;
+  const named = { ...names, peer: `peer:${names.peer}`, partner: partnerName };
+  const all = paths.flatMap((path) =>
+    protocolsOf(path).map((protocol) => {
+      const from = path.from.kind === "outside" ? outsideClients[path.from.subnet][path.family] : named[path.from.kind];
+      const [to, port] = [named[path.to], `${path.targetPort}/${protocol}`];
+      return [`${from} -> ${to}:${port}`, { from, to, port, verdict: verdictOf(path, deployment) }] as const;
+    }),
+  );
+  return [...new Map(all)];
+}
+
+export async function comparePolicyCheck(deployment: Deployment): Promise<readonly string[]> {
+  const lines = connectionsOf(pathsOf(deployment), deployment).map(async ([name, { verdict, ...query }]) => {
+    const path = `/weft/policy/check?${new URLSearchParams(query)}`;
+    const found = await request<CheckReport>(deployment.hosts.manager, path).then((report) => report.verdict, String);
+    return found === verdict ? [] : [`weft policy check, ${name}: ${found}, expected ${verdict}`];
+  });
+  return (await Promise.all(lines)).flat();
+}
+
+/** @param sinceMs is when the probes began. */
+export async function compareFlows(deployment: Deployment, sinceMs: number): Promise<readonly string[]> {
+  const { flows } = await request<FlowsReport>(deployment.hosts.manager, "/weft/flows");
+  const recent = Map.groupBy(
+    flows.filter(({ lastSeenMs }) => lastSeenMs >= sinceMs),
+    ({ from, to, port, protocol }) => `${from.name} -> ${to.name}:${port}/${protocol}`,
+  );
+  const logged = pathsOf(deployment).filter((path) => isLogged(path, deployment));
+  return connectionsOf(logged, deployment).flatMap(([name, { verdict }]) => {
+    const found = [...new Set(recent.get(name)?.map((flow) => flow.verdict))].join(" and ");
+    return found === verdict ? [] : `weft flows, ${name}: ${found || "nothing"}, expected ${verdict}`;
+  });
+}
+
+export async function compareDoctor(deployment: Deployment): Promise<readonly string[]> {
+  const { hosts, server, clients } = deployment;
+  const onHosts = roles.map(async (role) => {
+    const { findings } = await request<DoctorReport>(hosts[role], "/weft/doctor");
+    const unexpected = findings.filter(({ code }) => !ofThisMachine.has(code));
+    return unexpected.map(
+      ({ code, what, evidence }) => `weft doctor on the ${role}: ${code} ${what} (${evidence.join("; ")})`,
+    );
+  });
+  const onPaths = pathsOf(deployment).map(async (path) => {
+    const { from, via, family, port } = path;
+    if (from.kind !== "client" || via !== "virtual IP" || family !== 4) return [];
+    const query = new URLSearchParams({
+      from: clients[from.host].containerId,
+      to: server.containerId,
+      port: `${port}`,
+    });
+    const { findings } = await request<PathReport>(hosts.manager, `/weft/doctor/path?${query}`);
+    const expected = verdictOf(path, deployment) === "refused" ? "WEFT216" : "";
+    if (findings.map(({ code }) => code).join() === expected) return [];
+    const found = findings.map(({ code, what }) => `${code} ${what}`).join("; ");
+    return [
+      `weft doctor, client/${from.host} -> server:${port}: ${found || "nothing"}, expected ${expected || "nothing"}`,
+    ];
+  });
+  return (await Promise.all([...onHosts, ...onPaths])).flat();
+}

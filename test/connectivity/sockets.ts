@@ -1,0 +1,40 @@
+// All clients and servers are sockets of this process inside other network namespaces, so a probe starts no program.
+import { createSocket, type Socket as UdpSocket } from "node:dgram";
+import { closeSync, openSync } from "node:fs";
+import { isIPv6, Socket } from "node:net";
+import { parseIp } from "../../src/base/ip.ts";
+import { inNamespace } from "../../src/kernel/ffi/namespace.ts";
+import { giveToDgram, openBoundSocket, openUnboundSocket } from "../../src/kernel/sockets.ts";
+
+export interface LocalEnd {
+  readonly namespace: string;
+  readonly address: string;
+  /** 0 lets the kernel choose. */
+  readonly port: number;
+}
+
+function openIn(namespace: string, open: () => number): number {
+  const fd = openSync(namespace, "r");
+  try {
+    return inNamespace(fd, open);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** @returns the descriptor. A TCP socket listens. */
+export function bind(type: "tcp" | "udp", { namespace, address, port }: LocalEnd): number {
+  return openIn(namespace, () => openBoundSocket({ type, address: parseIp(address), portHostOrder: port }));
+}
+
+export function openUdp(local: LocalEnd): UdpSocket {
+  const socket = createSocket(isIPv6(local.address) ? "udp6" : "udp4");
+  giveToDgram(socket, bind("udp", local));
+  return socket;
+}
+
+export function connectTcp(local: LocalEnd, to: { readonly address: string; readonly port: number }): Socket {
+  const fd = openIn(local.namespace, () => openUnboundSocket(isIPv6(to.address) ? "tcp6" : "tcp4"));
+  const options = { host: to.address, port: to.port, localAddress: local.address, localPort: local.port };
+  return new Socket({ fd }).setNoDelay().connect(options);
+}
