@@ -63,8 +63,7 @@ export class AddressControl {
     const status = this.#statusOf(spec);
     if (status.holder === null || hasOwner(status)) {
       await this.remove(address);
-      const reasons = status.unable.slice(0, 10).map(({ node, reason }) => `\n  ${node}: ${reason}`);
-      throw new EngineError("conflict", `no node can hold ${address}, so it was not added${reasons.join("")}`);
+      throw new EngineError("conflict", refusalOf(status));
     }
     const warning = unsupportedNodesWarning(await swarm.nodes(), "the address never moves there");
     return { ...status, warnings: warning === undefined ? [] : [warning] };
@@ -106,6 +105,15 @@ export class AddressControl {
 
 function hasOwner({ unable }: AddressStatus): boolean {
   return unable.some(({ reason }) => reason === ownAddressProblem);
+}
+
+function refusalOf(status: AddressStatus): string {
+  const { address, unable } = status;
+  const reasons = unable.slice(0, 10).map(({ node, reason }) => `${node}: ${reason}`);
+  const refusal = `no node can hold ${address}, so it was not added${reasons.length === 0 ? "" : ` (${reasons.join("; ")})`}`;
+  if (!hasOwner(status)) return refusal;
+  const remedy = `take it out of their network settings (netplan, /etc/network/interfaces or NetworkManager) and run: ip address flush to ${address}`;
+  return `${refusal}. Weft itself puts a floating address on its holder. If it is meant to move, go to the nodes that have it, ${remedy}`;
 }
 
 function parseAddress(text: string): IpAddress {

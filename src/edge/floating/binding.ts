@@ -50,6 +50,12 @@ export class Binding implements Disposable {
     await this.#deps.kernel.reconcile(`floating/${this.#address}`, [addressObject(this.#address, link)], signal);
   }
 
+  /** Lists the address after the link's others. The kernel keeps them in the order in which they were added. */
+  async moveToEnd(link: string, signal: AbortSignal): Promise<void> {
+    await this.#deps.kernel.reconcile(`floating/${this.#address}`, [], signal);
+    await this.add(link, signal);
+  }
+
   async remove(signal: AbortSignal): Promise<void> {
     this[Symbol.dispose]();
     await this.#deps.kernel.reconcile(`floating/${this.#address}`, [], signal);

@@ -1,5 +1,6 @@
 import type { Instant } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
+import type { IpAddress } from "../../base/ip.ts";
 import { mayExecute } from "../../base/programs.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import type { LinkInfo, RouteInfo } from "../../kernel/mod.ts";
@@ -7,7 +8,7 @@ import type { Collection } from "../../store/mod.ts";
 import type { FloatingAddress, HostProbe, NodeEntry } from "../../swarm/mod.ts";
 import { Binding, type BindingDeps, type BindingRecord, loopback } from "./binding.ts";
 import type { Claims } from "./claims.ts";
-import { type Placement, placementOf } from "./desired.ts";
+import { type Placement, placementOf, precedesOwnAddresses } from "./desired.ts";
 import { type Claim, type Decision, decide, hasAddress, type KnownClaim, ownAddressProblem } from "./election.ts";
 import { anyAnswers, isHolderAlive } from "./liveness.ts";
 
@@ -18,6 +19,7 @@ export interface CandidateDeps extends BindingDeps {
   >;
   readonly records: Pick<Collection<BindingRecord>, "put" | "delete">;
   readonly host: () => { readonly links: readonly LinkInfo[]; readonly routes: readonly RouteInfo[] };
+  readonly isFloating: (address: IpAddress) => boolean;
   /** The swarm's nodes by id. */
   readonly nodes: () => ReadonlyMap<string, NodeEntry>;
   readonly nodeId: () => string;
@@ -144,6 +146,7 @@ export class Candidate {
     switch (decision.kind) {
       case "stay":
         this.#followRivals(signal);
+        await this.#keepBehindOwnAddresses(placement, signal);
         return undefined;
       case "yield":
         if (this.#claim?.state !== "leaving") this.#conflicts += 1;
@@ -183,6 +186,13 @@ export class Candidate {
       this.#record = { link: name, term: null };
     }
     return placement;
+  }
+
+  /** When a network manager sets a link up again, the floating address may be restored before the host's own. */
+  async #keepBehindOwnAddresses({ link }: Placement, signal: AbortSignal): Promise<void> {
+    const { isFloating } = this.#deps;
+    if (this.#held !== undefined && precedesOwnAddresses(this.spec.address, { link, isFloating }))
+      await this.#binding.moveToEnd(link.name, signal);
   }
 
   #isOn({ addresses }: LinkInfo): boolean {

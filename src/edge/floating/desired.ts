@@ -45,6 +45,18 @@ export function addressObject(address: IpAddress, link: string): KernelObject {
 }
 
 /**
+ * Whether an IPv4 address is listed before all of the link's own. The kernel takes the first one as the source unless
+ * another is in the gateway's subnet, and so do programs that ask for an interface's address. Pure.
+ */
+export function precedesOwnAddresses(
+  address: IpAddress,
+  { link, isFloating }: { readonly link: LinkInfo; readonly isFloating: (address: IpAddress) => boolean },
+): boolean {
+  const listed = link.addresses.map((one) => one.address).filter((one) => familyOf(one) === 4 && !isLinkLocal(one));
+  return listed.includes(address) && listed.indexOf(address) < listed.findIndex((one) => !isFloating(one));
+}
+
+/**
  * Passes the packets of connections that began before a move on to the previous holder, whose connection tracking
  * still knows them. Routing cannot do that, because the address is local here.
  */

@@ -174,6 +174,7 @@ export class FloatingAddresses implements AsyncDisposable {
       claims: this.#claims,
       records: this.#records,
       host: () => this.#readHost(),
+      isFloating: (address) => this.#wanted.has(address) || this.#running.has(address),
       nodes: () => this.#nodes,
       nodeId,
       isLeaving: () => this.#isShuttingDown || this.#nodes.get(nodeId())?.isDrained === true,

@@ -7,11 +7,12 @@ const [floating, host] = [parseIp("192.0.2.50"), "10.0.0.2"];
 
 function check(
   answering: readonly string[],
-  { isOnLink = true, isPresent = true, isDown = false } = {},
+  { isOnLink = true, isPresent = true, isDown = false, canProbe = true } = {},
 ): Promise<boolean> {
   return isHolderAlive(
     {
-      probe: async (address) => (answering.includes(address) ? "refused" : "silent"),
+      probe: async (address) =>
+        (address === "127.0.0.1" ? canProbe : answering.includes(address)) ? "refused" : "silent",
       holder: { address: floating, nodeId: "a", state: "holding", term: 1, conflicts: 0, problem: "", isPresent },
       node: { hostname: "a", address: host, isDown, isDrained: false, supportsEdge: true, labels: {} },
       isOnLink,
@@ -34,4 +35,11 @@ test("isHolderAlive() judges the holder of a routed address by its node, until t
   assert.equal(await check([host], { isOnLink: false, isPresent: false }), true);
   assert.equal(await check([host], { isOnLink: false, isPresent: false, isDown: true }), false);
   assert.equal(await check([floating], { isOnLink: false }), false);
+});
+
+test("isHolderAlive() goes by gossip while this host's firewall drops all probes", async () => {
+  for (const isOnLink of [true, false]) {
+    assert.equal(await check([], { isOnLink, canProbe: false }), true);
+    assert.equal(await check([], { isOnLink, canProbe: false, isPresent: false }), false);
+  }
 });

@@ -20,10 +20,16 @@ export async function isHolderAlive(
   signal: AbortSignal,
 ): Promise<boolean> {
   const host = node === undefined || (node.isDown && !holder.isPresent) ? [] : [node.address];
-  if (!isOnLink) return (await anyAnswers(probe, host, signal)) || (await anyAnswers(probe, host, signal));
-  if (await anyAnswers(probe, [holder.address], signal)) return true;
+  const first = isOnLink ? [holder.address] : host;
+  if (await anyAnswers(probe, first, signal)) return true;
   // A running weftd gives the address up if its link fails. If it has not, this host's link may be the broken one.
-  return await anyAnswers(probe, [holder.address, ...(holder.isPresent ? host : [])], signal);
+  const second = isOnLink && holder.isPresent ? [...first, ...host] : first;
+  const [canProbe, isAnswered] = await Promise.all([
+    anyAnswers(probe, ["127.0.0.1"], signal),
+    anyAnswers(probe, second, signal),
+  ]);
+  // While firewalld reloads, it drops all new connections, even those to this host. Only gossip can tell then.
+  return isAnswered || (!canProbe && holder.isPresent);
 }
 
 export async function anyAnswers(

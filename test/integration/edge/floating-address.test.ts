@@ -75,7 +75,10 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
       await assertRefused(add("10.30.10.255"), /last address of the subnet/);
       await assertRefused(add("10.30.10.1"), /host2: another machine answers/);
       await must(lab.inHost(2, "ip", "address", "add", "10.30.10.70/32", "dev", "eth0"));
-      await assertRefused(add("10.30.10.70"), /host2: it has this address already/);
+      await assertRefused(
+        add("10.30.10.70"),
+        /host2: it has this address already.*netplan.*ip address flush to 10.30.10.70$/m,
+      );
       assert.deepEqual(await holdersOf(lab, "10.30.10.70"), [2]);
       await assertRefused(add("10.99.0.5"), /host1: no interface is in its subnet/);
       await assertRefused(add(address, "--interface", 'eth0" drop'), /name of an interface/);
@@ -159,6 +162,42 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
         weftOn(lab, 1, "address", "add", "10.99.0.6", "--on-move", program),
         /ended with 3: no token/,
       );
+    });
+
+    await t.test("a standby whose firewall reloads leaves the address to its holder", async () => {
+      await untilStandingBy(lab, [1, 2]);
+      const holder = await untilHeld(lab, address);
+      const nft = (text: string) => lab.inHost(holder === 1 ? 2 : 1, "nft", text);
+      // firewalld has such a chain during a reload.
+      const rules = `ct state established,related accept; ip daddr ${address} counter`;
+      await must(
+        nft(`table inet reload { chain out { type filter hook output priority 9; policy drop; ${rules}; }; }`),
+      );
+      await eventually("six probes are lost", 20_000, async () => {
+        assert.deepEqual(await holdersOf(lab, address), [holder]);
+        return Number(/packets (\d+)/.exec((await nft("list table inet reload")).stdout)?.[1]) >= 6;
+      });
+      await must(nft("delete table inet reload"));
+    });
+
+    await t.test("it is not the host's source after the host's own /32 address was set again", async () => {
+      const ip = (line: string) => lab.inHost(1, "ip", ...line.split(" "));
+      const floating = ["10.98.0.5", "10.98.0.6"];
+      for (const line of [
+        "link add wan up type veth peer name isp",
+        "link set isp up",
+        "address add 10.97.0.2 dev wan",
+      ])
+        await must(ip(line));
+      await Promise.all(floating.map((one) => weftOk(lab, "address", "add", one, "--interface", "wan")));
+      for (const verb of ["delete", "add"]) await must(ip(`address ${verb} 10.97.0.2/32 dev wan`));
+      await must(ip("route add 10.96.0.0/24 via 10.95.0.1 dev wan onlink"));
+      await eventually("the host sends from its own address, and has the others", 20_000, async () => {
+        const [route, listed] = [await ip("route get 10.96.0.1"), await ip("address show wan")];
+        return route.stdout.includes("src 10.97.0.2") && floating.every((one) => listed.stdout.includes(one));
+      });
+      for (const one of floating) await weftOk(lab, "address", "rm", one);
+      await must(ip("link delete wan"));
     });
 
     await t.test("removing the addresses leaves nothing behind", async () => {
