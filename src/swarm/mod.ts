@@ -22,6 +22,8 @@ export {
   type Peer,
   peerId,
   peerKind,
+  peerNetworkOf,
+  presentNetworks,
   wireGuardKeyField,
 } from "./resources/peer.ts";
 export type { NodeResources } from "./resources/table.ts";

@@ -10,14 +10,15 @@ import {
 } from "../../base/ip.ts";
 import { baseChain, type KernelObject, marks, type Netns, nftLines, nftTables } from "../../kernel/mod.ts";
 import { bareSandbox, gatewayBridgeName, type SandboxRequest } from "../../network/mod.ts";
-import { type GatewayLayout, type Peer, peerId, type Resource } from "../../swarm/mod.ts";
+import { type GatewayLayout, type Peer, peerId, presentNetworks, type Resource } from "../../swarm/mod.ts";
 
 /**
  * A peer is a container without a process: it has an address and a name on each of its networks, which is how policy
  * and the flow log know it. Its WireGuard port is published like a container's. Pure.
  */
 export function sandboxRequestOf({ name, value: peer }: Resource<Peer>): SandboxRequest {
-  const { networks, port } = peer;
+  const { port } = peer;
+  const networks = presentNetworks(peer);
   // Without this, a sandbox on internal networks would have nowhere to publish its port.
   const bridge = networks.every(({ isInternal }) => isInternal) ? [gatewayBridgeName] : [];
   return {

@@ -1,10 +1,11 @@
+import { isDeepStrictEqual } from "node:util";
 import { Condition } from "../../base/condition.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import { checkWireGuard } from "../../kernel/mod.ts";
 import type { Networks } from "../../network/mod.ts";
-import { type Peer, peerId, peerKind, type Resource, type Swarm } from "../../swarm/mod.ts";
+import { type Peer, peerId, peerKind, presentNetworks, type Resource, type Swarm } from "../../swarm/mod.ts";
 import { ensureGatewayKey, type GatewayKey, type GatewayKeyDeps } from "./gateway-key.ts";
 import { absent, type TunnelState } from "./model.ts";
 import { openTunnel, removeDevice, removeTunnel, type Tunnel, type TunnelDeps } from "./tunnel.ts";
@@ -54,7 +55,7 @@ export class Gateway implements AsyncDisposable {
   async recover(): Promise<void> {
     this.#readWanted();
     const hasSandbox = ([id, { value }]: [string, Resource<Peer>]) =>
-      value.networks.every((network) => this.#deps.endpointsOn(network.id).some(({ key }) => key === id));
+      presentNetworks(value).every((network) => this.#deps.endpointsOn(network.id).some(({ key }) => key === id));
     const existing = [...this.#wanted].filter(hasSandbox).map(([id]) => id);
     this.#loop.mark([...existing, ...this.#wanted.keys()]);
     await Promise.allSettled(existing.map((id) => this.#loop.ready(id)));
@@ -132,7 +133,8 @@ export class Gateway implements AsyncDisposable {
     const deps = this.#deps;
     const peer = this.#wanted.get(id);
     const tunnel = this.#tunnels.get(id);
-    if (peer !== undefined && tunnel !== undefined && (await works(tunnel))) return;
+    const isBroken = tunnel !== undefined && !(await works(tunnel));
+    if (peer !== undefined && !isBroken && isDeepStrictEqual(tunnel?.peer, peer.value)) return;
     this.#tunnels.set(id, undefined);
     await tunnel?.[Symbol.asyncDispose]();
     if (peer === undefined) {
@@ -140,7 +142,7 @@ export class Gateway implements AsyncDisposable {
       this.#tunnels.delete(id);
       return;
     }
-    if (tunnel !== undefined) await removeDevice(deps, id, signal);
+    if (isBroken) await removeDevice(deps, id, signal);
     const options = { peer, nodeId: deps.swarm.info().nodeId, key: await this.#ownKey() };
     this.#tunnels.set(id, await openTunnel(deps, options, signal));
   }

@@ -24,6 +24,7 @@ export interface GatewayStatus extends Omit<TunnelState, "state"> {
 
 export interface PeerStatus {
   readonly name: string;
+  /** Their names, with ` (removed)` after those that are gone. */
   readonly networks: readonly string[];
   readonly gateways: readonly GatewayStatus[];
 }

@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { familyOf, formatCidr, formatHostPort, networkOf, tryParseCidr } from "../../base/ip.ts";
 import { type Network, type Networks, peerZone } from "../../network/mod.ts";
-import { layoutOf, type Peer, peerId, peerKind, type Resource, type Swarm } from "../../swarm/mod.ts";
+import { layoutOf, type Peer, peerId, peerKind, peerNetworkOf, type Resource, type Swarm } from "../../swarm/mod.ts";
 import { isPublicKey } from "../../underlay/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -83,7 +83,7 @@ export class Peers {
     };
     const statusOf = async ({ name, value }: Resource<Peer>): Promise<PeerStatus> => ({
       name,
-      networks: value.networks.map((network) => network.name),
+      networks: value.networks.map(({ name, isRemoved }) => (isRemoved === true ? `${name} (removed)` : name)),
       gateways: await (controlAvailable ? this.#gatewaysOf(value, undefined, signal) : ownGateways(value)),
     });
     return (await Promise.all(peers.map(statusOf))).filter(({ gateways }) => gateways.length > 0);
@@ -107,7 +107,7 @@ export class Peers {
       );
     }
     const found = await Promise.all(request.networks.map((term) => this.#deps.findNetwork(term)));
-    const networks = [...new Map(found.map((network) => [network.id, network])).values()].map(peerNetworkOf);
+    const networks = [...new Map(found.map((network) => [network.id, network])).values()].map(checkNetwork);
     return { publicKey, port, range: networkOf(range), networks };
   }
 
@@ -141,17 +141,15 @@ export class Peers {
   }
 }
 
-function peerNetworkOf({ id, spec, scope, pools }: Network): Peer["networks"][number] {
-  const { name, driver, ingress, internal: isInternal } = spec;
-  if (driver !== "overlay" || scope !== "swarm" || ingress) {
-    const what = ingress ? "carries the routing mesh" : "is not an overlay of this swarm";
-    throw new EngineError(
-      "invalid",
-      `network ${name} ${what}, so a peer cannot join it; 'weft forward' reaches any container`,
-    );
-  }
-  const subnets = pools.map(({ subnet }) => networkOf(subnet)).filter(({ address }) => familyOf(address) === 4);
-  return { id, name, subnets, isInternal };
+function checkNetwork(network: Network): Peer["networks"][number] {
+  const joinable = peerNetworkOf(network);
+  if (joinable !== undefined) return joinable;
+  const { name, ingress } = network.spec;
+  const what = ingress ? "carries the routing mesh" : "is not an overlay of this swarm";
+  throw new EngineError(
+    "invalid",
+    `network ${name} ${what}, so a peer cannot join it; 'weft forward' reaches any container`,
+  );
 }
 
 function profileOf({ name, value: peer }: Resource<Peer>, statuses: readonly GatewayStatus[]): PeerProfile {

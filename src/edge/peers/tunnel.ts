@@ -3,7 +3,7 @@ import { EngineError, runAll } from "../../base/errors.ts";
 import { formatHostPort } from "../../base/ip.ts";
 import { type Kernel, openWireGuard, type WireGuard } from "../../kernel/mod.ts";
 import type { ContainerNetworks, PeerResolvers } from "../../network/mod.ts";
-import { layoutOf, type Peer, peerId, type Resource } from "../../swarm/mod.ts";
+import { layoutOf, type Peer, peerId, presentNetworks, type Resource } from "../../swarm/mod.ts";
 import { aliasOf, sandboxRequestOf, tunnelObjects } from "./desired.ts";
 import type { GatewayKey } from "./gateway-key.ts";
 import { type TunnelState, tunnelMtuBytes } from "./model.ts";
@@ -19,6 +19,8 @@ export interface TunnelDeps {
 
 /** This node's end of one peer's tunnel. Disposing it leaves the kernel as it is, so the peer's connections go on. */
 export interface Tunnel extends AsyncDisposable {
+  /** The record that it was opened for. */
+  readonly peer: Peer;
   /** @throws if the device is gone or has lost its peer. */
   read(): Promise<Pick<TunnelState, "lastContactMs" | "from">>;
 }
@@ -50,14 +52,17 @@ export async function openTunnel(
   await kernel.reconcile(routingUnit(id), tunnelObjects({ ...layout, ns, link, peerAddress }), signal);
   const translate = aliasOf.bind(undefined, layout);
   stack.use(
-    await deps.resolvers.open({ namespace: ns, address: layout.resolver, networks: peer.networks, translate }, signal),
+    await deps.resolvers.open(
+      { namespace: ns, address: layout.resolver, networks: presentNetworks(peer), translate },
+      signal,
+    ),
   );
   // The peer is let in last, when the filter is in force.
   const key = Buffer.from(peer.publicKey, "base64").toString("hex");
   const peers = [{ key, endpoint: undefined, allowed: [{ address: peerAddress, prefix: 32 }], keepaliveS: 0 }];
   await device.ensure(await device.read(), { privateKey: options.key.privateKey, port: peer.port, peers });
   const owned = stack.move();
-  return { read: () => readContact(device, clock), [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return { peer, read: () => readContact(device, clock), [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
 async function readContact(device: WireGuard, clock: Clock): ReturnType<Tunnel["read"]> {

@@ -36,7 +36,8 @@ import { planNode } from "../orchestrator/enforcer.ts";
 import { deleteNode } from "./certificates.ts";
 import type { Manager } from "./manager.ts";
 import { type Relock, sealAsShown } from "./manager-lock.ts";
-import { peersOn } from "./peers.ts";
+import { detachPeers, reattachPeers } from "./peer-networks.ts";
+import { isPeerAttachment } from "./peers.ts";
 import { withoutSigningMaterial } from "./root-ca.ts";
 import { checkClusterSpec } from "./validation/cluster-spec.ts";
 
@@ -216,7 +217,9 @@ export class Control {
       const others = [...networks, ...networksLeftBehind(draft)];
       const avoid = [...this.#hostSubnets(), ...routedSubnetsOf(draft.list("node"))];
       const context = { others, pools: poolsOf(this.cluster()), avoid };
-      draft.put("network", allocateNetwork(network, context));
+      const allocated = allocateNetwork(network, context);
+      draft.put("network", allocated);
+      reattachPeers(draft, allocated);
     });
     return this.#manager.objects.get("network", id) as Network; // written just above
   }
@@ -232,6 +235,7 @@ export class Control {
         throw new ConnectError(text, Code.FailedPrecondition);
       }
       refuseUsed(draft, network);
+      detachPeers(draft, id);
       draft.delete("network", id);
       this.#manager.term.pointers.forget(id);
     });
@@ -287,14 +291,15 @@ function refuseUsed(draft: Draft, network: Network): void {
   if (service !== undefined) {
     throw new ConnectError(`network ${id} is in use by service ${service.id}`, Code.FailedPrecondition);
   }
-  const [peer] = peersOn(draft, id);
-  if (peer !== undefined) {
-    const text = `network ${id} is in use by peer ${peer.name}; first run: weft peer rm ${peer.name}`;
-    throw new ConnectError(text, Code.FailedPrecondition);
-  }
   const task = draft
     .tasksOf("network", id)
-    .find((user) => isLive(user) && user.desiredState <= TaskState.COMPLETE && !isProxyAttachment(user));
+    .find(
+      (user) =>
+        isLive(user) &&
+        user.desiredState <= TaskState.COMPLETE &&
+        !isProxyAttachment(user) &&
+        !isPeerAttachment(draft, user, id),
+    );
   if (task !== undefined) {
     throw new ConnectError(`network ${id} is in use by task ${task.id}`, Code.FailedPrecondition);
   }

@@ -2,6 +2,7 @@ import { EngineError } from "../../base/errors.ts";
 import { layoutOf, type Peer, peerId, peerKind } from "../../swarm/resources/peer.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import type { View } from "../../swarm/state/objects.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { PortConfig_Protocol } from "../../wire/gen/swarm_types_pb.ts";
 
 /** The port after WireGuard's usual one, which the tunnels between hosts use. */
@@ -56,6 +57,11 @@ export function isPeerRequest(
   );
 }
 
-export function peersOn(view: View, networkId: string) {
+export function isPeerAttachment(view: View, { nodeId, spec }: Task, networkId: string): boolean {
+  if (spec?.runtime.case !== "attachment") return false;
+  return isPeerRequest(view, { nodeId, containerId: spec.runtime.value.containerId, networkId });
+}
+
+function peersOn(view: View, networkId: string) {
   return resourcesOf(view, peerKind).filter(({ value }) => value.networks.some(({ id }) => id === networkId));
 }

@@ -1,7 +1,18 @@
 import { createHash } from "node:crypto";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
-import { type Cidr, formatCidr, type IpAddress, nthAddress, overlaps, sizeOf, tryParseIp } from "../../base/ip.ts";
+import {
+  type Cidr,
+  familyOf,
+  formatCidr,
+  type IpAddress,
+  networkOf,
+  nthAddress,
+  overlaps,
+  sizeOf,
+  tryParseIp,
+} from "../../base/ip.ts";
+import type { Network } from "../../network/mod.ts";
 import { cidrField } from "../../wire/json/fields.ts";
 import type { ResourceKind } from "./kind.ts";
 
@@ -14,15 +25,23 @@ export function isHostName(text: string): boolean {
   return tryParseIp(text) !== undefined || /^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/i.test(text);
 }
 
+const peerNetworkSchema = z.object({
+  id: z.string(),
+  name: z.string(),
+  subnets: z.array(cidrField),
+  isInternal: z.boolean(),
+  /** A removed network keeps its aliases, for the next one of its name. */
+  isRemoved: z.boolean().optional(),
+});
+export type PeerNetwork = z.infer<typeof peerNetworkSchema>;
+
 const peerSchema = z.object({
   publicKey: wireGuardKeyField,
   /** The UDP port on each gateway. With 0 the leader chooses one. */
   port: z.int().min(0).max(65535),
   /** The addresses that the peer routes into its tunnels; see `layoutOf`. */
   range: cidrField,
-  networks: z
-    .array(z.object({ id: z.string(), name: z.string(), subnets: z.array(cidrField), isInternal: z.boolean() }))
-    .min(1),
+  networks: z.array(peerNetworkSchema).min(1),
   /** The nodes at which the peer's tunnels end. `host` is the address or DNS name at which the peer reaches one. */
   gateways: z
     .array(z.object({ nodeId: z.string(), host: z.string().refine(isHostName), publicKey: wireGuardKeyField }))
@@ -30,7 +49,7 @@ const peerSchema = z.object({
     .max(maxGateways),
 });
 
-/** A laptop or phone that reaches some overlays through WireGuard. It never changes, because its owner has a copy. */
+/** A laptop or phone that reaches some overlays through WireGuard. Its owner's file must stay valid whatever changes here. */
 export type Peer = z.infer<typeof peerSchema>;
 
 export const peerKind: ResourceKind<Peer> = { name: "peer", noun: "peer", schema: peerSchema };
@@ -38,6 +57,17 @@ export const peerKind: ResourceKind<Peer> = { name: "peer", noun: "peer", schema
 /** The id of the peer's sandboxes. It also stands for a container's id in attachments and endpoints. */
 export function peerId({ publicKey }: Pick<Peer, "publicKey">): string {
   return createHash("sha256").update(`weft peer ${publicKey}`).digest("hex");
+}
+
+export function presentNetworks({ networks }: Pick<Peer, "networks">): readonly PeerNetwork[] {
+  return networks.filter(({ isRemoved }) => isRemoved !== true);
+}
+
+/** Undefined for a network that peers cannot join. */
+export function peerNetworkOf({ id, spec, scope, pools }: Network): PeerNetwork | undefined {
+  if (spec.driver !== "overlay" || scope !== "swarm" || spec.ingress) return undefined;
+  const subnets = pools.map(({ subnet }) => networkOf(subnet)).filter(({ address }) => familyOf(address) === 4);
+  return { id, name: spec.name, subnets, isInternal: spec.internal };
 }
 
 /** The addresses at which a peer sees one gateway. */
@@ -71,9 +101,12 @@ export function layoutOf(peer: Pick<Peer, "range" | "networks"> & { readonly gat
     if (next > sizeOf(range)) throw refuse("is too small to hold each network once for each gateway");
     return { address: nthAddress(range, start), prefix: subnet.prefix };
   };
-  const subnets = networks.flatMap((network) => network.subnets);
+  const mappingsOf = ({ subnets, isRemoved }: PeerNetwork) => {
+    const mappings = subnets.map((subnet) => ({ subnet, alias: aliasFor(subnet) }));
+    return isRemoved === true ? [] : mappings;
+  };
   const gateways = peer.gateways.map((_gateway, index) => ({
-    mappings: subnets.map((subnet) => ({ subnet, alias: aliasFor(subnet) })),
+    mappings: networks.flatMap(mappingsOf),
     resolver: nthAddress(range, BigInt(2 + index)),
   }));
   return { address: nthAddress(range, 1n), gateways };

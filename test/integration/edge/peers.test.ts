@@ -82,10 +82,34 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
       await untilServed("http://10.8.0.50/");
     });
 
+    await t.test("lets its network be removed, and joins the next one of that name that fits its file", async () => {
+      const create = (subnet: string) => lab.ok(1, "network", "create", "-d", "overlay", "--subnet", subnet, "back");
+      const remove = async () => {
+        await lab.ok(1, "service", "rm", "db");
+        await lab.ok(1, "network", "rm", "back");
+      };
+      await remove();
+      await create("10.7.0.0/24");
+      await lab.ok(1, ...webService("db", "--network", "back", ...onManager));
+      await untilServed("http://db.back.weft/");
+
+      await remove();
+      await create("10.6.0.0/16");
+      assert.match(await weftOk(lab, "peer", "ls"), /alice +back \(removed\)/);
+      await restart(lab, 2);
+      await eventually("the name is gone", 60_000, async () =>
+        /NXDOMAIN/.test((await laptop.run("dig", "db.back.weft")).stdout),
+      );
+      await lab.ok(1, "network", "rm", "back");
+
+      await eventually("the first subnet is free", 60_000, () => create("10.8.0.0/24").catch(() => false));
+      await lab.ok(1, ...webService("db", "--network", "back", "--label", "weft.ip.back=10.8.0.50", ...onManager));
+      await untilServed("http://10.8.0.50/");
+    });
+
     await t.test("loses its access with the removal, which frees the network", async () => {
       await lab.ok(1, "service", "rm", "secret");
       await weftOk(lab, "peer", "add", "bob", "--network", "other");
-      await assertRefused(lab.docker(1, "network", "rm", "other"), /in use by peer bob/);
       for (const name of ["alice", "bob"]) await weftOk(lab, "peer", "rm", name);
       assert.equal(await laptop.get("http://10.8.0.50/"), undefined);
       await eventually(
