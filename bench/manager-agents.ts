@@ -48,7 +48,7 @@ function idleEngine(): TaskEngine {
   return {
     containers: containers as TaskEngine["containers"],
     images: images as TaskEngine["images"],
-    volumes: {} as TaskEngine["volumes"],
+    volumes: { list: async () => [], events: () => new DisposableStack() },
     filesDirectory: "/nonexistent",
     defaults: () => testDefaults,
   };

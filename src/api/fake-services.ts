@@ -69,6 +69,14 @@ export class FakeServices implements ServiceControl {
     this.list.splice(this.list.indexOf(service), 1, updated);
     return updated;
   }
+  async volumes() {
+    return [];
+  }
+
+  async rebindVolume({ name, nodeId }: Parameters<ServiceControl["rebindVolume"]>[0]) {
+    this.calls.push(`rebindVolume ${name} ${nodeId}`);
+  }
+
   async rebalance(terms: readonly string[], dryRun: boolean) {
     for (const term of terms) find("service", this.list, term);
     this.calls.push(`rebalance ${terms.join(",")} ${dryRun}`);

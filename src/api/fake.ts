@@ -96,5 +96,6 @@ const fakeBackups: Backups = {
   read: noBackups,
   occupants: async () => [],
   restore: noBackups,
+  restoreVolume: noBackups,
   restart: () => {},
 };

@@ -4,7 +4,7 @@
  */
 
 /** The answers of `/weft/backup` and `/weft/restore`. */
-export type { BackupContents, RestoreReport } from "../backup/mod.ts";
+export type { BackupContents, RestoreReport, VolumeRestoreReport } from "../backup/mod.ts";
 /** The answers of `GET /weft/doctor` and `GET /weft/doctor/path`. */
 export type { CauseCode, Check, DoctorReport, Finding, PathReport } from "../doctor/mod.ts";
 /** The responses of `/weft/addresses`, `/weft/forward` and `/weft/peers`. */
@@ -36,6 +36,7 @@ export type {
   TrafficRow,
   UnderlayStatus,
   VersionReport,
+  VolumeStatus,
 } from "../swarm/mod.ts";
 export type { HostTunnels, PeerReport } from "../underlay/mod.ts";
 export { BuildClients } from "./buildkit/mod.ts";

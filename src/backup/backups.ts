@@ -2,7 +2,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
 import type { Secret } from "../base/secret.ts";
-import type { ContainerList, Images, Volumes, WrittenLayers } from "../engine/mod.ts";
+import type { ContainerList, HostVolumes, Images, WrittenLayers } from "../engine/mod.ts";
 import type { Networks } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import type { BackupContents } from "./contents.ts";
@@ -13,7 +13,7 @@ export interface BackupDeps {
   readonly hostname: string;
   readonly containers: Pick<ContainerList, "list">;
   readonly images: Pick<Images, "list" | "find" | "save" | "load" | "pull" | "tag" | "addDigestNames">;
-  readonly volumes: Pick<Volumes, "list">;
+  readonly volumes: Pick<HostVolumes, "list" | "stage">;
   readonly networks: Pick<Networks, "list">;
   readonly swarm: Pick<Swarm, "info" | "control">;
   readonly layers: WrittenLayers;
@@ -46,6 +46,23 @@ export interface RestoreReport {
   readonly warnings: readonly string[];
 }
 
+export interface VolumeRestore {
+  readonly file: AsyncIterable<Uint8Array>;
+  readonly key: Secret<string> | undefined;
+  /** The volume's name in the backup. */
+  readonly name: string;
+  /** Its name on this host. */
+  readonly target: string;
+}
+
+export interface VolumeRestoreReport {
+  /** The host that wrote the backup, and when. */
+  readonly from: string;
+  readonly createdAt: string;
+  /** This host's name; null if it is in no swarm. */
+  readonly node: string | null;
+}
+
 /** Writes this host's state into one file, and restores it. */
 export interface Backups {
   /**
@@ -75,6 +92,8 @@ export interface Backups {
     key: Secret<string> | undefined,
     signal: AbortSignal,
   ): Promise<RestoreReport>;
+  /** Creates one volume from a backup, while everything runs. @throws {EngineError} and then has changed nothing. */
+  restoreVolume(request: VolumeRestore, signal: AbortSignal): Promise<VolumeRestoreReport>;
   /** Restarts weftd after `restore`. */
   restart(): void;
 }

@@ -3,7 +3,7 @@
  * images, and volumes on request. The format is described in docs/backup.md. A restore prepares everything
  * beside this host's own state. The next start of weftd puts it in place before it opens anything.
  */
-export type { BackupRequest, Backups, CreatedBackup, RestoreReport } from "./backups.ts";
+export type { BackupRequest, Backups, CreatedBackup, RestoreReport, VolumeRestoreReport } from "./backups.ts";
 export type { BackupContents } from "./contents.ts";
 export { installRestored, readyDirectory, stagingDirectory } from "./staging.ts";
 
@@ -13,6 +13,7 @@ import type { BackupDeps, Backups } from "./backups.ts";
 import type { BackupContents } from "./contents.ts";
 import { createBackup, planBackup } from "./create.ts";
 import { existingObjectsOf, readBackup, restoreBackup } from "./restore.ts";
+import { restoreVolume } from "./restore-volume.ts";
 
 /**
  * The number of backups whose contents are remembered, because clients request them after they have read the backup.
@@ -54,6 +55,7 @@ export function openBackups(deps: BackupDeps): Backups {
         throw error;
       }
     },
+    restoreVolume: (request, signal) => restoreVolume(deps, request, signal),
     restart: deps.restart,
   };
 }

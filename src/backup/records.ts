@@ -50,6 +50,18 @@ export async function adoptRecords(
   if (changes.length > 0) await store.commit(changes);
 }
 
+/** The labels of a volume in another host's store. */
+export async function readVolumeLabels(
+  { path, name, log }: { readonly path: string; readonly name: string; readonly log: Log },
+  signal: AbortSignal,
+): Promise<Readonly<Record<string, string>>> {
+  await using store = await openSqliteStore({ path, log }, signal);
+  const entry = await store.get(`volume/${name}`);
+  if (entry === undefined) return {};
+  const { v, d } = parseStored(envelopeSchema, new TextDecoder().decode(entry.value), entry.key);
+  return volumeCodec.upgrade(d, v).labels;
+}
+
 /**
  * The state of a container that was running on the other host. It must count as ended, because its process id means
  * nothing here.

@@ -47,10 +47,15 @@ export async function unpackDirectory(
   const tar = spawn("tar", words, { stdio: ["pipe", "ignore", "pipe"], signal });
   const ended = endOf(tar, `cannot write ${directory}`, [0]);
   const [fed, written] = await Promise.allSettled([pipeline(Readable.from(chunks), tar.stdin), ended]);
-  // The error of tar comes first, because it explains why it has stopped reading.
+  // A damaged backup explains why tar has failed, and the error of tar explains a broken pipe.
+  if (fed.status === "rejected" && !isBrokenPipe(fed.reason)) throw fed.reason;
   if (written.status === "rejected" && !signal.aborted) throw written.reason;
   if (fed.status === "rejected") throw fed.reason;
   if (written.status === "rejected") throw written.reason;
+}
+
+function isBrokenPipe({ code = "" }: NodeJS.ErrnoException): boolean {
+  return code === "EPIPE" || code === "ECONNRESET" || code.startsWith("ERR_STREAM_");
 }
 
 function endOf(tar: ReturnType<typeof spawn>, what: string, fine: readonly number[]): Promise<void> {

@@ -5,9 +5,10 @@ import type { IncomingMessage } from "node:http";
 import { basename, dirname, join } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { BackupContents, RestoreReport } from "../api/mod.ts";
+import type { BackupContents, RestoreReport, VolumeRestoreReport } from "../api/mod.ts";
 import { writeFileAtomic } from "../base/atomic-file.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { shell } from "../base/foreign-text.ts";
 import { formatContents, formatTaken } from "./backup-contents.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { callDaemon, responseOf, restartOf, sendToDaemon } from "./daemon.ts";
@@ -51,16 +52,19 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
   },
   {
     name: "restore",
-    summary: "Restore a backup on an empty host",
-    details: `${asks} That host must have no containers, networks or volumes, and must not be in a swarm.`,
+    summary: "Restore a backup on an empty host, or one of its volumes on any host",
+    details: `${asks} Without --volume, that host must have no containers, networks or volumes, and must not be in a swarm.`,
     takes: [{ name: "FILE", about: "a file from weft backup; - for standard input" }],
     options: {
       "dry-run": { about: "show what FILE contains and whether it can be restored here; change nothing" },
+      volume: { value: "NAME", about: "restore only this volume, which must not exist here", excludes: ["dry-run"] },
+      as: { value: "NAME", about: "give the volume this name", requires: ["volume"] },
       ...passphrase,
     },
     example: "weft restore /backups/host1.weft",
     run: async (given, signal) => {
       if (given.has("dry-run")) await tryOut(given, signal);
+      else if (given.value("volume") !== undefined) await restoreVolume(given, signal);
       else await restore(given, signal);
       return 0;
     },
@@ -151,6 +155,17 @@ async function restore({ words: [file = ""], value }: ParsedArguments, signal: A
   for (const warning of report.warnings) process.stderr.write(`warning: ${warning}\n`);
   await restartOf(socket, process.env, restartTimeoutMs, signal);
   process.stdout.write(`\nRestored.${report.contents.swarm.role === "none" ? "" : nextSteps(report.contents)}\n`);
+}
+
+async function restoreVolume({ words: [file = ""], value }: ParsedArguments, signal: AbortSignal): Promise<void> {
+  const name = value("volume") ?? "";
+  const target = value("as") || name;
+  const path = `/weft/restore/volume?${new URLSearchParams({ name, as: target })}`;
+  const reply = await upload({ path, file, key: await keyOf(value("passphrase-file")) }, signal);
+  const { from, createdAt, node } = (await responseOf(reply)) as VolumeRestoreReport;
+  process.stdout.write(`Restored the volume ${target} from the backup of ${from}, made at ${createdAt}.\n`);
+  if (node === null || target !== name) return;
+  process.stdout.write(`To let services use this copy, run on a manager: ${shell`weft volume use ${name} ${node}`}\n`);
 }
 
 function nextSteps({ swarm }: BackupContents): string {

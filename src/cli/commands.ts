@@ -20,6 +20,7 @@ import { rotateKeysCommand } from "./rotate-keys.ts";
 import { scriptCommands } from "./scripts.ts";
 import { takeOverCommand } from "./take-over.ts";
 import { underlayCommands } from "./underlay.ts";
+import { volumeCommands } from "./volume.ts";
 
 /** All commands, in the order of `weft help`. */
 export const commands: readonly Command[] = [
@@ -38,6 +39,7 @@ export const commands: readonly Command[] = [
   ...underlayCommands,
   ...httpCommands,
   rebalanceCommand,
+  ...volumeCommands,
   ...dataCommands,
   ...registryCommands,
   rotateKeysCommand,

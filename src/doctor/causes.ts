@@ -73,6 +73,8 @@ export const causes = {
   WEFT603: "a container does not run or is not healthy",
   WEFT604: "two containers share no network",
   ...workloadCauses,
+  WEFT620: "a task runs on another node than its data",
+  WEFT621: "a task waits for the node that has its volume",
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts find no path to each other",
   WEFT703: "a tunnel runs over TCP",

@@ -107,5 +107,5 @@ export { type ConfiguredRuntime, checkShimOptions, isShimName, isStockRuntime } 
 export { parseProfile as parseSeccompProfile } from "./runtime-spec/security.ts";
 export { parseSignal } from "./signals.ts";
 export { isMountedVolume } from "./volumes/driver-options.ts";
-export { checkVolumeName, volumeCodec, volumeWarnings } from "./volumes/model.ts";
+export { checkVolumeName, isVolumeName, volumeCodec, volumeWarnings } from "./volumes/model.ts";
 export { type HostVolumes, openVolumes, type VolumesOptions } from "./volumes/open.ts";

@@ -39,6 +39,7 @@ export function leaderHandlers(
       const { moves, skipped } = await services.rebalance(request.services, request.dryRun);
       return { moves: [...moves], skipped: [...skipped] };
     },
+    rebindVolume: (request) => services.rebindVolume(request).then(empty),
 
     createSecret: ({ spec }) => services.createSecret(required(spec)),
     updateSecret: ({ id, version, spec }) => services.updateSecret(id, version, required(spec)).then(empty),

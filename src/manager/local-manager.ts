@@ -9,6 +9,7 @@ import { decodeKeyBundle } from "../swarm/state/key-bundle.ts";
 import { swarmChangeOf } from "../swarm/state/swarm-changes.ts";
 import { SwarmKeys } from "../swarm/state/swarm-keys.ts";
 import type { SwarmChange } from "../swarm/swarm.ts";
+import { volumeEventsOf } from "../swarm/volumes/events.ts";
 import type { Manager } from "./control/manager.ts";
 import { loadObjects, type ManagerStore, openRecords, unlockManagerStore } from "./manager-store.ts";
 import type { LeaderHandlers } from "./quorum/leader-server.ts";
@@ -104,6 +105,7 @@ export class LocalManager {
       for (const change of changes) {
         const event = swarmChangeOf(change);
         if (event !== undefined) this.changes.emit(event);
+        for (const ofVolume of volumeEventsOf(change)) this.changes.emit(ofVolume);
       }
     });
     return this.#managing.manager;

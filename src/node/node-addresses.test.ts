@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { parseCidr } from "../base/ip.ts";
-import type { Images, TaskContainers, Volumes } from "../engine/mod.ts";
+import type { Images, TaskContainers } from "../engine/mod.ts";
 import { NodeSpec_Availability, ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../wire/gen/swarm_types_pb.ts";
 import { FakeEngine } from "./tasks/fake-engine.ts";
@@ -79,7 +79,7 @@ function taskEngine() {
   return {
     containers: containers as TaskContainers,
     images: images as Images,
-    volumes: {} as Volumes,
+    volumes: { list: async () => [], events: () => new DisposableStack() },
     filesDirectory,
     defaults,
   };

@@ -34,3 +34,4 @@ export { policyProblemOf, workloadOfService } from "./state/policy.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export type * from "./swarm.ts";
+export { serviceVolumeWarnings } from "./volumes/mounts.ts";

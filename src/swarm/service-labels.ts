@@ -12,6 +12,7 @@ export const serviceLabels = {
   ipv6: "weft.ipv6",
   rebalance: "weft.rebalance",
   startAfter: "weft.start-after",
+  volumes: "weft.volumes",
 } as const;
 
 /** The prefixes of labels whose names end with the name of a network or port. */

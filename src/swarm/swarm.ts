@@ -139,6 +139,7 @@ export interface ServiceRecords {
   /** Registry logins for all services' tasks. They replace those of the service. */
   registries(): Promise<readonly RegistryLogin[]>;
   resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]>;
+  volumes(): Promise<readonly VolumeStatus[]>;
 }
 
 /** Changes that the leader makes. Errors have swarmkit's words, with gRPC's prefix if Docker shows it. */
@@ -161,6 +162,7 @@ export interface ServiceChanges {
    * names: all services. Returns the moves; with `dryRun` nothing is moved.
    */
   rebalance(terms: readonly string[], dryRun: boolean): Promise<RebalanceReport>;
+  rebindVolume(request: VolumeRebinding): Promise<void>;
   createSecret(spec: SecretSpec): Promise<SecretObject>;
   updateSecret(id: string, version: bigint, spec: SecretSpec): Promise<void>;
   removeSecret(id: string): Promise<void>;
@@ -238,9 +240,35 @@ export interface RebalanceMove {
   readonly why: string;
 }
 
+/** A local volume of a service. Nodes are given by their host names. */
+export interface VolumeStatus {
+  readonly name: string;
+  readonly service: string;
+  /** The node with the service's data; null if the next task chooses it. */
+  readonly node: string | null;
+  readonly taskNode: string | null;
+  /** The other nodes that have a volume of this name. */
+  readonly otherCopies: readonly string[];
+  /**
+   * The task is `waiting` for the node with its data, `pending` for any other reason, or `displaced` to another node.
+   */
+  readonly state: "in use" | "unused" | "waiting" | "pending" | "displaced";
+  /** The task's message in one of these three states. */
+  readonly reason: string;
+}
+
+/** A user's choice of the copy that has the data. */
+export interface VolumeRebinding {
+  readonly name: string;
+  /** Empty for all services that use the volume. */
+  readonly service: string;
+  /** Empty to give up all copies, so that the next task gets an empty volume. */
+  readonly nodeId: string;
+}
+
 export interface SwarmChange {
-  readonly kind: "node" | "service" | "network" | "secret" | "config" | "task";
-  readonly action: "create" | "update" | "remove";
+  readonly kind: "node" | "service" | "network" | "secret" | "config" | "task" | "volume";
+  readonly action: "create" | "update" | "remove" | "displace" | "return";
   readonly id: string;
   readonly name: string;
   /**

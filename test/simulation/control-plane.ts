@@ -23,6 +23,7 @@ import { UnderlayRegistry } from "../../src/manager/control/underlay.ts";
 import { Dispatcher } from "../../src/manager/dispatcher/dispatcher.ts";
 import { Orchestrator } from "../../src/manager/orchestrator/orchestrator.ts";
 import { Scheduler } from "../../src/manager/scheduler/scheduler.ts";
+import { VolumeTracker } from "../../src/manager/volumes/tracker.ts";
 import { aesSeal, type Store } from "../../src/store/mod.ts";
 import { ExternalCas } from "../../src/swarm/ca/external-cas.ts";
 import { type ManagerConnection, namingOurselves } from "../../src/swarm/connection.ts";
@@ -112,11 +113,13 @@ export async function openManager(options: {
     attachments: new Attachments({ ...common, pointers, reallocate }),
     logs: new NodeLogBroker(common),
     queries: new NodeQueries(common),
+    volumes: new VolumeTracker(common),
     underlay: new UnderlayRegistry({ ...common, managers: () => [] }),
   };
   await dispatcher.start();
   await objects.write(reallocate);
   if (options.hasServices) {
+    parts.volumes.start();
     new Orchestrator(common).start();
     new Allocator({ ...common, pointers: { addresses: pointers, ports: new PortPointers() } }).start();
     new Scheduler({ ...common, reallocate }).start();

@@ -1,7 +1,7 @@
 import { EngineError } from "../../src/base/errors.ts";
 import { newHexId } from "../../src/base/ids.ts";
 import type { Random } from "../../src/base/random.ts";
-import type { ContainerRecord, ContainerSpec, Images, TaskContainers, Volumes } from "../../src/engine/mod.ts";
+import type { ContainerRecord, ContainerSpec, Images, TaskContainers } from "../../src/engine/mod.ts";
 import type { ContainerNetworks, SandboxRequest } from "../../src/network/mod.ts";
 import type { TaskEngine } from "../../src/node/tasks/mod.ts";
 import { testDefaults } from "../../src/node/tasks/testing.ts";
@@ -74,7 +74,7 @@ export class SimulatedEngine {
       },
     };
     const { filesDirectory } = daemon;
-    const volumes = {} as Volumes;
+    const volumes = { list: async () => [], events: () => new DisposableStack() };
     return { containers: containers as TaskContainers, images, volumes, filesDirectory, defaults: () => testDefaults };
   }
 

@@ -77,7 +77,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ],
     ...["sysctl", "ffi", "data-plane"],
   ],
-  manager: ["quorum", "control", "orchestrator", "allocator", "dispatcher", "scheduler"],
+  manager: ["quorum", "control", "orchestrator", "allocator", "dispatcher", "scheduler", "volumes"],
   network: [
     ...[
       "reach",
@@ -98,7 +98,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
   node: ["underlay", "agent", "queries", "tasks", "peers"],
   edge: ["forward", "peers", "floating"],
   "take-over": ["swarm", "formats"],
-  swarm: ["http-proxies", "resources", "templates", "state", "ca", "tokens"],
+  swarm: ["http-proxies", "resources", "volumes", "templates", "state", "ca", "tokens"],
 };
 function moduleOf(path: string): string | undefined {
   const [top, module] = path.split("/");

@@ -46,6 +46,7 @@ import { weftRebalanceRoutes } from "./weft-rebalance.ts";
 import { weftRegistryRoutes } from "./weft-registries.ts";
 import { weftTrafficRoutes } from "./weft-traffic.ts";
 import { weftUnderlayRoutes } from "./weft-underlay.ts";
+import { weftVolumeRoutes } from "./weft-volumes.ts";
 
 /** All endpoints. A new one needs a file beside this one and a line here. If paths overlap, the first line wins. */
 export const allRoutes: readonly Route[] = [
@@ -89,6 +90,7 @@ export const allRoutes: readonly Route[] = [
   ...weftAddressRoutes,
   ...weftHttpRoutes,
   ...weftRebalanceRoutes,
+  ...weftVolumeRoutes,
   ...weftDataRoutes,
   ...weftRegistryRoutes,
   ...weftUnderlayRoutes,

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
 import { policyLabelsIn } from "../../network/mod.ts";
-import { edgeLabelWarnings, labelWarnings } from "../../swarm/mod.ts";
+import { edgeLabelWarnings, labelWarnings, serviceVolumeWarnings } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -101,6 +101,7 @@ async function awaitPolicy(
 async function withProblems(warnings: readonly string[] | null, service: Service, modules: ApiModules) {
   const labels = service.spec?.annotations?.labels ?? {};
   const problems = [...labelWarnings(labels), ...edgeLabelWarnings(labels, await modules.swarm.nodes())];
+  problems.push(...serviceVolumeWarnings(service.spec));
   if (await isPublishIneffective(service, modules)) problems.push(discardedPorts);
   return await withRouteProblems(
     problems.length === 0 ? warnings : [...(warnings ?? []), ...problems],

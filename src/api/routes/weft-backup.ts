@@ -25,6 +25,7 @@ export const weftBackupRoutes: readonly Route[] = [
     handle: async (_call, { backups }) => json({ occupants: await backups.occupants() }),
   },
   { method: "POST", path: "/weft/restore", handle: restore },
+  { method: "POST", path: "/weft/restore/volume", handle: restoreVolume },
 ];
 
 const request = z.strictObject({
@@ -56,6 +57,12 @@ async function restore(call: Call, { backups }: ApiModules): Promise<Reply> {
   if (call.gone.aborted) restart();
   else call.gone.addEventListener("abort", restart, { once: true });
   return json(report);
+}
+
+async function restoreVolume(call: Call, { backups }: ApiModules): Promise<Reply> {
+  const name = call.query.text("name");
+  const target = call.query.text("as") || name;
+  return json(await backups.restoreVolume({ file: call.body, key: keyOf(call), name, target }, call.gone));
 }
 
 /** The passphrase from the header. It is in base64, because it may contain any characters. */

@@ -78,6 +78,7 @@ function claim(endpointId: string, ip: string, mac: string) {
 }
 const allowance = "pps_allowance_exceeded of eth0";
 const counters = { reversePath: 5, backlog: 5, beyondAllowance: { [allowance]: 7 } };
+const dbVolume = { name: "data", service: "db", node: "host2", taskNode: "host1", otherCopies: [], reason: "" };
 const complete = { volumes: [], containers: [], images: [], failure: undefined };
 /** Many processes wait, but for a disk. */
 const load = { perProcessor: 20, cpuPressure: 0.3, cpuSteal: 0.1, ioPressure: 0.5, slowestWriteMs: 300 };
@@ -106,6 +107,7 @@ const healthy: HostReadings = {
   load,
   counters,
   volumeRemarks: [],
+  serviceVolumes: [{ ...dbVolume, state: "pending" }],
   missingFiles: complete,
   workloads: { nowMs: 0, nodes: [], services: [], tasks: [], containers: [] },
   peers: [],
@@ -258,6 +260,8 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   ["WEFT406", { swarm: { ...swarm, silent: [node.address] } }, /host2 .* gossip does not reach it/],
   ["WEFT412", { swarm: { ...swarm, state: "locked" } }, /this manager is locked/],
   ["WEFT413", { swarm: { ...swarm, nodes: [{ ...node, isDown: true }] } }, /host2 .* is down/],
+  ["WEFT620", { serviceVolumes: [{ ...dbVolume, state: "displaced" }] }, /db runs on host1 without .* on host2/],
+  ["WEFT621", { serviceVolumes: [{ ...dbVolume, state: "waiting" }] }, /db waits for node host2/],
   ["WEFT504", { encryption: { ...keys, keyTags: [] } }, /no keys for encrypted networks yet/],
   ["WEFT504", encrypted({ peers: [{ ...peer, isEncrypted: false, reason: "no key yet" }] }), /10\.0\.0\.2: no key yet/],
   ["WEFT507", encrypted({ isGuarded: false }), /^sealed: the firewall table weft-encrypted is missing/],

@@ -9,6 +9,7 @@ import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
 import { peerCheck } from "./peers.ts";
 import type { Fill, HostReadings } from "./readings.ts";
+import { serviceVolumesCheck } from "./service-volumes.ts";
 import { findOldEncryption, findSwarmProblems } from "./swarm.ts";
 import { tunnelPathCheck } from "./tunnel-paths.ts";
 import { underlayCheck, withoutLostPaths } from "./underlay.ts";
@@ -136,6 +137,7 @@ export const hostChecks: readonly HostCheck[] = [
     nearlyFullDisk,
   ),
   missingFilesCheck,
+  serviceVolumesCheck,
   vulnerabilityCheck,
   {
     name: "volumes",

@@ -19,7 +19,7 @@ export interface ReadOptions {
   readonly load: Pick<LoadReader, "read">;
   readonly containers: Pick<ContainerList, "list">;
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay" | "control">;
   readonly examiner: Pick<NetworkInspector, "claims" | "outsideServers">;
   readonly edge: Pick<Edge, "report" | "peers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
@@ -75,6 +75,7 @@ export async function readHost(
     counters,
     runtimes: await options.runtimes(),
     tries: undefined,
+    serviceVolumes: options.swarm.info().controlAvailable ? await options.swarm.control().volumes() : undefined,
     volumeRemarks: options.containers
       .list()
       .flatMap(({ name, mounts }) => volumeWarnings(mounts).map((remark) => ({ of: name, remark }))),

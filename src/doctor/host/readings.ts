@@ -4,6 +4,7 @@ import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipProblems } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport } from "../../network/mod.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../../problems/mod.ts";
+import type { VolumeStatus } from "../../swarm/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
 import type { HostLoad } from "./load.ts";
 
@@ -11,6 +12,8 @@ import type { HostLoad } from "./load.ts";
 export interface HostReadings {
   readonly node: string;
   readonly swarm: SwarmReadings;
+  /** Only on managers. */
+  readonly serviceVolumes?: readonly VolumeStatus[] | undefined;
   /** Missing if the swarm has no WireGuard tunnels. */
   readonly underlay?: HostTunnels | undefined;
   readonly encryption: EncryptionReport;

@@ -32,6 +32,12 @@ export function volumeWarnings(mounts: readonly MountPoint[]): readonly string[]
 }
 
 const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/;
+/** NAME_MAX, since the name is that of a directory. */
+const maxNameLength = 255;
+
+export function isVolumeName(name: string): boolean {
+  return name.length <= maxNameLength && namePattern.test(name);
+}
 
 /**
  * Checks the name that a user gives to a volume. An empty one is chosen later.

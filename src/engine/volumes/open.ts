@@ -16,8 +16,9 @@ import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { checkDirectory, makeDirectory } from "./directories.ts";
 import { checkDriverOptions, isMountedVolume } from "./driver-options.ts";
 import { fillVolume } from "./fill.ts";
-import { checkVolumeName, isOtherwiseMade, volumeCodec } from "./model.ts";
+import { checkVolumeName, isOtherwiseMade, isVolumeName, volumeCodec } from "./model.ts";
 import { MountedVolumes } from "./mounted.ts";
+import { installStaged, makeStaged, removeStaged, type StagedVolume } from "./staging.ts";
 
 export interface VolumesOptions {
   /** Volumes live in `<data root>/volumes/<name>/_data`. */
@@ -31,6 +32,8 @@ export interface VolumesOptions {
 
 /** Volumes of this host, with their events. */
 export interface HostVolumes extends Volumes {
+  /** Begins a volume that is filled before it exists. @throws {EngineError} if the name is invalid or taken. */
+  stage(name: string): Promise<StagedVolume>;
   /** Creates an anonymous volume. The caller has chosen its name and stored it before. */
   createAnonymous(name: string, wanted?: Partial<Pick<Volume, "driver" | "labels" | "options">>): Promise<Volume>;
   /**
@@ -62,6 +65,9 @@ export async function openVolumes(options: VolumesOptions, signal: AbortSignal):
   const collection = new Collection<Volume>({ ...options, prefix: "volume", codec: volumeCodec });
   const volumes = new Map((await collection.list()).map(({ id, value }) => [id, value]));
   await mkdir(join(options.dataRoot, "volumes"), { recursive: true, mode: 0o710 });
+  await removeStaged(join(options.dataRoot, "volumes")).catch((error: unknown) => {
+    options.log.warn("cannot remove a partly restored volume", { error });
+  });
   for (const volume of await completeCreations([...volumes.values()], collection, options)) {
     volumes.set(volume.name, volume);
   }
@@ -132,6 +138,41 @@ class LocalVolumes implements HostVolumes {
     checkDriverOptions(name, options);
     // compat: anonymous volumes have this label besides their own, by which prune recognises them.
     return await this.#ensure({ name, labels: { ...labels, [anonymousLabel]: "" }, options, anonymous: true });
+  }
+
+  async stage(name: string): Promise<StagedVolume> {
+    const { dataRoot, random, clock } = this.#options;
+    const checkIsFree = () => {
+      if (!this.#volumes.has(name)) return;
+      throw new EngineError("conflict", `volume ${name} exists on this host: remove it first, or choose another name`);
+    };
+    if (!isVolumeName(name)) throw new EngineError("invalid", `${JSON.stringify(name)} is not a valid volume name`);
+    checkIsFree();
+    const path = await makeStaged(join(dataRoot, "volumes"), newHexId(random));
+    const commit = async (labels: Volume["labels"]) => {
+      checkIsFree();
+      // The files come before the record, because after a crash in between a record would get an empty directory.
+      await installStaged(path, this.#directory(name));
+      const made = { mountpoint: join(this.#directory(name), "_data"), createdAt: clock.wall().toISOString() };
+      const volume: Volume = {
+        name,
+        labels,
+        options: {},
+        anonymous: false,
+        driver: "local",
+        isDirectoryMade: true,
+        ...made,
+      };
+      await this.#collection.put(name, volume);
+      this.#volumes.set(name, volume);
+      this.#emit("create", name);
+      return volume;
+    };
+    return {
+      directory: join(path, "_data"),
+      commit: (labels) => this.#mutex.run(name, () => commit(labels)),
+      [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }),
+    };
   }
 
   async acquire(name: string, user: string, attributes?: Readonly<Record<string, string>>): Promise<Volume> {

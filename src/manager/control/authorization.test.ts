@@ -12,6 +12,7 @@ import { Health } from "../../wire/gen/swarm_health_pb.ts";
 import { LogBroker, Logs } from "../../wire/gen/swarm_logbroker_pb.ts";
 import { ClusterSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { ResourceAllocator } from "../../wire/gen/swarm_resource_pb.ts";
+import { Volumes } from "../../wire/gen/volumes_pb.ts";
 import { authorize, type Caller, callerOf, encodeCaller, pathOf } from "./authorization.ts";
 
 const records = {
@@ -36,7 +37,7 @@ describe("authorize()", () => {
   it("every method by every caller", () => {
     const table: string[] = [];
     const ofSwarmkit = [CA, NodeCA, Dispatcher, ResourceAllocator, LogBroker, Logs, Health];
-    for (const service of [...ofSwarmkit, Heartbeats, Questions, Managers, Leader]) {
+    for (const service of [...ofSwarmkit, Heartbeats, Questions, Volumes, Managers, Leader]) {
       for (const method of service.methods) {
         const may = Object.entries(callers).filter(([, who]) => {
           try {
@@ -74,6 +75,7 @@ describe("authorize()", () => {
       "Heartbeats.Exchange: worker manager demoted-manager",
       "Questions.Listen: worker manager demoted-manager",
       "Questions.Answer: worker manager demoted-manager",
+      "Volumes.Report: worker manager demoted-manager",
       "Managers.Ask: manager",
       "Managers.Enlist: manager",
       "Managers.TellEpoch: manager removed-manager demoted-manager",

@@ -59,6 +59,7 @@ const allowed = new Map<string, typeof anyone | readonly Role[]>([
   ["weft.Questions/Listen", nodes],
   ["weft.Questions/Answer", nodes],
   ["weft.Underlay/Enter", nodes],
+  ["weft.Volumes/Report", nodes],
 ]);
 
 /**

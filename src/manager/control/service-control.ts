@@ -16,10 +16,12 @@ import type {
   ServiceChanges,
   ServiceLogLine,
   VersionReport,
+  VolumeRebinding,
 } from "../../swarm/swarm.ts";
 import type { Config, Secret, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema } from "../../wire/gen/swarm_types_pb.ts";
+import { rebindVolume } from "../volumes/rebind.ts";
 import { putVersion, versionedLabel } from "./data-versions.ts";
 import {
   createConfig,
@@ -99,6 +101,10 @@ export class Services implements ServiceChanges, NodeStreams {
     }
     const chosen = terms.length > 0 ? named : this.#objects.list("service").filter(isReplicated);
     return this.#options.rebalance([...new Set(chosen.map(({ id }) => id))], dryRun);
+  }
+
+  rebindVolume(request: VolumeRebinding): Promise<void> {
+    return this.#write((draft) => rebindVolume(draft, request));
   }
 
   serviceLogs(...request: Parameters<NodeStreams["serviceLogs"]>): AsyncIterable<ServiceLogLine> {

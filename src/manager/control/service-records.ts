@@ -3,7 +3,8 @@ import { Secret as SecretValue } from "../../base/secret.ts";
 import type { Resource, ResourceKind } from "../../swarm/resources/kind.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
-import type { RegistryLogin, ServiceRecords } from "../../swarm/swarm.ts";
+import type { RegistryLogin, ServiceRecords, VolumeStatus } from "../../swarm/swarm.ts";
+import { volumeStatusesOf, withVolumeWarnings } from "../../swarm/volumes/status.ts";
 import type { Config, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { withoutData } from "./data-writes.ts";
 import { findObject } from "./lookups.ts";
@@ -26,15 +27,15 @@ export class CopiedRecords implements ServiceRecords {
   }
 
   async tasks(): Promise<readonly Task[]> {
-    return this.#objects.list("task");
+    return this.#objects.list("task").map((task) => withVolumeWarnings(this.#objects, task));
   }
 
   async tasksOfService(serviceId: string): Promise<readonly Task[]> {
-    return this.#objects.tasksOf("service", serviceId);
+    return this.#objects.tasksOf("service", serviceId).map((task) => withVolumeWarnings(this.#objects, task));
   }
 
   async findTask(term: string): Promise<Task> {
-    return findObject(this.#objects, "task", term);
+    return withVolumeWarnings(this.#objects, findObject(this.#objects, "task", term));
   }
 
   async secrets(): Promise<readonly Secret[]> {
@@ -61,6 +62,10 @@ export class CopiedRecords implements ServiceRecords {
 
   async registries(): Promise<readonly RegistryLogin[]> {
     return loginsOf(this.#objects);
+  }
+
+  async volumes(): Promise<readonly VolumeStatus[]> {
+    return volumeStatusesOf(this.#objects);
   }
 
   async resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]> {

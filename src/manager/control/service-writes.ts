@@ -7,6 +7,7 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import { checkNamedPorts } from "../../swarm/state/named-ports.ts";
 import { checkVersion, type Draft } from "../../swarm/state/objects.ts";
+import { checkVolumesLabel } from "../../swarm/volumes/mounts.ts";
 import { type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   ContainerSpec_PullOptionsSchema,
@@ -116,6 +117,7 @@ function checkStartOrder(draft: Draft, spec: ServiceSpec): void {
 function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
   try {
     drainTimeoutMs(spec);
+    checkVolumesLabel(spec);
     checkNamedPorts(spec.annotations);
     checkEdgeLabels(draft, spec, serviceId);
   } catch (error) {

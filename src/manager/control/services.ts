@@ -32,7 +32,9 @@ import {
 import { LogBroker } from "../../wire/gen/swarm_logbroker_pb.ts";
 import { ResourceAllocator } from "../../wire/gen/swarm_resource_pb.ts";
 import { Underlay } from "../../wire/gen/underlay_pb.ts";
+import { Volumes } from "../../wire/gen/volumes_pb.ts";
 import type { Dispatcher } from "../dispatcher/dispatcher.ts";
+import type { VolumeTracker } from "../volumes/tracker.ts";
 import type { Attachments } from "./attachments.ts";
 import { callerKey } from "./authorization.ts";
 import type { Certificates } from "./certificates.ts";
@@ -49,6 +51,7 @@ export interface LeaderDependencies {
   readonly logs: NodeLogBroker;
   readonly queries: NodeQueries;
   readonly underlay: UnderlayRegistry;
+  readonly volumes: VolumeTracker;
 }
 
 /** Registers the services for nodes on port 2377. authorization.ts checks the caller's rights before. */
@@ -82,6 +85,7 @@ export function registerServices(
   router.service(LogBroker, lead.serving(LogBroker, logServices));
   router.service(Questions, lead.serving(Questions, queryServices));
   router.service(Underlay, lead.serving(Underlay, underlayServices));
+  router.service(Volumes, lead.serving(Volumes, volumeServices));
 }
 
 function certificateServices({ certificates }: LeaderDependencies): Partial<ServiceImpl<typeof NodeCA>> {
@@ -187,6 +191,15 @@ function underlayServices({ underlay }: LeaderDependencies): Partial<ServiceImpl
         { nodeId: callerOf(context).nodeId, address: context.values.get(callerKey).address },
         offer,
       );
+    },
+  };
+}
+
+function volumeServices({ volumes }: LeaderDependencies): Partial<ServiceImpl<typeof Volumes>> {
+  return {
+    report: async (report, context) => {
+      await volumes.report(callerOf(context).nodeId, report);
+      return {};
     },
   };
 }

@@ -18,6 +18,7 @@ import { Dispatcher } from "../dispatcher/dispatcher.ts";
 import { Orchestrator } from "../orchestrator/orchestrator.ts";
 import { keepReturnedTasks } from "../orchestrator/returned-tasks.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
+import { VolumeTracker } from "../volumes/tracker.ts";
 import { Attachments } from "./attachments.ts";
 import { Certificates, type CertificatesOptions } from "./certificates.ts";
 import { DerivedResources } from "./derived-resources.ts";
@@ -50,6 +51,7 @@ export class Term implements LeaderDependencies, Disposable {
   readonly logs: NodeLogBroker;
   readonly queries: NodeQueries;
   readonly underlay: UnderlayRegistry;
+  readonly volumes: VolumeTracker;
   readonly orchestrator: Orchestrator;
   readonly networkKeys: KeyRotation;
   readonly #options: TermOptions;
@@ -67,6 +69,7 @@ export class Term implements LeaderDependencies, Disposable {
     this.logs = this.#resources.use(new NodeLogBroker(options));
     this.queries = this.#resources.use(new NodeQueries(options));
     this.underlay = this.#resources.use(new UnderlayRegistry(options));
+    this.volumes = this.#resources.use(new VolumeTracker(options));
     const { underlay } = this;
     this.dispatcher = this.#resources.use(
       new Dispatcher({
@@ -88,6 +91,7 @@ export class Term implements LeaderDependencies, Disposable {
     await this.dispatcher.start();
     this.#closed.signal.throwIfAborted();
     this.underlay.start();
+    this.volumes.start();
     this.orchestrator.start();
     const pointers = { addresses: this.pointers, ports: new PortPointers() };
     this.#resources.use(new Allocator({ ...options, pointers })).start();

@@ -1,5 +1,6 @@
 import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import type { View } from "../../swarm/state/objects.ts";
+import { boundVolumesOf } from "../../swarm/volumes/mounts.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { PortConfig_PublishMode, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { NodeLoads } from "../scheduler/node-loads.ts";
@@ -147,12 +148,12 @@ export function rebalanceBlocker(service: Service): string | undefined {
   }
 }
 
-/** Tasks that run correctly and are alone in their slot. */
+/** Tasks that run correctly, are alone in their slot and have no data on their node. */
 export function movable(view: Pick<ServiceView, "service" | "node">, slots: readonly Slot[]): readonly Task[] {
   return slots.flatMap(({ live }) => {
     const [task] = live;
     if (task === undefined || live.length > 1 || !isRunning(task)) return [];
-    return isDirty(view, task) ? [] : [task];
+    return isDirty(view, task) || boundVolumesOf(view.service.spec, task).length > 0 ? [] : [task];
   });
 }
 

@@ -4,6 +4,7 @@ import type { Log } from "../../base/log.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import type { RebalanceMove, RebalanceReport } from "../../swarm/swarm.ts";
+import { boundVolumesOf } from "../../swarm/volumes/mounts.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { nothing, type Plan, type ServiceView, type Step } from "./model.ts";
@@ -18,7 +19,7 @@ import {
   rebalanceBlocker,
 } from "./rebalance.ts";
 import { replacement } from "./shutdowns.ts";
-import { endOfDelayMs, hasEnded, isLost, isOpen, isRunning, type Slot, slotsOf } from "./slots.ts";
+import { endOfDelayMs, hasEnded, isLost, isOpen, isRunning, isWanted, type Slot, slotsOf } from "./slots.ts";
 
 /** Pause after a node came, because it may leave again or others may follow. */
 export const coolDownMs = 30_000;
@@ -170,6 +171,8 @@ export function reportOf(services: readonly Service[], everything: ClusterView):
       continue;
     }
     const own = everything.tasks.filter(({ serviceId }) => serviceId === service.id);
+    const [volume] = own.filter(isWanted).flatMap((task) => boundVolumesOf(service.spec, task));
+    if (volume !== undefined) skipped.push({ service: name, why: `it has data in the local volume "${volume}"` });
     const candidates = movable({ service, node }, slotsOf({ tasks: own }));
     const order = movesStartFirst(service) ? "start-first" : "stop-first";
     for (const { task, from, to, why: reason } of planMovesToBalance(loads, candidates)) {

@@ -1,12 +1,11 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
 import { planMoves } from "./moves.ts";
 import { planPlacements } from "./placements.ts";
 import { mayRestart, planStarts } from "./restarts.ts";
 import { planShutdowns } from "./shutdowns.ts";
-import { createdMs, isRunning, type Slot, slotsOf } from "./slots.ts";
+import { createdMs, hasExclusiveSlots, isRunning, type Slot, slotsOf } from "./slots.ts";
 import { planUpdate } from "./update.ts";
 
 /** Plans a service with a fixed number of tasks on any nodes. */
@@ -67,8 +66,8 @@ function planScale(
  * tasks first (12.8).
  */
 function byWorth(view: ServiceView, slots: readonly Slot[]): readonly Slot[] {
-  // Slots above the number of replicas may have no fixed address, so the order of the numbers counts.
-  if (hasFixedSlots(view.service.spec?.annotations)) return slots;
+  // Fixed addresses and volumes belong to the slots from 1 on, so the order of the numbers counts.
+  if (hasExclusiveSlots(view.service.spec)) return slots;
   const onNode = new Map<string, number>();
   const ranked = [...slots]
     .sort((a, b) => Number(runs(b)) - Number(runs(a)))

@@ -7,6 +7,7 @@ import { networksWanted } from "../allocator/tasks.ts";
 import { Filters } from "../scheduler/filters.ts";
 import type { NodeLoads } from "../scheduler/node-loads.ts";
 import { Placement } from "../scheduler/place.ts";
+import { nodesByVolumes } from "../scheduler/volumes.ts";
 import type { Plan, ServiceView, Step } from "./model.ts";
 import { loadsOf } from "./rebalance.ts";
 import type { ClusterView } from "./rebalances.ts";
@@ -25,7 +26,9 @@ export function planResourceRelease(view: ServiceView, objects: ClaimsView, ever
     if (refused === undefined || holders.length === 0) continue;
     if (stateOf(refused) === TaskState.NEW && !isMissingAddress(view.service, objects, { refused, holders })) continue;
     const { nodes, tasks } = everything();
-    if (!areBlocking(loadsOf(nodes, tasks), { ...refused, ...endpointOf(view.service) }, holders)) continue;
+    const wanted = { ...refused, ...endpointOf(view.service) };
+    const eligible = nodesByVolumes(objects, wanted, [...loadsOf(nodes, tasks).all()]).loads.map(({ node }) => node);
+    if (!areBlocking(loadsOf(eligible, tasks), wanted, holders)) continue;
     reason = refused.status?.err ?? "";
     for (const task of holders) steps.push({ kind: "desire", task, state: TaskState.SHUTDOWN });
   }

@@ -1,4 +1,3 @@
-import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
@@ -6,7 +5,17 @@ import { isDirty } from "./dirty.ts";
 import { drainTimeoutMs } from "./drain-timeout.ts";
 import { earlier, type NewTask, type Plan, type ServiceView, type Step } from "./model.ts";
 import { mayRestart, successorMs } from "./restarts.ts";
-import { createdMs, endOfDelayMs, hasEnded, isDrained, isJob, isLost, isRunning, type Slot } from "./slots.ts";
+import {
+  createdMs,
+  endOfDelayMs,
+  hasEnded,
+  hasExclusiveSlots,
+  isDrained,
+  isJob,
+  isLost,
+  isRunning,
+  type Slot,
+} from "./slots.ts";
 
 /**
  * Ends tasks that are over, on lost nodes or must leave their node, and creates successors if the restart policy
@@ -100,7 +109,7 @@ function mustLeave(view: ServiceView, slot: Slot, task: Slot["live"][number]): b
 export function startsFirst(view: ServiceView): boolean {
   const { spec } = view.service;
   const isStartFirst = spec?.update?.order === UpdateConfig_UpdateOrder.START_FIRST;
-  return isStartFirst && spec.mode.case === "replicated" && !hasFixedSlots(spec.annotations);
+  return isStartFirst && spec.mode.case === "replicated" && !hasExclusiveSlots(spec);
 }
 
 /** The fields of a replacement in its slot. Only global services have a fixed node. */

@@ -1,8 +1,10 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { specIndexOf } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
+import { keepsVolumes } from "../../swarm/volumes/mounts.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
+import { NodeSpec_Availability, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { ServiceView } from "./model.ts";
 
@@ -40,6 +42,11 @@ export function slotsOf(view: Pick<ServiceView, "tasks">, tasks: readonly Task[]
       return { key, number: first.slot, nodeId: first.slot === 0n ? first.nodeId : "", tasks: sorted, live };
     })
     .sort((a, b) => (a.number === b.number ? compare(a.key, b.key) : compare(a.number, b.number)));
+}
+
+/** Whether each slot owns an address or a volume, which only one task may have at a time. */
+export function hasExclusiveSlots(spec: ServiceSpec | undefined): boolean {
+  return hasFixedSlots(spec?.annotations) || keepsVolumes(spec);
 }
 
 /** Whether the task should run, now or after waiting for another task or a delay. */

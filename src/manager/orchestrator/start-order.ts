@@ -60,10 +60,11 @@ export function reasonOf(awaited: readonly Missing[]): string | undefined {
 
 const reasonStart = "waiting for ";
 
-/** The task without its waiting message. */
+/** The task without its waiting message. That of a pending task is the scheduler's, and stays. */
 export function withoutReason(task: Task): Task {
   const { status } = task;
-  return status?.err.startsWith(reasonStart) ? { ...task, status: { ...status, err: "" } } : task;
+  const isOwn = status?.state === TaskState.READY && status.err.startsWith(reasonStart);
+  return isOwn ? { ...task, status: { ...status, err: "" } } : task;
 }
 
 /** Whether no task of this version ran in the slot before. Restarts and moves do not wait. */

@@ -2,7 +2,6 @@
 import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { serviceDefaults } from "../../swarm/defaults.ts";
-import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
@@ -18,7 +17,17 @@ import { isDirty } from "./dirty.ts";
 import { earlier, nothing, type Plan, type ServiceView, type Step } from "./model.ts";
 import { hasFailed } from "./restarts.ts";
 import { replacement } from "./shutdowns.ts";
-import { createdMs, endOfDelayMs, hasEnded, isRunning, isWanted, madeIn, type Slot, stateSinceMs } from "./slots.ts";
+import {
+  createdMs,
+  endOfDelayMs,
+  hasEnded,
+  hasExclusiveSlots,
+  isRunning,
+  isWanted,
+  madeIn,
+  type Slot,
+  stateSinceMs,
+} from "./slots.ts";
 
 // Reference: swarm-control-plane 12.7.
 const defaultParallelism = 1;
@@ -198,7 +207,7 @@ function paceOf(view: ServiceView): Pace {
     monitorMs: config?.monitor === undefined ? serviceDefaults.updateMonitorMs : durationMs(config.monitor),
     maxFailureRatio: config?.maxFailureRatio ?? 0,
     failureAction: config?.failureAction ?? UpdateConfig_FailureAction.PAUSE,
-    startsFirst: config?.order === UpdateConfig_UpdateOrder.START_FIRST && !hasFixedSlots(spec?.annotations),
+    startsFirst: config?.order === UpdateConfig_UpdateOrder.START_FIRST && !hasExclusiveSlots(spec),
   };
 }
 

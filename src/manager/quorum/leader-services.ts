@@ -34,6 +34,7 @@ export class LeaderServices extends CopiedRecords implements ServiceControl {
   rebalance = this.#forward("rebalance", (leader, services, dryRun) =>
     leader.rebalance({ services: [...services], dryRun }).then(decodeRebalance),
   );
+  rebindVolume = this.#forward("rebindVolume", (leader, request) => leader.rebindVolume(request).then(noResult));
   createSecret = this.#forward("createSecret", (leader, spec) => leader.createSecret({ spec }));
   updateSecret = this.#forward("updateSecret", (leader, id, version, spec) =>
     leader.updateSecret({ id, version, spec }).then(noResult),

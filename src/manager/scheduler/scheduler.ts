@@ -5,16 +5,20 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { hasPolicy } from "../../network/mod.ts";
+import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
+import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, TaskStatusSchema, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
+import { followTasks } from "../volumes/task-history.ts";
 import { Filters } from "./filters.ts";
 import { genericResourcesFor } from "./generic-resources.ts";
 import { NodeLoads } from "./node-loads.ts";
 import { type Choice, explain, groupOf, Placement } from "./place.ts";
 import { replacedTasks } from "./replaced-tasks.ts";
+import { bindVolumes, nodesByVolumes, type VolumeNodes } from "./volumes.ts";
 
 interface SchedulerOptions {
   readonly objects: ObjectStore;
@@ -73,6 +77,9 @@ export class Scheduler implements Disposable {
       } else if (change.kind === "service") {
         const [had, has] = [change.before, change.after].map((one) => hasPolicy(one?.spec?.annotations?.labels ?? {}));
         hasMoreCapacity ||= had === true && has === false;
+        hasMoreCapacity ||= volumesLabelOf(change.before) !== volumesLabelOf(change.after);
+      } else if (change.kind === "volume") {
+        hasMoreCapacity = true;
       } else if (change.kind === "task") {
         // There is no short cut here, because every change must be counted.
         if (this.#recordTask(change.id, change.before, change.after)) hasMoreCapacity = true;
@@ -122,12 +129,31 @@ export class Scheduler implements Disposable {
     const replaced = mayStartFirst(draft.get("service", first.serviceId))
       ? replacedTasks(draft.tasksOf("service", first.serviceId))
       : [];
-    const placement = new Placement(first, this.#loads.all(), { nowMs: this.#options.clock.now(), replaced });
+    const all = [...this.#loads.all()];
+    if (!group.some((task) => volumeUsesOf(draft, task).length > 0)) {
+      this.#placeAmong(draft, { group, replaced, loads: all, reason: undefined }, tried);
+      return;
+    }
+    // The tracker may not have seen the end of the previous tasks yet.
+    followTasks(draft, first.serviceId);
+    for (const task of group) {
+      if (this.#mustWait(draft, task)) continue;
+      this.#placeAmong(draft, { group: [task], replaced, ...nodesByVolumes(draft, task, all) }, tried);
+    }
+  }
+
+  #placeAmong(
+    draft: Draft,
+    { group, replaced, loads, reason }: VolumeNodes & Readonly<Record<"group" | "replaced", readonly Task[]>>,
+    tried: Set<string>,
+  ): void {
+    let placement: Placement | undefined;
     for (const [at, task] of group.entries()) {
+      placement ??= new Placement(task, loads, { nowMs: this.#options.clock.now(), replaced });
       const choice = placement.next(task);
       if (choice === undefined || draft.get("node", choice.load.node.id) === undefined) {
-        const reason = explain(task, this.#loads.all());
-        const text = reason === "" ? "no suitable node" : `no suitable node (${reason})`;
+        const unmet = explain(task, loads);
+        const text = reason ?? (unmet === "" ? "no suitable node" : `no suitable node (${unmet})`);
         for (const left of group.slice(at)) this.#refuse(draft, left, text);
         return;
       }
@@ -159,6 +185,7 @@ export class Scheduler implements Disposable {
       status: create(TaskStatusSchema, { state: TaskState.ASSIGNED, message, timestamp }),
     };
     draft.put("task", assigned);
+    bindVolumes(draft, assigned);
     tried.add(task.id);
     this.#loads.setTask(task.id, assigned);
   }
@@ -182,6 +209,10 @@ function mayStartFirst(service: Service | undefined): boolean {
   return [update?.order, rollback?.order].includes(UpdateConfig_UpdateOrder.START_FIRST);
 }
 
+function volumesLabelOf(service: Service | undefined): string | undefined {
+  return service?.spec?.annotations?.labels[serviceLabels.volumes];
+}
+
 function isPlaceable(task: Task): boolean {
   return stateOf(task) === TaskState.PENDING && task.desiredState <= TaskState.COMPLETE;
 }
@@ -193,7 +224,7 @@ function isSameRequest(before: Task, after: Task): boolean {
 
 /** Whether the change of a node matters for placing tasks. */
 function affectsScheduling(before: Node | undefined, after: Node | undefined): boolean {
-  if (before === undefined || after === undefined) return after !== undefined;
+  if (before === undefined || after === undefined) return true;
   return (
     before.spec !== after.spec ||
     before.status?.state !== after.status?.state ||

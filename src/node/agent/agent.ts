@@ -29,9 +29,10 @@ import {
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
 import { type QueryHandler, serveQueries } from "../queries/serve-queries.ts";
-import type { TaskLogs } from "../tasks/mod.ts";
+import type { TaskEngine, TaskLogs } from "../tasks/mod.ts";
 import { HeartbeatSender } from "./heartbeat-sender.ts";
 import { ResponseTimeout } from "./response-timeout.ts";
+import { reportVolumes } from "./volume-reports.ts";
 
 // Reference: swarm-control-plane 8.1.
 const backoffStepMs = 100;
@@ -64,6 +65,8 @@ export interface AgentOptions {
   readonly logs: Pick<TaskLogs, "serve">;
   /** Answers a manager's requests about this node. Without it the node does not listen for them. */
   readonly handleQuery?: QueryHandler;
+  /** Without it the node reports no volumes. */
+  readonly engine?: () => Promise<Pick<TaskEngine, "volumes">>;
   /** Checks whether a manager's host is lost, and reports it. Undefined if nobody needs to know. */
   readonly managerHosts?: { readonly probe: HostProbe; readonly onChange: (gone: readonly string[]) => void };
   readonly clock: Clock;
@@ -274,7 +277,8 @@ export class Agent {
             this.#watch?.markAlive(hostOf(peer.address), periodMs);
           };
           loops.push(worker.heartbeats(onHeartbeat, until), worker.assignments(until), worker.logSubscriptions(until));
-          const { handleQuery, log } = this.#options;
+          const { handleQuery, engine, log } = this.#options;
+          if (engine !== undefined) loops.push(reportVolumes(connection.transport, { engine, clock, log }, until));
           if (handleQuery !== undefined) loops.push(serveQueries(connection.transport, { handleQuery, log }, until));
           loops.push(
             this.#reportStatuses(connection.transport, message.sessionId, until),

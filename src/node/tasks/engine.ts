@@ -1,10 +1,10 @@
-import type { ContainerDefaults, Images, TaskContainers, Volumes } from "../../engine/mod.ts";
+import type { ContainerDefaults, HostVolumes, Images, TaskContainers } from "../../engine/mod.ts";
 
 /** The parts of the engine that tasks need. */
 export interface TaskEngine {
   readonly containers: TaskContainers;
   readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
-  readonly volumes: Volumes;
+  readonly volumes: Pick<HostVolumes, "list" | "events">;
   /** The directory for tasks' secrets and configs, which are only in memory. */
   readonly filesDirectory: string;
   /** The defaults from the daemon's options, which can change. */

@@ -17,7 +17,7 @@ import {
   volumeWarnings,
 } from "../../engine/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
-import { endedWithHost, unblockedMessage } from "../../swarm/state/tasks.ts";
+import { endedWithHost, startFailure, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { TaskNode } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
@@ -461,7 +461,7 @@ async function startContainer(containers: RunnerEngine["containers"], id: string
   } catch (error) {
     if (hasCode(error, "not-modified")) return;
     signal.throwIfAborted();
-    throw new EngineError("internal", `starting container failed: ${messageOf(error)}`, { cause: error });
+    throw new EngineError("internal", `${startFailure}: ${messageOf(error)}`, { cause: error });
   }
 }
 

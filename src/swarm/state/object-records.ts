@@ -18,6 +18,8 @@ import {
   TaskSchema,
   type WeftResource,
   WeftResourceSchema,
+  type WeftVolume,
+  WeftVolumeSchema,
 } from "../../wire/gen/swarm_objects_pb.ts";
 
 /** The manager's objects by kind: swarmkit's messages, never changed in place. */
@@ -30,6 +32,7 @@ export interface Objects {
   secret: Secret;
   config: Config;
   resource: WeftResource;
+  volume: WeftVolume;
 }
 export type Kind = keyof Objects;
 
@@ -42,6 +45,7 @@ export const schemas: Readonly<Record<Kind, DescMessage>> = {
   secret: SecretSchema,
   config: ConfigSchema,
   resource: WeftResourceSchema,
+  volume: WeftVolumeSchema,
 };
 export const kindNames = Object.keys(schemas) as readonly Kind[];
 

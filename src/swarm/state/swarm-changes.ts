@@ -9,16 +9,18 @@ type Attributes = Readonly<Record<string, string>>;
 
 /**
  * The event for `docker events` from a stored change. There is one for each write of an object, with old and new
- * values, but none for the cluster and resources. Pure.
+ * values, but none for the cluster, resources and volumes. Pure.
  */
 export function swarmChangeOf(change: ObjectChange): SwarmChange | undefined {
   const { kind, id, before, after } = change;
-  if (kind === "cluster" || kind === "resource" || (after ?? before) === undefined) return undefined;
+  if (kind === "cluster" || kind === "resource" || kind === "volume" || (after ?? before) === undefined)
+    return undefined;
   const action = before === undefined ? "create" : after === undefined ? "remove" : "update";
   return { kind, action, id, name: nameOf(change), attributes: differences(change) };
 }
 
 function nameOf(change: ObjectChange): string {
+  if (change.kind === "volume") return change.id;
   if (change.kind === "task") return taskName(change.after ?? change.before);
   const object = change.after ?? change.before;
   const name = object?.spec?.annotations?.name ?? "";

@@ -15,6 +15,9 @@ export const unblockedMessage = "what prevented the start is gone";
 /** The message of a node about a task that it found ended after a reboot. This text must stay for the same reason. */
 export const endedWithHost = "ended with its host";
 
+/** compat: the beginning of the error of a task whose program could not be started. */
+export const startFailure = "starting container failed";
+
 /** Whether the task still holds its addresses and networks, which it does up to RUNNING. */
 export function isLive(task: Task): boolean {
   return stateOf(task) <= TaskState.RUNNING;

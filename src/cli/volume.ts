@@ -1,0 +1,69 @@
+import type { VolumeStatus } from "../api/mod.ts";
+import { shell } from "../base/foreign-text.ts";
+import type { Command } from "./command.ts";
+import { callDaemon } from "./daemon.ts";
+import { print, printLine, table } from "./output.ts";
+
+const onManager = "Run it on a manager, or name one in DOCKER_HOST.";
+const volume = { name: "VOLUME", about: "the name that weft volume ls shows" };
+const service = { value: "NAME", about: "only for this service (default: all that use the volume)" };
+
+/** The commands for the local volumes of services. */
+export const volumeCommands: readonly Command[] = [
+  {
+    name: "volume ls",
+    summary: "List the local volumes of services, and the nodes that have their data",
+    details: onManager,
+    options: { json: { about: "print JSON" } },
+    example: "weft volume ls",
+    run: async ({ has }, signal) => {
+      const statuses = (await callDaemon("/weft/volumes", process.env, signal)) as readonly VolumeStatus[];
+      print(formatVolumes(statuses), statuses, has("json"));
+      return 0;
+    },
+  },
+  {
+    name: "volume use",
+    summary: "Choose the node whose copy of a volume has the data",
+    details: `New tasks start on that node. No file is copied or deleted. ${onManager}`,
+    takes: [volume, { name: "NODE", about: "a node that has a volume of that name" }],
+    options: { service },
+    example: "weft volume use shop_data host2",
+    run: async ({ words: [name, node], value }, signal) => {
+      const body = { name, node, service: value("service") };
+      const statuses = (await callDaemon("/weft/volumes/use", process.env, signal, body)) as readonly VolumeStatus[];
+      printLine(`New tasks use the volume ${name} on ${node}.`);
+      for (const { service, taskNode } of statuses.filter(({ state }) => state === "displaced")) {
+        const command = shell`docker service update --force ${service}`;
+        printLine(`${service} still runs with the copy on ${taskNode}. To move it, run: ${command}`);
+      }
+      return 0;
+    },
+  },
+  {
+    name: "volume start-empty",
+    summary: "Let tasks that wait for a volume start with an empty one on another node",
+    details: `The old files are not deleted, and weft volume use returns to them. ${onManager}`,
+    takes: [volume],
+    options: { service },
+    example: "weft volume start-empty shop_data",
+    run: async ({ words: [name], value }, signal) => {
+      await callDaemon("/weft/volumes/start-empty", process.env, signal, { name, service: value("service") });
+      printLine(`The next task gets an empty volume ${name} on a node that has none. No file was deleted.`);
+      return 0;
+    },
+  },
+];
+
+function formatVolumes(statuses: readonly VolumeStatus[]): string {
+  if (statuses.length === 0) return "No task is tied to a local volume.\n";
+  const rows = statuses.map(({ name, service, node, state, otherCopies }) => [
+    name,
+    service,
+    node ?? "none",
+    state,
+    otherCopies.join(","),
+  ]);
+  const notes = new Set(statuses.flatMap(({ service, reason }) => (reason === "" ? [] : `${service}: ${reason}\n`)));
+  return [table([["VOLUME", "SERVICE", "NODE", "STATE", "OTHER COPIES"], ...rows]), ...notes].join("");
+}

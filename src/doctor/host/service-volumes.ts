@@ -1,0 +1,35 @@
+import { shell } from "../../base/foreign-text.ts";
+import type { VolumeStatus } from "../../swarm/mod.ts";
+import { type Cause, cause, type HostCheck } from "./check.ts";
+
+/** Names the tasks that run without their data, or wait for it. */
+export const serviceVolumesCheck: HostCheck = {
+  name: "volumes of services",
+  seen: ({ serviceVolumes }) =>
+    serviceVolumes === undefined ? { untested: "only managers know them" } : `${serviceVolumes.length} local volumes`,
+  find: ([, { serviceVolumes = [] }]) => serviceVolumes.flatMap((status) => problemOf(status) ?? []),
+};
+
+function problemOf({ name, service, node, taskNode, state, reason }: VolumeStatus): Cause | undefined {
+  const useCopyOn = (host: string) => shell`weft volume use ${name} ${host}`;
+  if (state === "displaced") {
+    return cause("WEFT620", "warning", {
+      what: `service ${service} runs on ${taskNode} without its data in volume ${name}, which is on ${node}`,
+      evidence: [`the task ${reason}`, `its next task returns to ${node} if it can, without what is written meanwhile`],
+      remedy: [
+        `when ${node} can take the task, run: ${shell`docker service update --force ${service}`}`,
+        `to stay with the new copy instead, run: ${useCopyOn(taskNode ?? "")}`,
+      ].join("; "),
+    });
+  }
+  if (state !== "waiting") return undefined;
+  return cause("WEFT621", "error", {
+    what: `a task of service ${service} waits for node ${node}, which has its volume ${name}`,
+    evidence: [reason],
+    remedy: [
+      `make ${node} available again`,
+      `or restore the volume on another node and run: ${useCopyOn("NODE")}`,
+      `or go on without the data: ${shell`weft volume start-empty ${name}`}`,
+    ].join("; "),
+  });
+}

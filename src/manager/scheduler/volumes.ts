@@ -1,0 +1,175 @@
+// Narrows the nodes for a task to those that have its volumes.
+import type { Draft, View } from "../../swarm/state/objects.ts";
+import {
+  describeLocation,
+  hostnameIn,
+  unavailabilityOf,
+  type VolumeUse,
+  volumeUsesOf,
+} from "../../swarm/volumes/locations.ts";
+import { boundVolumesOf } from "../../swarm/volumes/mounts.ts";
+import { isCurrent } from "../../swarm/volumes/status.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { assignedTo, boundTo, putBinding } from "../volumes/bindings.ts";
+import { constraintsOf, meetsConstraints } from "./constraints.ts";
+import { Filters } from "./filters.ts";
+import { NodeLoad, usesResources } from "./nodes.ts";
+import { explain } from "./place.ts";
+
+/** The nodes among which a task is placed. */
+export interface VolumeNodes {
+  readonly loads: readonly NodeLoad[];
+  /** The message if none of them takes the task; undefined if no volume is the cause. */
+  readonly reason: string | undefined;
+}
+
+interface LocatedUse extends VolumeUse {
+  /** The nodes that may have the data: none for a new volume, several if it is not known which copy counts. */
+  readonly nodeIds: readonly string[];
+}
+
+export function nodesByVolumes(view: View, task: Task, all: readonly NodeLoad[]): VolumeNodes {
+  const uses = volumeUsesOf(view, task).map((use) => ({ ...use, nodeIds: dataNodesOf(view, use, task) }));
+  const nodes = uses.some(({ isKept }) => isKept)
+    ? requiredNodes(view, { task, uses, all })
+    : preferredNodes(view, { task, uses, all });
+  const busy = uses.find((use) => nodes.loads.some(({ node }) => isStillWritten(view, { task, use, nodeId: node.id })));
+  if (busy === undefined) return nodes;
+  return { loads: [], reason: `waiting for the previous task to release volume "${busy.name}"` };
+}
+
+/** Notes the task's node in the write that assigns it, so that no data is written where managers do not expect it. */
+export function bindVolumes(draft: Draft, task: Task): void {
+  for (const use of volumeUsesOf(draft, task)) {
+    const nodeIds = dataNodesOf(draft, use, task);
+    const [first] = nodeIds;
+    // A service that misses existing data at its first start is displaced like any other.
+    const isMissed = use.binding.location === undefined && first !== undefined && !nodeIds.includes(task.nodeId);
+    const binding = isMissed ? boundTo(draft, use, first) : use.binding;
+    putBinding(draft, use.name, assignedTo(draft, { ...use, binding }, task.nodeId));
+  }
+}
+
+/** A service without a location joins the other services that use the volume, or else any copy of it. */
+function dataNodesOf(view: View, { record, binding, isKept }: VolumeUse, task: Task): readonly string[] {
+  if (binding.location !== undefined) return [binding.location.nodeId];
+  const boundIds = (isTentative: boolean) =>
+    record.bindings.flatMap((other) => (other.isTentative === isTentative ? (other.location?.nodeId ?? []) : []));
+  const hasNotFailed = (id: string) => !binding.failedNodeIds.includes(id);
+  const tiers = [
+    boundIds(false),
+    boundIds(true).filter(hasNotFailed),
+    record.copies.map(({ nodeId }) => nodeId).filter(hasNotFailed),
+  ].map((ids) => [...new Set(ids)].filter((id) => !binding.outdatedNodeIds.includes(id)));
+  const constraints = constraintsOf(task.spec?.placement);
+  const isAllowed = (id: string) => {
+    const node = view.get("node", id);
+    return node === undefined ? constraints.length === 0 : meetsConstraints(node, constraints);
+  };
+  return [...tiers.map((ids) => ids.filter(isAllowed)), ...(isKept ? tiers : [])].find((ids) => ids.length > 0) ?? [];
+}
+
+interface Request {
+  readonly task: Task;
+  readonly uses: readonly LocatedUse[];
+  readonly all: readonly NodeLoad[];
+}
+
+function requiredNodes(view: View, { task, uses, all }: Request): VolumeNodes {
+  const loads = all.filter(({ node }) =>
+    uses.every(({ nodeIds, binding }) =>
+      nodeIds.length > 0 ? nodeIds.includes(node.id) : !binding.outdatedNodeIds.includes(node.id),
+    ),
+  );
+  const located = uses.filter(({ nodeIds }) => nodeIds.length > 0);
+  const [first] = located;
+  if (first !== undefined && loads.length > 1) {
+    const nodes = loads.map(({ node }) => hostnameIn(view, first.record, node.id)).join(", ");
+    const remedy = `choose one with: weft volume use ${first.name} NODE`;
+    return { loads: [], reason: `volume "${first.name}" is on several nodes (${nodes}); ${remedy}` };
+  }
+  const filters = new Filters(task);
+  const usable = all.filter(
+    (load) => located.every(({ nodeIds }) => nodeIds.includes(load.node.id)) && filters.fits(load),
+  );
+  for (const { name, record, binding, nodeIds } of uses) {
+    const outdated = usable.find(({ node }) => nodeIds.length === 0 && binding.outdatedNodeIds.includes(node.id));
+    if (outdated === undefined) continue;
+    const node = hostnameIn(view, record, outdated.node.id);
+    const remedy = `remove it there, or run: weft volume use ${name} ${node}`;
+    return { loads, reason: `volume "${name}" cannot start empty on node ${node}, which has an old copy; ${remedy}` };
+  }
+  return { loads, reason: waitingReason(view, { task, uses: located, all: loads }) };
+}
+
+/** Each volume in turn narrows the nodes, unless that leaves none that can take the task. */
+function preferredNodes(view: View, { task, uses, all }: Request): VolumeNodes {
+  const preferences = [
+    ...uses.map(({ binding }) => [binding.location?.nodeId]),
+    ...uses.map(({ nodeIds }) => nodeIds),
+    ...uses.map(({ binding }) => [binding.fallback?.location?.nodeId]),
+    // Services that share a volume stay together.
+    ...uses.map(({ record, nodeIds }) =>
+      record.bindings
+        .filter(({ location }) => nodeIds.includes(location?.nodeId ?? ""))
+        .map(({ fallback }) => fallback?.location?.nodeId),
+    ),
+  ];
+  let loads = all;
+  for (const ids of preferences) {
+    const narrowed = loads.filter((load) => ids.includes(load.node.id) && fitsSoon(view, task, load));
+    if (narrowed.length > 0) loads = narrowed;
+  }
+  if (loads !== all) {
+    const nodeIds = loads.map(({ node }) => node.id);
+    const awaited = uses.slice(0, 1).map((use) => ({ ...use, nodeIds }));
+    return { loads, reason: waitingReason(view, { task, uses: awaited, all: loads }) };
+  }
+  const filters = new Filters(task);
+  const fresh = all.filter(({ node }) => !uses.some(({ binding }) => binding.outdatedNodeIds.includes(node.id)));
+  return { loads: fresh.some((load) => filters.fits(load)) ? fresh : all, reason: undefined };
+}
+
+/**
+ * Whether the node takes the task once it has connected to a new leader, and once the task's predecessor and other
+ * stopping tasks have released their ports and reservations.
+ */
+function fitsSoon(view: View, task: Task, load: NodeLoad): boolean {
+  const filters = new Filters(task);
+  if (filters.fits(load)) return true;
+  const { node, swarm } = load;
+  if (node.status === undefined || node.status.state === NodeStatus_State.DOWN) return false;
+  const later = new NodeLoad({ ...node, status: { ...node.status, state: NodeStatus_State.READY } }, swarm);
+  for (const other of view.tasksOf("node", node.id)) {
+    const isPredecessor = other.serviceId === task.serviceId && other.slot === task.slot;
+    if (usesResources(other) && isCurrent(other) && !isPredecessor) later.add(other);
+  }
+  return filters.fits(later);
+}
+
+/** Whether a stopping task of the service, or of a removed one with its name, still has the volume on that node. */
+function isStillWritten(
+  view: View,
+  { task, use, nodeId }: { readonly task: Task; readonly use: LocatedUse; readonly nodeId: string },
+): boolean {
+  // The orchestrator starts a READY task after its predecessor, but waits for a minute at most.
+  if (!use.isKept && task.desiredState === TaskState.READY) return false;
+  if (!use.nodeIds.includes(nodeId) || unavailabilityOf(view, nodeId) !== undefined) return false;
+  const spec = view.get("service", task.serviceId)?.spec;
+  return view
+    .tasksOf("node", nodeId)
+    .filter((other) => usesResources(other) && !isCurrent(other))
+    .filter((other) => other.serviceAnnotations?.name === use.binding.service)
+    .some((other) => boundVolumesOf(spec, other).includes(use.name));
+}
+
+function waitingReason(view: View, { task, uses, all }: Request): string | undefined {
+  if (uses.length === 0) return undefined;
+  const volumes = uses.map(({ name, record, nodeIds }) => {
+    return `volume "${name}" on ${nodeIds.map((id) => describeLocation(view, record, id)).join(" or ")}`;
+  });
+  const available = all.filter(({ node }) => unavailabilityOf(view, node.id) === undefined);
+  const unmet = explain(task, available);
+  return `waiting for ${volumes.join(" and ")}${unmet === "" ? "" : ` (${unmet})`}`;
+}

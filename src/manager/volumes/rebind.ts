@@ -1,0 +1,68 @@
+// A user's decision which copy of a volume has the data.
+import { EngineError } from "../../base/errors.ts";
+import { shell } from "../../base/foreign-text.ts";
+import type { Draft, View } from "../../swarm/state/objects.ts";
+import type { VolumeRebinding } from "../../swarm/swarm.ts";
+import { bindingOf, hasCopyOn, hostnameIn, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import { isCurrent } from "../../swarm/volumes/status.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import type { VolumeBinding } from "../../wire/gen/volumes_pb.ts";
+import { boundTo, givenUp, putBinding } from "./bindings.ts";
+import { followTasks } from "./task-history.ts";
+
+/** Changes only records: no file is touched and no task is stopped. @throws {EngineError} */
+export function rebindVolume(draft: Draft, request: VolumeRebinding): void {
+  const { name, nodeId } = request;
+  const record = volumeRecordOf(draft, name);
+  const tasks = draft
+    .list("task")
+    .filter((task) => isCurrent(task) && volumeUsesOf(draft, task).some((use) => use.name === name))
+    .filter((task) => request.service === "" || request.service === serviceOf(task));
+  const bindings = chooseBindings(draft, request, tasks);
+  if (nodeId === "") checkUnused(draft, name, tasks);
+  else checkCopyExists(draft, request);
+  for (const binding of bindings) {
+    const use = { record, binding };
+    putBinding(draft, name, nodeId === "" ? givenUp(use) : boundTo(draft, use, nodeId));
+  }
+  for (const { serviceId } of tasks) followTasks(draft, serviceId);
+}
+
+function chooseBindings(view: View, request: VolumeRebinding, tasks: readonly Task[]): readonly VolumeBinding[] {
+  const { name, service } = request;
+  const record = volumeRecordOf(view, name);
+  const all = new Set([...record.bindings.map((binding) => binding.service), ...tasks.map(serviceOf)]);
+  const bindings = [...all].filter((one) => service === "" || one === service).map((one) => bindingOf(record, one));
+  if (bindings.length === 0) {
+    const subject = service === "" ? "no service has" : `service ${service} has not`;
+    throw new EngineError("not-found", `${subject} used volume ${JSON.stringify(name)}: see weft volume ls`);
+  }
+  if (new Set(bindings.flatMap(({ location }) => location?.nodeId ?? [])).size > 1) {
+    const text = `the services ${[...all].join(", ")} have volume "${name}" on different nodes: name one with --service`;
+    throw new EngineError("conflict", text);
+  }
+  return bindings;
+}
+
+function checkUnused(view: View, name: string, tasks: readonly Task[]): void {
+  const task = tasks.find(({ nodeId }) => nodeId !== "");
+  if (task === undefined) return;
+  const node = hostnameIn(view, volumeRecordOf(view, name), task.nodeId);
+  const remedy = `stop the service first, or go on with that copy: ${shell`weft volume use ${name} ${node}`}`;
+  throw new EngineError("conflict", `service ${serviceOf(task)} is using volume "${name}" on node ${node}: ${remedy}`);
+}
+
+function checkCopyExists(view: View, { name, nodeId }: VolumeRebinding): void {
+  const record = volumeRecordOf(view, name);
+  // A node that reports no volumes has a copy if a task has used one there.
+  const hadTask = record.bindings.some(({ location, fallback, outdatedNodeIds }) =>
+    [location?.nodeId, fallback?.location?.nodeId, ...outdatedNodeIds].includes(nodeId),
+  );
+  if (hadTask || hasCopyOn(record, nodeId)) return;
+  const text = `node ${hostnameIn(view, record, nodeId)} has not reported a volume "${name}": restore or create it there first`;
+  throw new EngineError("not-found", text);
+}
+
+function serviceOf(task: Task): string {
+  return task.serviceAnnotations?.name ?? "";
+}

@@ -1,0 +1,73 @@
+// Reads from a manager's records where the data of a service is. manager/volumes/ writes them.
+import { create } from "@bufbuild/protobuf";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
+import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import {
+  type VolumeBinding,
+  VolumeBindingSchema,
+  type VolumeRecord,
+  VolumeRecordSchema,
+} from "../../wire/gen/volumes_pb.ts";
+import type { View } from "../state/objects.ts";
+import { boundVolumesOf, keepsVolumes } from "./mounts.ts";
+
+type Records = Pick<View, "get">;
+
+/** The most named volumes that a node reports. Managers know further ones by the tasks that use them. */
+export const maxReportedVolumes = 10_000;
+
+/** A volume as one service uses it. */
+export interface VolumeUse {
+  readonly name: string;
+  readonly record: VolumeRecord;
+  /** Empty, and not in the record, if the service has not used the volume yet. */
+  readonly binding: VolumeBinding;
+  readonly isKept: boolean;
+}
+
+export function volumeRecordOf(view: Records, name: string): VolumeRecord {
+  return view.get("volume", name)?.spec ?? create(VolumeRecordSchema);
+}
+
+export function bindingOf({ bindings }: VolumeRecord, service: string): VolumeBinding {
+  return bindings.find((one) => one.service === service) ?? create(VolumeBindingSchema, { service });
+}
+
+/** The volumes that tie a task to a node. */
+export function volumeUsesOf(view: Records, task: Task): readonly VolumeUse[] {
+  const spec = view.get("service", task.serviceId)?.spec;
+  const isKept = keepsVolumes(spec);
+  return boundVolumesOf(spec, task).flatMap((name) => {
+    const record = volumeRecordOf(view, name);
+    // An external volume has its driver options on the nodes, and none in the service.
+    if (!isKept && record.copies.length > 1 && record.copies.every(({ isMounted }) => isMounted)) return [];
+    return { name, record, binding: bindingOf(record, spec?.annotations?.name ?? ""), isKept };
+  });
+}
+
+export function hasCopyOn({ copies }: VolumeRecord, nodeId: string): boolean {
+  return copies.some((copy) => copy.nodeId === nodeId);
+}
+
+/** The host name of a node that the record names, also after the node was removed. */
+export function hostnameIn(view: Records, { bindings }: VolumeRecord, nodeId: string): string {
+  const stored = bindings.find(({ location }) => location?.nodeId === nodeId)?.location;
+  return view.get("node", nodeId)?.description?.hostname || stored?.hostname || nodeId;
+}
+
+/** Why a node takes no tasks, as a word that follows "is"; undefined if it takes them. */
+export function unavailabilityOf(view: Records, nodeId: string): string | undefined {
+  const node = view.get("node", nodeId);
+  if (node === undefined) return "removed";
+  if (node.status?.state === NodeStatus_State.DOWN) return "down";
+  if (node.spec?.availability === NodeSpec_Availability.DRAIN) return "drained";
+  if (node.spec?.availability === NodeSpec_Availability.PAUSE) return "paused";
+  return node.status?.state === NodeStatus_State.READY ? undefined : "not connected";
+}
+
+/** Such as `node host2, which is drained`. */
+export function describeLocation(view: Records, record: VolumeRecord, nodeId: string): string {
+  const state = unavailabilityOf(view, nodeId);
+  return `node ${hostnameIn(view, record, nodeId)}${state === undefined ? "" : `, which is ${state}`}`;
+}

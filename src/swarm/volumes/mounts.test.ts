@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import { TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { type ServiceSpec, ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
+import { Mount_Type, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
+import { boundVolumesOf, checkVolumesLabel, serviceVolumeWarnings } from "./mounts.ts";
+
+const keep = { "weft.volumes": "keep" };
+
+function specOf(source: string, { replicas = 1n, options = {}, labels = {}, ofContainer = {} } = {}): ServiceSpec {
+  const mounts = [{ type: Mount_Type.VOLUME, source, volumeOptions: { driverConfig: { options } } }];
+  return create(ServiceSpecSchema, {
+    annotations: { name: "db", labels },
+    mode: { case: "replicated", value: { replicas } },
+    task: { runtime: { case: "container", value: { mounts, labels: ofContainer } } },
+    update: { order: UpdateConfig_UpdateOrder.START_FIRST },
+  });
+}
+
+function outcomeOf(spec: ServiceSpec): string {
+  try {
+    checkVolumesLabel(spec);
+  } catch {
+    return "refused";
+  }
+  const task = create(TaskSchema, { slot: 2n, spec: spec.task, serviceAnnotations: spec.annotations });
+  return boundVolumesOf(spec, task).join();
+}
+
+test("volumes tie tasks as the table in docs/volumes.md says", () => {
+  for (const [source, settings, plain, kept] of [
+    ["data", {}, "data", "data"],
+    ["{{.Service.Name}}-{{.Task.Slot}}", { replicas: 3n }, "db-2", "db-2"],
+    ["data", { replicas: 3n }, "", "refused"],
+    ["data-{{.Node.Hostname}}", {}, "", "refused"],
+    ["{{.Task.Name}}", {}, "", "refused"],
+    ["data", { options: { type: "none", o: "bind", device: "/srv/db" } }, "", "data"],
+    ["data", { options: { type: "nfs", device: ":/export" } }, "", ""],
+    ["data", { options: { type: "cifs", device: "//server/share" } }, "", ""],
+    ["", {}, "", ""],
+  ] as const) {
+    const outcomes = [{}, keep].map((labels) => outcomeOf(specOf(source, { ...settings, labels })));
+    assert.deepEqual(outcomes, [plain, kept], source);
+  }
+});
+
+test("settings that only seem to protect data give a warning", () => {
+  assert.match(serviceVolumeWarnings(specOf("data")).join(), /start-first two tasks write to volume "data"/);
+  assert.match(serviceVolumeWarnings(specOf("", { labels: keep })).join(), /no local volume with a name/);
+  assert.match(serviceVolumeWarnings(specOf("data", { ofContainer: keep })).join(), /under deploy/);
+  assert.deepEqual(serviceVolumeWarnings(specOf("data", { labels: keep })), []);
+});

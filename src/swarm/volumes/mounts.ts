@@ -1,0 +1,115 @@
+// Which volumes of a service tie its tasks to a node.
+import { create } from "@bufbuild/protobuf";
+import { EngineError } from "../../base/errors.ts";
+import { expandTemplate } from "../../base/go-template.ts";
+import { isMountedVolume, isVolumeName } from "../../engine/mod.ts";
+import { type Task, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import type { ServiceSpec, TaskSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import { type Mount, Mount_Type, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
+import { serviceLabels } from "../service-labels.ts";
+import { taskScope } from "../templates/task-scope.ts";
+
+const label = serviceLabels.volumes;
+
+/** Whether the service's tasks wait for their volumes instead of starting without them. */
+export function keepsVolumes(spec: ServiceSpec | undefined): boolean {
+  return spec?.annotations?.labels[label] === "keep";
+}
+
+/** The names, after templates, of the local volumes that no other slot of the task's service uses. */
+export function boundVolumesOf(spec: ServiceSpec | undefined, task: Task): readonly string[] {
+  const mounts = localMountsOf(spec, task.spec);
+  if (mounts.length === 0) return [];
+  const names = mounts.flatMap(({ source }) => {
+    const name = stableName(source, task);
+    return name === undefined || isSharedBySlots(source, { spec, task }) ? [] : name;
+  });
+  return [...new Set(names)];
+}
+
+/** @throws {EngineError} `invalid` if the service's label asks for what cannot be enforced. */
+export function checkVolumesLabel(spec: ServiceSpec): void {
+  const value = spec.annotations?.labels[label];
+  if (value === undefined || value === "ignore") return;
+  const refuse = (reason: string) => new EngineError("invalid", `label ${label}: ${reason}`);
+  if (value !== "keep") throw refuse(`${JSON.stringify(value)} is not keep or ignore`);
+  const task = exampleTask(spec);
+  for (const { source } of localMountsOf(spec, spec.task)) {
+    const cannot = `cannot keep volume ${JSON.stringify(source)}`;
+    if (stableName(source, task) === undefined) {
+      throw refuse(`${cannot}: it needs a valid name that is the same on every node and for each task of a slot`);
+    }
+    if (isSharedBySlots(source, { spec, task })) {
+      const own = JSON.stringify(`${source}-{{.Task.Slot}}`);
+      throw refuse(`${cannot} for ${slotCountOf(spec)} replicas: give each its own, such as ${own}`);
+    }
+  }
+}
+
+/** Warnings about settings that do not protect the service's data as they seem to. */
+export function serviceVolumeWarnings(spec: ServiceSpec | undefined): readonly string[] {
+  if (spec === undefined || slotCountOf(spec) === undefined) return [];
+  const task = exampleTask(spec);
+  const bound = boundVolumesOf(spec, task);
+  if (keepsVolumes(spec)) {
+    return bound.length > 0 ? [] : [`label ${label} has no effect: the service has no local volume with a name`];
+  }
+  if (containerOf(spec.task)?.labels[label] !== undefined && spec.annotations?.labels[label] === undefined) {
+    return [`label ${label} has no effect on containers: set it on the service, in a compose file under deploy`];
+  }
+  if (spec.update?.order !== UpdateConfig_UpdateOrder.START_FIRST) return [];
+  const reason = `which damages most databases: use stop-first, or the label ${label}=keep`;
+  return localMountsOf(spec, spec.task)
+    .filter(({ source, readonly }) => !readonly && bound.includes(stableName(source, task) ?? ""))
+    .map(({ source }) => `with start-first two tasks write to volume "${source}" during an update, ${reason}`);
+}
+
+function localMountsOf(spec: ServiceSpec | undefined, task: TaskSpec | undefined): readonly Mount[] {
+  if (slotCountOf(spec) === undefined || spec?.annotations?.labels[label] === "ignore") return [];
+  return (containerOf(task)?.mounts ?? []).filter(({ type, source, volumeOptions }) => {
+    const { name = "", options = {} } = volumeOptions?.driverConfig ?? {};
+    if (type !== Mount_Type.VOLUME || source === "" || (name !== "" && name !== "local")) return false;
+    // Only the user knows whether a mounted directory or device is the same on other nodes.
+    return !isMountedVolume(options) || (keepsVolumes(spec) && /^\/[^/]/.test(options["device"] ?? ""));
+  });
+}
+
+function containerOf(task: TaskSpec | undefined) {
+  return task?.runtime.case === "container" ? task.runtime.value : undefined;
+}
+
+/** Undefined for global services, whose tasks never change their node. */
+function slotCountOf(spec: ServiceSpec | undefined): bigint | undefined {
+  if (spec?.mode.case === "replicated") return spec.mode.value.replicas;
+  return spec?.mode.case === "replicatedJob" ? spec.mode.value.totalCompletions : undefined;
+}
+
+function isSharedBySlots(
+  source: string,
+  { spec, task }: { readonly spec: ServiceSpec | undefined; readonly task: Task },
+): boolean {
+  if ((slotCountOf(spec) ?? 0n) <= 1n) return false;
+  return expand(source, task, "any") === expand(source, { ...task, slot: task.slot + 1n }, "any");
+}
+
+/** The volume's name, unless it is invalid or depends on the task's id or node. */
+function stableName(source: string, task: Task): string | undefined {
+  const name = expand(source, task, "one");
+  return isVolumeName(name) && name === expand(source, task, "other") ? name : undefined;
+}
+
+/** Expands a name with `sample` for the task's id and all fields of the node. An invalid template gives no text. */
+function expand(source: string, task: Task, sample: string): string {
+  if (!source.includes("{{")) return source;
+  const node = { id: sample, hostname: sample, architecture: sample, os: sample };
+  try {
+    return expandTemplate(source, taskScope({ ...task, id: sample }, node));
+  } catch (error) {
+    if (error instanceof EngineError) return "";
+    throw error;
+  }
+}
+
+function exampleTask({ task, annotations }: ServiceSpec): Task {
+  return create(TaskSchema, { serviceId: "serviceid", slot: 1n, spec: task, serviceAnnotations: annotations });
+}

@@ -1,0 +1,61 @@
+// Describes the volumes of services for users.
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import type { View } from "../state/objects.ts";
+import { isLive, stateOf } from "../state/tasks.ts";
+import type { VolumeStatus } from "../swarm.ts";
+import { describeLocation, hostnameIn, unavailabilityOf, type VolumeUse, volumeUsesOf } from "./locations.ts";
+
+/** Whether the task runs or is about to. */
+export function isCurrent(task: Task): boolean {
+  return task.desiredState <= TaskState.COMPLETE && isLive(task);
+}
+
+/** Adds to the task's error text, which `docker service ps` shows, that it runs without its data. */
+export function withVolumeWarnings(view: View, task: Task): Task {
+  if (task.status === undefined || task.desiredState > TaskState.COMPLETE) return task;
+  const warnings = volumeUsesOf(view, task).flatMap((use) => displacementOf(view, use, task) ?? []);
+  if (warnings.length === 0) return task;
+  const err = [task.status.err, ...warnings].filter((text) => text !== "").join("; ");
+  return { ...task, status: { ...task.status, err } };
+}
+
+function displacementOf(view: View, { name, record, binding }: VolumeUse, task: Task): string | undefined {
+  const { location, fallback } = binding;
+  if (location === undefined || fallback?.location?.nodeId !== task.nodeId) return undefined;
+  const got = fallback.wasEmpty ? "got an empty volume" : "got another copy of volume";
+  return `${got} "${name}": its data is on ${describeLocation(view, record, location.nodeId)}`;
+}
+
+/** One entry for each volume and service that uses it or has used it, sorted by their names. */
+export function volumeStatusesOf(view: View): readonly VolumeStatus[] {
+  const statuses = new Map<string, VolumeStatus>();
+  const add = (use: VolumeUse, task?: Task) =>
+    statuses.set(`${use.name} ${use.binding.service}`, statusOf(view, use, task));
+  for (const { id: name, spec: record } of view.list("volume")) {
+    if (record === undefined) continue;
+    for (const binding of record.bindings) if (binding.location) add({ name, record, binding, isKept: false });
+  }
+  for (const task of view.list("task").filter(isCurrent)) for (const use of volumeUsesOf(view, task)) add(use, task);
+  return [...statuses].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, status]) => status);
+}
+
+function statusOf(view: View, use: VolumeUse, task: Task | undefined): VolumeStatus {
+  const { name, record, binding } = use;
+  const hostname = (id: string | undefined) => (id ? hostnameIn(view, record, id) : null);
+  const others = record.copies.filter(({ nodeId }) => nodeId !== binding.location?.nodeId);
+  const known = {
+    name,
+    service: binding.service,
+    node: hostname(binding.location?.nodeId),
+    taskNode: hostname(task?.nodeId),
+    otherCopies: others.map(({ nodeId }) => hostnameIn(view, record, nodeId)).sort((a, b) => (a < b ? -1 : 1)),
+  };
+  if (task === undefined) return { ...known, state: "unused", reason: "" };
+  if (stateOf(task) < TaskState.ASSIGNED) {
+    const isAway = binding.location !== undefined && unavailabilityOf(view, binding.location.nodeId) !== undefined;
+    return { ...known, state: use.isKept && isAway ? "waiting" : "pending", reason: task.status?.err ?? "" };
+  }
+  const reason = displacementOf(view, use, task);
+  return { ...known, state: reason === undefined ? "in use" : "displaced", reason: reason ?? "" };
+}
