@@ -229,6 +229,8 @@ setup_test_peers() {
   # Debian 11 is the last release with Consul, and with a dockerd that can use it.
   unpack_packages bullseye consul consul
   unpack_packages bullseye docker-20-consul docker.io/bullseye
+  # An nft whose sets crash Debian 12's, with the libraries of its release.
+  unpack_packages trixie nft-1.1 nftables libnftables1 libnftnl11 libmnl0 libxtables12 libjansson4 libgmp10 libedit2 libtinfo6 libbsd0 libmd0 libc6
   setup_edge_peers
   setup_crun
   PATH="$PATH:$home/.weft/tools/serf/usr/bin:$home/.weft/tools/registry/usr/bin"

@@ -230,6 +230,9 @@ export interface NftTable {
   readonly copyBody?: string;
 }
 
+/** The names of our tables begin with this. */
+export const tablePrefix = "weft";
+
 /**
  * The names of tables that are filled from gossip some time after a start begin with this. Until then they keep their
  * old content, as long as their namespace is claimed.

@@ -89,7 +89,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     this.#namespaces = new Namespaces(namespaceNotes);
     this.#low = low;
     this.#nft = new NftContexts(this.#namespaces, low);
-    this.foreignChains = openForeignChains(this.#nft, (body) => this.#inside("host", body));
+    this.foreignChains = openForeignChains(this.#nft, this.#namespaces);
     const appliers = kernelAppliers(this.#namespaces, this.#nft);
     if (keeps) {
       const announce: Kernel["announce"] = (...args) => this.announce(...args);

@@ -12,6 +12,7 @@ import {
   type NftElement,
   type NftTable,
   objectKey,
+  tablePrefix,
 } from "./model.ts";
 import { decodeAddress, deleteAddress, dumpAddresses } from "./netlink/address.ts";
 import type { MessageBuilder } from "./netlink/codec.ts";
@@ -32,9 +33,6 @@ interface World {
   readonly nft: NftContexts;
   readonly units: Reconciler;
 }
-
-/** The names of our tables begin with this. */
-const tablePrefix = "weft";
 
 /** Removes what no unit claims. Namespaces come first, because links and tables disappear with them. */
 export async function sweep(world: World, directory: string, signal: AbortSignal): Promise<readonly KernelObject[]> {

@@ -16,10 +16,11 @@ import { decodeSerf, encodeSerf } from "../../src/gossip/serf/codec.ts";
 import { encodeMessage } from "../../src/gossip/swim/codec.ts";
 import { decodePacket, encodeCompound, encodeCompressed } from "../../src/gossip/swim/packet.ts";
 import { decodeAddress, newAddress } from "../../src/kernel/netlink/address.ts";
-import { decodeMessages, type MessageBuilder, type NetlinkMessage } from "../../src/kernel/netlink/codec.ts";
+import { decodeMessages, MessageBuilder, type NetlinkMessage } from "../../src/kernel/netlink/codec.ts";
 import { decodeLink, newLink } from "../../src/kernel/netlink/link.ts";
 import { decodeNeighbour, newNeighbour } from "../../src/kernel/netlink/neighbour.ts";
 import { decodeRule, newRule } from "../../src/kernel/netlink/rule.ts";
+import { filterReplies } from "../../src/kernel/nftables/reply-filter.ts";
 import { decodeProbe, encodeProbe } from "../../src/underlay/probe-codec.ts";
 import { decodeQuery, encodeEmpty, isAnswerTo, rcode, unanswerable } from "../../src/wire/dns/codec.ts";
 import { encode, MsgpackReader } from "../../src/wire/msgpack/codec.ts";
@@ -34,6 +35,12 @@ const ping = unhex(
 const alive = unhex(
   "0486ab496e6361726e6174696f6e01a44e6f6465a26131a441646472a4c0a8010aa4506f7274cd1f0aa44d657461a0a356736ea6010502000000",
 );
+/** NFT_MSG_NEWSET, with a byte order and a `typeof` of one part in its user data. */
+const nftSet = new MessageBuilder(0xa09, 0)
+  .raw(Uint8Array.of(2, 0, 0, 0))
+  .string(1, "weft")
+  .string(2, "slots")
+  .bytes(13, unhex("000402000000031200040d000000010a00080004070000000100"));
 const file: TarEntry = {
   name: "dir/file",
   kind: "file",
@@ -87,6 +94,12 @@ export const binaryTargets: readonly Target[] = [
     newAddress(3, parseCidr("fd00::2/64"), true),
     newAddress(3, parseCidr("10.0.0.2/24"), false),
   ),
+  {
+    name: "nftables-replies",
+    samples: [nftSet.finish(1)],
+    parse: (input) => filterReplies(Uint8Array.from(input)),
+    refusals: [DecodeError],
+  },
   netlink("neighbour", decodeNeighbour, newNeighbour({ kind: "fdb", linkIndex: 4, mac, vtep: parseIp("fd00::9") })),
   netlink(
     "rule",

@@ -1,11 +1,14 @@
 import koffi, { type LibraryHandle } from "koffi";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { replaceImport } from "./imports.ts";
+
+const libraryName = "libnftables.so.1";
 
 /** An opaque `struct nft_ctx *`. */
 export type NftHandle = { readonly __nftContext: true };
 
-/** nftables/libnftables.h: NFT_CTX_OUTPUT_HANDLE and NFT_CTX_OUTPUT_JSON. */
-const outputFlags = { plain: 0, handles: 1 << 3, json: 1 << 4 } as const;
+/** nftables/libnftables.h: NFT_CTX_OUTPUT_JSON. */
+const outputFlags = { plain: 0, json: 1 << 4 } as const;
 export type NftOutput = keyof typeof outputFlags;
 
 export interface Libnftables {
@@ -13,7 +16,7 @@ export interface Libnftables {
   free(handle: NftHandle): void;
   /** Runs a script. 0 means that the whole transaction was applied. */
   run(handle: NftHandle, script: string): number;
-  /** Like `run`, on a thread of the pool. Only one call at a time per handle. */
+  /** Like `run`, on a thread of the pool. The main thread must be free to run the filter. */
   runAside(handle: NftHandle, script: string): Promise<number>;
   output(handle: NftHandle): string;
   errors(handle: NftHandle): string;
@@ -22,23 +25,18 @@ export interface Libnftables {
   setDryRun(handle: NftHandle, isDry: boolean): void;
 }
 
-let library: Libnftables | undefined;
-
-/**
- * The distribution's libnftables (GPL-2, never shipped with us), loaded at first use.
- * @throws {EngineError} `unavailable` if it is missing.
- */
-export function libnftables(): Libnftables {
-  library ??= load();
-  return library;
-}
-
 type Native<Args extends unknown[], Result> = ((...args: Args) => Result) & {
   async(...args: [...Args, (error: unknown, result: Result) => void]): void;
 };
 
-function load(): Libnftables {
+/**
+ * Loads the distribution's libnftables (GPL-2, never shipped with us). Call it once.
+ * @param filter may change each datagram from the kernel in place, before the library reads it.
+ * @throws {EngineError} `unavailable` if the library is missing.
+ */
+export function loadLibnftables(filter: (datagram: Uint8Array) => void): Libnftables {
   const lib = open();
+  installFilter(lib, filter);
   koffi.opaque("nft_ctx");
   const native = <Args extends unknown[], Result>(prototype: string) =>
     lib.func(prototype) as unknown as Native<Args, Result>;
@@ -71,11 +69,24 @@ function load(): Libnftables {
   };
 }
 
+/** The library reads everything from the kernel through this one function of libmnl. */
+function installFilter(lib: LibraryHandle, filter: (datagram: Uint8Array) => void): void {
+  const prototype = "intptr_t mnl_socket_recvfrom(void *socket, void *buffer, size_t size)";
+  const receive = lib.func(prototype);
+  const receiveFiltered = (socket: bigint, buffer: bigint, size: number) => {
+    const length = Number(receive(socket, buffer, size));
+    if (length > 0) filter(new Uint8Array(koffi.view(buffer, length)));
+    return length;
+  };
+  const callback = koffi.register(receiveFiltered, koffi.pointer(koffi.proto(prototype)));
+  replaceImport(libraryName, "mnl_socket_recvfrom", callback);
+}
+
 function open(): LibraryHandle {
   try {
-    return koffi.load("libnftables.so.1");
+    return koffi.load(libraryName);
   } catch (error) {
-    throw new EngineError("unavailable", `cannot load libnftables.so.1 (package libnftables1): ${messageOf(error)}`, {
+    throw new EngineError("unavailable", `cannot load ${libraryName} (package libnftables1): ${messageOf(error)}`, {
       cause: error,
     });
   }

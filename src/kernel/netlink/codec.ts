@@ -14,6 +14,8 @@ const maxAttributeBytes = 0xffff;
 
 const NLM_F_ACK = 4;
 
+const textDecoder = new TextDecoder();
+
 const pad4 = (length: number) => (length + 3) & ~3;
 
 export interface NetlinkMessage {
@@ -199,7 +201,7 @@ export class Attributes {
     const value = this.#values.get(type)?.bytes;
     if (value === undefined) return undefined;
     const end = value.indexOf(0);
-    return new TextDecoder().decode(end < 0 ? value : value.subarray(0, end));
+    return textDecoder.decode(end < 0 ? value : value.subarray(0, end));
   }
 
   nested(type: number): Attributes | undefined {

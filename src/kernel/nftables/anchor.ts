@@ -3,7 +3,7 @@ import { nftTables } from "../data-plane/allocations.ts";
 import { baseChain } from "../data-plane/rules.ts";
 import { KernelError } from "../kernel.ts";
 import type { NftTable } from "../model.ts";
-import type { NftContext } from "./context.ts";
+import { type NftContext, withLibraryLock } from "./context.ts";
 import type { NftContexts } from "./contexts.ts";
 
 export const anchorName = nftTables.anchor.name;
@@ -30,13 +30,14 @@ export class NatAnchor implements AsyncDisposable {
     if (this.#families.has(family) || (family !== "ip" && family !== "ip6")) return;
     this.#families.add(family);
     this.#context ??= this.#contexts.open("host");
+    const context = this.#context;
     // The match keeps connection tracking on.
     const script = `table ${family} ${anchorName} {
 flags owner;
 ${baseChain(nftTables.anchor, "postrouting", ["ct state invalid accept"])}
 }`;
     try {
-      await this.#context.run("anchor translation", script);
+      await withLibraryLock(() => context.run("anchor translation", script));
     } catch (error) {
       if (!(error instanceof KernelError)) throw error;
       // Linux before 5.12 has no owners, and another daemon in the namespace may have the name.

@@ -2,19 +2,35 @@ import { KeyedMutex } from "../../base/async.ts";
 import { closeAside, type LowDescriptors, selectLimit } from "../ffi/descriptors.ts";
 import { errno } from "../ffi/errno.ts";
 import { AF, bindSocket, duplicateFd, socketOption } from "../ffi/libc.ts";
-import { libnftables, type NftHandle } from "../ffi/libnftables.ts";
+import { type Libnftables, loadLibnftables, type NftHandle } from "../ffi/libnftables.ts";
 import { netlinkPort } from "../ffi/messages.ts";
 import { inNamespace } from "../ffi/namespace.ts";
 import { KernelError } from "../kernel.ts";
 import { netlinkAddress, protocols } from "../netlink/socket.ts";
 import { operations } from "../operations.ts";
+import { filterReplies } from "./reply-filter.ts";
 
 /** Scripts longer than this (a few hundred elements, some milliseconds) run on a thread of the pool. */
 const asideBytes = 16 * 1024;
-/** Runs one long script at a time: the library is not made for threads, and other work needs the pool too. */
-const aside = new KeyedMutex();
 
-/** libnftables in one namespace. Its socket stays there. One call at a time. */
+let loaded: Libnftables | undefined;
+
+function libnftables(): Libnftables {
+  loaded ??= loadLibnftables(filterReplies);
+  return loaded;
+}
+
+const libraryLock = new KeyedMutex();
+
+/**
+ * Runs `body` while nobody else uses the library. It keeps the generation of the ruleset that it read last in a global
+ * variable, so a call in one namespace would disturb a long script in another.
+ */
+export function withLibraryLock<T>(body: () => Promise<T>): Promise<T> {
+  return libraryLock.run("", body);
+}
+
+/** libnftables in one namespace. Its socket stays there. `run` and `query` need `withLibraryLock`. */
 export class NftContext implements AsyncDisposable {
   readonly #handle: NftHandle;
   readonly #socket: number;
@@ -50,9 +66,7 @@ export class NftContext implements AsyncDisposable {
     operations.nftTransactions += 1;
     operations.nftBytes += script.length;
     const result =
-      script.length > asideBytes
-        ? await aside.run("", () => library.runAside(this.#handle, script))
-        : library.run(this.#handle, script);
+      script.length > asideBytes ? await library.runAside(this.#handle, script) : library.run(this.#handle, script);
     if (result !== 0) throw nftError(step, library.errors(this.#handle));
     library.output(this.#handle);
   }
@@ -62,7 +76,7 @@ export class NftContext implements AsyncDisposable {
     return this.#deleted;
   }
 
-  /** The output of `list` or `get`; undefined if the object does not exist. */
+  /** The output of `list` or `get`, without rules and foreign sets; undefined if the object does not exist. */
   query(step: string, command: string): string | undefined {
     const library = libnftables();
     operations.nftListings += 1;
@@ -89,9 +103,9 @@ export class NftContext implements AsyncDisposable {
     }
   }
 
-  /** Like `query`, but the output is JSON (libnftables-json(5)) or has the handles of rules. */
-  queryAs(output: "json" | "handles", step: string, command: string): string | undefined {
-    libnftables().setOutput(this.#handle, output);
+  /** Like `query`, but the output is JSON (libnftables-json(5)). */
+  queryJson(step: string, command: string): string | undefined {
+    libnftables().setOutput(this.#handle, "json");
     try {
       return this.query(step, command);
     } finally {

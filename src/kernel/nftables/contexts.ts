@@ -1,26 +1,23 @@
-import { KeyedMutex } from "../../base/async.ts";
 import type { LowDescriptors } from "../ffi/descriptors.ts";
 import { type Netns, nsKey } from "../model.ts";
 import type { Namespaces, OpenNamespace } from "../netns/namespaces.ts";
-import { NftContext } from "./context.ts";
+import { NftContext, withLibraryLock } from "./context.ts";
 
 /** How many contexts to keep besides the host's. The least recently used one is closed first. */
 const maxKept = 8;
 /** How many ports of closed contexts to remember. */
 const maxClosedPorts = 256;
-/** How many contexts of other namespaces may be in use at a time. */
-const poolSize = 8;
-/** Low descriptors for all these contexts and the host's, plus some that others may take. */
+/** Low descriptors for the kept contexts and the host's, plus some that others may take. */
 export const lowDescriptorsNeeded = 24;
 
-interface SelfHealingReconciler {
+interface KeptContext {
   readonly context: NftContext;
   /** The namespace when it was opened. The path may lead to another one now. */
   readonly namespace: OpenNamespace;
 }
 
 /**
- * libnftables contexts by namespace, one call at a time for each.
+ * libnftables contexts by namespace.
  *
  * Closing a socket takes 7 to 20 ms if something was deleted lately, and blocks the namespace's next transaction. So
  * a context that only added is closed after its step, because a container's tables are created once. One that deleted
@@ -29,11 +26,8 @@ interface SelfHealingReconciler {
 export class NftContexts implements AsyncDisposable {
   readonly #namespaces: Namespaces;
   readonly #low: LowDescriptors;
-  readonly #mutex = new KeyedMutex();
-  readonly #slots = new KeyedMutex();
-  #nextSlot = 0;
   /** Least recently used first. */
-  readonly #kept = new Map<string, SelfHealingReconciler>();
+  readonly #kept = new Map<string, KeptContext>();
   readonly #closing = new Set<Promise<void>>();
   readonly #open = new Set<NftContext>();
   /** Notifications of a context's changes may arrive after it was closed. */
@@ -44,16 +38,12 @@ export class NftContexts implements AsyncDisposable {
     this.#low = low;
   }
 
-  /** Runs `body` with the namespace's context; nobody else uses it meanwhile. */
+  /** Runs `body` with the namespace's context; nobody else uses the library meanwhile. */
   use<T>(ns: Netns, body: (nft: NftContext) => Promise<T>): Promise<T> {
-    return this.#mutex.run(nsKey(ns), () => {
-      if (ns === "host") return this.#useSlot(ns, body);
-      const slot = this.#nextSlot++ % poolSize;
-      return this.#slots.run(`${slot}`, () => this.#useSlot(ns, body));
-    });
+    return withLibraryLock(() => this.#use(ns, body));
   }
 
-  async #useSlot<T>(ns: Netns, body: (nft: NftContext) => Promise<T>): Promise<T> {
+  async #use<T>(ns: Netns, body: (nft: NftContext) => Promise<T>): Promise<T> {
     const key = nsKey(ns);
     const namespace = this.#namespaces.get(ns);
     const context = this.#take(ns, namespace);
@@ -108,7 +98,7 @@ export class NftContexts implements AsyncDisposable {
     return this.open(ns);
   }
 
-  #keep(key: string, kept: SelfHealingReconciler): void {
+  #keep(key: string, kept: KeptContext): void {
     this.#kept.set(key, kept);
     if (this.#kept.size <= maxKept) return;
     for (const [oldest, { context }] of this.#kept) {

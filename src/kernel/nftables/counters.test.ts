@@ -54,5 +54,5 @@ test("counters are found by name and, of elements, by set and key", () => {
 });
 
 test("there are none without the table", () => {
-  assert.deepEqual(countersOf({ queryAs: () => undefined }, { family: "ip", name: "weft-x" }), new Map());
+  assert.deepEqual(countersOf({ queryJson: () => undefined }, { family: "ip", name: "weft-x" }), new Map());
 });

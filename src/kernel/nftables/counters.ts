@@ -12,10 +12,10 @@ export interface CounterValue {
  * counter has zero. Empty if there is no such table.
  */
 export function countersOf(
-  nft: Pick<NftContext, "queryAs">,
+  nft: Pick<NftContext, "queryJson">,
   table: Parameters<typeof tableId>[0],
 ): ReadonlyMap<string, CounterValue> {
-  const listing = nft.queryAs("json", "list counters", `list table ${tableId(table)}`);
+  const listing = nft.queryJson("list counters", `list table ${tableId(table)}`);
   return listing === undefined ? new Map() : countersInListing(listing);
 }
 

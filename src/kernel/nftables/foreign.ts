@@ -1,9 +1,16 @@
+import { execFile } from "node:child_process";
 import { DecodeError } from "../../base/errors.ts";
+import { errno } from "../ffi/errno.ts";
+import { inNamespace } from "../ffi/namespace.ts";
+import { isNotFound, KernelError } from "../kernel.ts";
 import type { Netns } from "../model.ts";
 import { decodeAttributes, decodeMessages } from "../netlink/codec.ts";
 import { watchGroups } from "../netlink/watcher.ts";
+import type { Namespaces } from "../netns/namespaces.ts";
+import { nftError } from "./context.ts";
 import type { NftContexts } from "./contexts.ts";
 import { watchLegacyLock } from "./legacy-lock.ts";
+import { countRules, familyNumbers, hasChain, hasOwner } from "./tables.ts";
 
 /** A chain in a foreign table. */
 export interface ForeignChainName {
@@ -17,7 +24,12 @@ export interface ForeignChainName {
  * them.
  */
 export interface ForeignChains {
-  /** The output of `nft -a list chain`; undefined when there is no such chain. */
+  has(chain: ForeignChainName): boolean;
+  countRules(chain: ForeignChainName): number;
+  /**
+   * The output of `nft -a list chain`; undefined when there is no such chain.
+   * @throws {KernelError} if the host's nft cannot read it.
+   */
   list(chain: ForeignChainName): Promise<string | undefined>;
   /** The output of `nft list chains`: all chains of the host, without their rules. */
   listChains(): Promise<string | undefined>;
@@ -43,29 +55,46 @@ export interface ForeignChains {
 
 const host: Netns = "host";
 
-/** Opens the foreign chains of the namespace called "host". @param inHost runs its argument there. */
-export function openForeignChains(contexts: NftContexts, inHost: <T>(body: () => T) => T): ForeignChains {
+/** Opens the foreign chains of the namespace called "host". */
+export function openForeignChains(contexts: NftContexts, namespaces: Namespaces): ForeignChains {
   const run = (command: string) => contexts.use(host, (nft) => nft.run(command, command));
+  const socket = () => namespaces.get(host).netfilter();
+  const has = ({ family, table, chain }: ForeignChainName) => hasChain(socket(), { family, name: table }, chain);
   return {
-    list(name) {
-      const command = `list chain ${written(name)}`;
-      return contexts.use(host, async (nft) => nft.queryAs("handles", command, command));
-    },
+    has,
+    countRules: ({ family, table, chain }) => countRules(socket(), { family, name: table }, chain),
+    list: async (name) => (has(name) ? await listChain(name) : undefined),
     listChains: () => contexts.use(host, async (nft) => nft.query("list chains", "list chains")),
-    async isOwned({ family, table }) {
-      const command = `list table ${family} ${table}`;
-      const listing = await contexts.use(host, async (nft) => nft.query(command, command));
-      return /^\tflags .*\bowner\b/m.test(listing ?? "");
-    },
+    isOwned: async ({ family, table }) => hasOwner(socket(), { family, name: table }),
     addChain: (name, hook) => run(`add table ${name.family} ${name.table}\nadd chain ${written(name)} { ${hook} }`),
     insertRule: (name, rule) => run(`insert rule ${written(name)} ${rule}`),
     deleteRule: (name, handle) => run(`delete rule ${written(name)} handle ${handle}`),
     watchLegacy: watchLegacyLock,
     watch(tables, listener) {
       const events = { step: "watch nftables", protocol: "netfilter", groups: nftablesGroup } as const;
-      return inHost(() => watchGroups(events, (datagram) => concernsTable(datagram, tables), listener));
+      return inNamespace(namespaces.get(host).fd, () =>
+        watchGroups(events, (datagram) => concernsTable(datagram, tables), listener),
+      );
     },
   };
+}
+
+const listingLimits = { timeout: 30_000, maxBuffer: 16 * 1024 * 1024 } as const;
+
+/** Runs the program instead of the library, because foreign rules may crash it, or take it long to read. */
+function listChain(name: ForeignChainName): Promise<string | undefined> {
+  const command = `list chain ${written(name)}`;
+  const env = { PATH: `${process.env["PATH"] ?? "/usr/bin"}:/usr/sbin:/sbin` };
+  return new Promise((resolve, reject) => {
+    execFile("nft", ["--handle", command], { ...listingLimits, env }, (error, stdout, stderr) => {
+      if (error === null) return resolve(stdout);
+      const failure =
+        error.code === 1
+          ? nftError(command, stderr)
+          : new KernelError(command, errno.EIO, `nft ended with ${error.signal ?? error.code}`);
+      return isNotFound(failure) ? resolve(undefined) : reject(failure);
+    });
+  });
 }
 
 function written({ family, table, chain }: ForeignChainName): string {
@@ -78,7 +107,6 @@ const nftablesGroup = 1 << (7 - 1);
 const NFNL_SUBSYS_NFTABLES = 10;
 /** linux/netfilter/nf_tables.h: new and deleted tables, chains and rules. All name their table in attribute 1. */
 const tableChainRule: ReadonlySet<number> = new Set([0, 2, 3, 5, 6, 8]);
-const familyNumbers = { inet: 1, ip: 2, ip6: 10 } as const;
 
 /** Whether a datagram of nfnetlink events is about one of the tables. True if it cannot be read. Pure. */
 export function concernsTable(

@@ -1,9 +1,8 @@
-import { KeyedMutex } from "../../base/async.ts";
 import type { Log } from "../../base/log.ts";
 import { KernelError } from "../kernel.ts";
 import type { NftElement, NftTable } from "../model.ts";
 import { type NftStep, type StepContext, withoutGroups } from "../ops.ts";
-import type { NftContext } from "./context.ts";
+import { type NftContext, withLibraryLock } from "./context.ts";
 import type { NftContexts } from "./contexts.ts";
 import { elementId, tableId, tableIdOf, transaction } from "./script.ts";
 
@@ -29,7 +28,6 @@ export class GuardCopies implements AsyncDisposable {
   readonly #contexts: NftContexts;
   readonly #log: Log;
   readonly #copies = new Map<string, Copy>();
-  readonly #mutex = new KeyedMutex();
   #context: NftContext | undefined;
   #isLogged = false;
 
@@ -59,7 +57,7 @@ export class GuardCopies implements AsyncDisposable {
       lines.push(whole(copy));
     }
     const script = lines.join("\n").trim();
-    if (script !== "") await this.#mutex.run("", () => this.#run(script, gone));
+    if (script !== "") await withLibraryLock(() => this.#run(script, gone));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

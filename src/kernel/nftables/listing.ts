@@ -1,6 +1,12 @@
 import type { NftElement, NftTable } from "../model.ts";
 
 /**
+ * The characters of an element outside of quotes. nft prints interface names and comments without escaping them, a
+ * container can write both, and elements go back into scripts.
+ */
+const plainItem = /^[\w\s.:/*-]*$/;
+
+/**
  * Elements of the named sets and maps in the output of `nft list table`. Sets that packets fill (dynamic, timeout)
  * are left out, because nobody wants specific elements there. Pure.
  */
@@ -14,7 +20,7 @@ export function elementsInListing(table: Pick<NftTable, "family" | "name">, list
     const list = /^\t\telements = \{([\s\S]*)\}/m.exec(body)?.[1];
     for (const item of list?.split(",") ?? []) {
       const [key, value] = splitItem(item);
-      if (key === "") continue;
+      if (key === "" || !plainItem.test(item.replace(/"[^"\n]*"/g, ""))) continue;
       const element = { family: table.family, table: table.name, set, key };
       elements.push(value === undefined ? element : { ...element, value });
     }

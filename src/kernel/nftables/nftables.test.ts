@@ -129,3 +129,8 @@ test("concernsTable() learns of rules and chains of the tables requested, and of
   assert.ok(!concernsTable(event(newElement, 2, "filter"), tables));
   assert.ok(concernsTable(event(newRule, 2, "weft").subarray(0, 21), tables));
 });
+
+test("elementsInListing() leaves out an element whose text would end the command that it is put into", () => {
+  const listing = 'table ip weft {\n\tset s {\n\t\ttype ifname\n\t\telements = { "a"};include"/b", "eth;0" }\n\t}\n}';
+  assert.deepEqual(elementsInListing(table, listing), [element("s", '"eth;0"')]);
+});

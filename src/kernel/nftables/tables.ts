@@ -1,27 +1,59 @@
+import { DecodeError } from "../../base/errors.ts";
 import { errno } from "../ffi/errno.ts";
 import { KernelError } from "../kernel.ts";
 import type { NftTable } from "../model.ts";
-import { decodeAttributes, MessageBuilder } from "../netlink/codec.ts";
+import { type Attributes, MessageBuilder, splitPayload } from "../netlink/codec.ts";
 import { flags, type NetlinkSocket } from "../netlink/socket.ts";
+import { decodeUserData } from "./user-data.ts";
+
+type TableName = Pick<NftTable, "family" | "name">;
 
 /** linux/netfilter/nf_tables.h */
 const NFT_MSG_GETTABLE = (10 << 8) | 1;
-const NFTA_TABLE = { NAME: 1, USERDATA: 6 } as const;
-/** libnftnl's udata.h: type-length-value triples, the comment is type 0. */
+const NFT_MSG_GETCHAIN = (10 << 8) | 4;
+const NFT_MSG_GETRULE = (10 << 8) | 7;
+const NFTA_TABLE = { NAME: 1, USERDATA: 6, OWNER: 7 } as const;
+const NFTA_CHAIN_NAME = 3;
+const NFTA_RULE_CHAIN = 2;
+/** libnftnl/udata.h */
 const NFTNL_UDATA_TABLE_COMMENT = 0;
 /** linux/netfilter.h */
-const families = { inet: 1, ip: 2, bridge: 7, ip6: 10 } as const;
+export const familyNumbers = { inet: 1, ip: 2, bridge: 7, ip6: 10 } as const;
 
-/** The comment of a table; "" if it has none, undefined if there is no such table. libnftables' JSON leaves it out. */
-export function commentOf(socket: NetlinkSocket, table: Pick<NftTable, "family" | "name">): string | undefined {
+/** The comment of a table; "" if it has none, undefined if there is no such table. */
+export function commentOf(socket: NetlinkSocket, table: TableName): string | undefined {
+  const found = find(socket, table);
+  return found === undefined ? undefined : (decodeComment(found.bytes(NFTA_TABLE.USERDATA)) ?? "");
+}
+
+/** Whether the table exists and belongs to a process (`flags owner`). */
+export function hasOwner(socket: NetlinkSocket, table: TableName): boolean {
+  return find(socket, table)?.has(NFTA_TABLE.OWNER) === true;
+}
+
+export function hasChain(socket: NetlinkSocket, table: TableName, chain: string): boolean {
+  return find(socket, table, chain) !== undefined;
+}
+
+/** The number of rules in a chain; 0 if there is no such chain. */
+export function countRules(socket: NetlinkSocket, table: TableName, chain: string): number {
+  const message = () => request(NFT_MSG_GETRULE, table, flags.dump).string(NFTA_RULE_CHAIN, chain);
+  return socket.dump(`count the rules of ${table.family} ${table.name} ${chain}`, message).length;
+}
+
+function request(type: number, table: TableName, extraFlags = 0): MessageBuilder {
   // struct nfgenmsg: u8 family, u8 version, u16 resource
-  const message = new MessageBuilder(NFT_MSG_GETTABLE, flags.request)
-    .raw(Uint8Array.of(families[table.family], 0, 0, 0))
+  return new MessageBuilder(type, flags.request | extraFlags)
+    .raw(Uint8Array.of(familyNumbers[table.family], 0, 0, 0))
     .string(NFTA_TABLE.NAME, table.name);
+}
+
+/** The attributes of a table, or of one of its chains. */
+function find(socket: NetlinkSocket, table: TableName, chain?: string): Attributes | undefined {
+  const message = request(chain === undefined ? NFT_MSG_GETTABLE : NFT_MSG_GETCHAIN, table);
+  if (chain !== undefined) message.string(NFTA_CHAIN_NAME, chain);
   try {
-    const reply = socket.get(`look for table ${table.family} ${table.name}`, message);
-    const userdata = decodeAttributes(reply.payload.subarray(4), reply.offset + 4).bytes(NFTA_TABLE.USERDATA);
-    return userdata === undefined ? "" : (decodeComment(userdata) ?? "");
+    return splitPayload(socket.get(`look for table ${table.family} ${table.name}`, message), "nfgenmsg", 4).attributes;
   } catch (error) {
     if (error instanceof KernelError && error.errno === errno.ENOENT) return undefined;
     throw error;
@@ -29,15 +61,12 @@ export function commentOf(socket: NetlinkSocket, table: Pick<NftTable, "family" 
 }
 
 /** The comment in a table's user data; undefined if there is none or the format is unknown. Pure. */
-export function decodeComment(userdata: Uint8Array): string | undefined {
-  let at = 0;
-  while (at + 2 <= userdata.length) {
-    const end = at + 2 + (userdata[at + 1] as number);
-    if (end > userdata.length) return undefined;
-    if (userdata[at] === NFTNL_UDATA_TABLE_COMMENT) {
-      return new TextDecoder().decode(userdata.subarray(at + 2, end)).replace(/\0.*$/s, "");
-    }
-    at = end;
+export function decodeComment(userData: Uint8Array | undefined): string | undefined {
+  try {
+    const comment = decodeUserData(userData).find(({ type }) => type === NFTNL_UDATA_TABLE_COMMENT);
+    return comment && new TextDecoder().decode(comment.value).replace(/\0.*$/s, "");
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
   }
-  return undefined;
 }

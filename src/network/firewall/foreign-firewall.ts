@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
-import { type ForeignChains, isNotFound } from "../../kernel/mod.ts";
+import { type ForeignChainName, type ForeignChains, isNotFound, KernelError } from "../../kernel/mod.ts";
 import { isFirewalldOwner, removeZone } from "./firewalld.ts";
 import {
   type ForeignChain,
@@ -57,13 +57,14 @@ export async function observeForwardChains(
   chains: ForeignChains | undefined,
   signal: AbortSignal,
 ): Promise<readonly ForeignChain[]> {
-  return [...(await observeNft(chains, signal)), ...(await observeLegacy(signal))];
+  return [...(await observeNft(chains, signal)).found, ...(await observeLegacy(signal))];
 }
 
 /** Adds or removes the rule in each chain. A refusal of one chain does not keep the others from it. */
 async function bring(wanted: boolean, options: FirewallOptions, signal: AbortSignal): Promise<readonly Refusal[]> {
-  const refusals: Refusal[] = [];
-  for (const step of planForwardRule(await observeForwardChains(options.chains, signal), wanted)) {
+  const { found, unreadable } = await observeNft(options.chains, signal);
+  const refusals = [...unreadable];
+  for (const step of planForwardRule([...found, ...(await observeLegacy(signal))], wanted)) {
     const { via, family, table, chain } = step.chain;
     try {
       await apply(step, options.chains, signal);
@@ -94,16 +95,35 @@ async function apply(step: ForwardStep, chains: ForeignChains | undefined, signa
   await run(chain.via, ["-w", ...rule, ...spec], signal);
 }
 
-async function observeNft(chains: ForeignChains | undefined, signal: AbortSignal): Promise<readonly ForeignChain[]> {
+async function observeNft(
+  chains: ForeignChains | undefined,
+  signal: AbortSignal,
+): Promise<{ readonly found: readonly ForeignChain[]; readonly unreadable: readonly Refusal[] }> {
   const found: ForeignChain[] = [];
-  for (const name of chains === undefined ? [] : knownChains) {
+  const unreadable: Refusal[] = [];
+  for (const name of knownChains) {
     signal.throwIfAborted();
-    const listing = await chains?.list(name);
-    if (listing === undefined || !listing.includes("hook forward")) continue;
     if (name === firewalldChain && (await isFirewalldOwner(chains))) continue;
-    found.push({ via: "nft", ...name, ours: parseNftChain(listing) });
+    const listing = await tryList(chains, name);
+    if (listing instanceof KernelError) {
+      const remedy = `upgrade the host's nftables, or make this chain accept ${ruleDescription}`;
+      unreadable.push({ firewall: `nft ${name.family} ${name.table} ${name.chain}`, reason: listing.message, remedy });
+    } else if (listing.includes("hook forward")) found.push({ via: "nft", ...name, ours: parseNftChain(listing) });
   }
-  return found;
+  return { found, unreadable };
+}
+
+/** Lists a chain; "" if there is none. Returns the error if the host's nft cannot read what a newer one wrote. */
+export async function tryList(
+  chains: ForeignChains | undefined,
+  name: ForeignChainName,
+): Promise<string | KernelError> {
+  try {
+    return (await chains?.list(name)) ?? "";
+  } catch (error) {
+    if (error instanceof KernelError) return error;
+    throw error;
+  }
 }
 
 async function observeLegacy(signal: AbortSignal): Promise<readonly ForeignChain[]> {
@@ -126,8 +146,8 @@ export async function dockerUserChains(
 ): Promise<readonly string[]> {
   const found: string[] = [];
   for (const family of chains === undefined ? [] : (["ip", "ip6"] as const)) {
-    const listing = (await chains?.list({ family, table: "filter", chain: dockerUser })) ?? "";
-    if (hasNftRules(listing)) found.push(`nft ${family} filter ${dockerUser}`);
+    const listing = await tryList(chains, { family, table: "filter", chain: dockerUser });
+    if (typeof listing === "string" && hasNftRules(listing)) found.push(`nft ${family} filter ${dockerUser}`);
   }
   for (const via of ["iptables-legacy", "ip6tables-legacy"] as const) {
     const listing = (await listLegacy(via, dockerUser, signal)) ?? "";

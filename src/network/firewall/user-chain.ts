@@ -17,6 +17,5 @@ export function ignoredRulesWarning(chains: readonly string[]): string {
  * {KernelError}
  */
 export async function ensureUserChain(chains: ForeignChains): Promise<void> {
-  if ((await chains.list(userChain)) === undefined)
-    await chains.addChain(userChain, hookOf(nftTables.user.chains.forward));
+  if (!chains.has(userChain)) await chains.addChain(userChain, hookOf(nftTables.user.chains.forward));
 }

@@ -3,7 +3,7 @@ import { familyOf, type IpFamily } from "../../base/ip.ts";
 import type { ForeignChains } from "../../kernel/mod.ts";
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { hasZone } from "../firewall/firewalld.ts";
-import { dockerUserChains, listLegacy, observeForwardChains } from "../firewall/foreign-firewall.ts";
+import { dockerUserChains, listLegacy, observeForwardChains, tryList } from "../firewall/foreign-firewall.ts";
 import { admitsOurs, dropsTheRest, firewalldChain, knownChains, openingCommand } from "../firewall/forward-rule.ts";
 import { userChain } from "../firewall/user-chain.ts";
 import type { Endpoint, Network, PortBinding } from "../model.ts";
@@ -30,7 +30,7 @@ interface FactsOptions {
  */
 export async function firewallFacts(options: FactsOptions, signal: AbortSignal): Promise<FirewallFacts> {
   const { chains, obeysInput, directRouting } = options;
-  const [passed, own] = [await passedChains(chains, signal), await chains?.list(userChain)];
+  const passed = await passedChains(chains, signal);
   return {
     ports: [
       ...options.endpoints.flatMap((one) => one.endpoint.ports.map((binding) => portOf(one, binding, options))),
@@ -38,7 +38,7 @@ export async function firewallFacts(options: FactsOptions, signal: AbortSignal):
     ],
     portsWithPolicy: options.portsWithPolicy,
     chains: passed,
-    userRules: own === undefined ? 0 : countRules(own),
+    userRules: chains?.countRules(userChain) ?? 0,
     dockerUserChains: await dockerUserChains(chains, signal),
     closedForwarding: options.closedForwarding,
     obeysInput,
@@ -89,7 +89,8 @@ async function passedChains(chains: ForeignChains | undefined, signal: AbortSign
   for (const base of parseBaseChains((await chains.listChains()) ?? "")) {
     const { family, table, chain, hook, policy } = base;
     if (table.startsWith("weft") || table === userChain.table) continue;
-    const listing = (await chains.list({ family, table, chain })) ?? "";
+    const result = await tryList(chains, { family, table, chain });
+    const listing = typeof result === "string" ? result : "";
     const isKept = knownChains.some((one) => one.family === family && one.table === table && one.chain === chain);
     found.push({
       hook,
@@ -97,7 +98,7 @@ async function passedChains(chains: ForeignChains | undefined, signal: AbortSign
       name: `nft ${family} ${table} ${chain}`,
       policy: dropsTheRest(listing) ? "drop" : policy,
       hasOurRule: hook === "forward" && (hasOurRule(family, table, chain) || admitsOurs(listing)),
-      isEmpty: countRules(listing) === 0,
+      isEmpty: chains.countRules(base) === 0,
       ...(hook === "forward" && !isKept && { opening: openingCommand({ family, table, chain }) }),
     });
   }
@@ -144,11 +145,6 @@ export function parseBaseChains(listing: string): readonly BaseChain[] {
     found.push({ family: at.family, table: at.table, chain: at.chain, hook, policy });
   }
   return found;
-}
-
-/** Counts the rules in what `nft -a list chain` prints. */
-function countRules(listing: string): number {
-  return listing.split("\n").filter((line) => /^\t\t.*# handle \d+$/.test(line)).length;
 }
 
 function isFamily(text: string): text is BaseChain["family"] {
