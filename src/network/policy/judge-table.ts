@@ -113,6 +113,10 @@ function hookRules(hook: "forward" | "input"): readonly string[] {
     ...(hook === "input" ? ["iif lo accept"] : []),
     "ct state invalid,untracked goto stateless",
     "ct state related accept",
+    // A VXLAN device turns a packet that is too large into this error, which keeps the packet's state. Errors from any
+    // other sender are related or invalid.
+    "icmp type destination-unreachable icmp code frag-needed accept",
+    "icmpv6 type packet-too-big accept",
   ];
 }
 
