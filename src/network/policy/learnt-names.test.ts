@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { nthAddress, parseCidr, parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
-import { LearntNames, maxLearntPairs } from "./learnt-names.ts";
+import { freedPairs, LearntNames, maxLearntPairs } from "./learnt-names.ts";
+import { parseRules } from "./rules.ts";
 
 const database = parseIp("192.0.2.1");
 const dependencies = () => ({ store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)), log: silentLog });
@@ -15,8 +16,24 @@ test("a name with ever new addresses pushes out only its own oldest", async () =
   );
   names.add("api", "db.example", [database]);
   names.add("api", "storage.example", storage);
-  assert.deepEqual([...names.of("api").keys()], [database, ...storage.slice(1)]);
+  assert.deepEqual([...names.of("api").keys()], [database, ...storage.slice(1 + freedPairs)]);
 });
+
+for (const others of ["internet:443", "*.example:443"]) {
+  test(`look-ups that ${others} allows evict no address of a name with its own rule, nor the latest answer`, async () => {
+    await using names = new LearntNames(dependencies());
+    const lists = [{ owner: "api", stack: undefined, rules: parseRules("to", `${others}, db.example:80`) }];
+    const replicas = [database, parseIp("192.0.2.2")];
+    names.add("api", "db.example", replicas, lists);
+    for (let index = 0; index < 2 * maxLearntPairs; index++) {
+      const offsets = index < 5000 ? [0] : [0, 1, 2];
+      const answer = offsets.map((offset) => nthAddress(parseCidr("198.18.0.0/16"), BigInt(3 * index + offset)));
+      names.add("api", `site${index}.example`, answer, lists);
+      const known = names.of("api");
+      assert.ok([...replicas, ...answer].every((address) => known.has(address)) && known.size <= maxLearntPairs);
+    }
+  });
+}
 
 test("names outlast a restart only for workloads that are still there", async () => {
   const deps = dependencies();

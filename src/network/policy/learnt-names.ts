@@ -3,9 +3,15 @@ import { valueFor } from "../../base/groups.ts";
 import { type IpAddress, parseIp } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { type Change, Collection, type Seal, type Store } from "../../store/mod.ts";
+import { indexByName } from "./name-index.ts";
+import type { RuleList } from "./verdict.ts";
 
 /** The most pairs of a name and an address for one service or container. */
 export const maxLearntPairs = 4096;
+/** Choosing what to evict reads all pairs, so it frees space for this many more. */
+export const freedPairs = 256;
+/** A name with more addresses than this keeps changing them, so its oldest are the least likely to be in use. */
+const stableAddresses = 64;
 
 const pairSchema = z.object({ workloadId: z.string(), name: z.string(), address: z.string().transform(parseIp) });
 type Pair = z.infer<typeof pairSchema>;
@@ -53,12 +59,18 @@ export class LearntNames implements AsyncDisposable {
     return this.#workloads.get(workloadId)?.byAddress ?? none;
   }
 
-  /** @returns whether any of the addresses is new for the name. */
-  add(workloadId: string, name: string, addresses: readonly IpAddress[]): boolean {
+  /**
+   * @param lists the rules for the workload's calls, which decide what is evicted.
+   * @returns whether any of the addresses is new for the name.
+   */
+  add(workloadId: string, name: string, addresses: readonly IpAddress[], lists: readonly RuleList[] = []): boolean {
     const added = addresses.map((address) => ({ workloadId, name, address })).filter((pair) => this.#insert(pair));
     for (const pair of added) this.#save(pair, "put");
     const learnt = this.#workloads.get(workloadId);
-    while (learnt !== undefined && learnt.size > maxLearntPairs) this.#evict(workloadId, learnt);
+    if (learnt !== undefined && learnt.size > maxLearntPairs) {
+      const evicted = evictionOrder(learnt, lists).slice(0, learnt.size - maxLearntPairs + freedPairs);
+      for (const pair of evicted) this.#evict(learnt, { workloadId, ...pair });
+    }
     return added.length > 0;
   }
 
@@ -85,18 +97,14 @@ export class LearntNames implements AsyncDisposable {
     return isNew;
   }
 
-  /** The name with the most addresses loses its oldest, so a storage service's churn costs a database's name nothing. */
-  #evict(workloadId: string, learnt: Learnt): void {
-    const [name, addresses] = learnt.byName
-      .entries()
-      .reduce((most, next) => (next[1].size > most[1].size ? next : most));
-    for (const address of addresses.values().take(1)) {
-      addresses.delete(address);
-      const left = withoutName(learnt, address, name);
-      if (left.length === 0) learnt.byAddress.delete(address);
-      else learnt.byAddress.set(address, left);
-      this.#save({ workloadId, name, address }, "delete");
-    }
+  #evict(learnt: Learnt, pair: Pair): void {
+    const { name, address } = pair;
+    const addresses = learnt.byName.get(name) ?? new Set();
+    addresses.delete(address);
+    const left = withoutName(learnt, address, name);
+    if (left.length === 0) learnt.byAddress.delete(address);
+    else learnt.byAddress.set(address, left);
+    this.#save(pair, "delete");
     if (addresses.size === 0) learnt.byName.delete(name);
     learnt.size -= 1;
   }
@@ -118,6 +126,23 @@ export class LearntNames implements AsyncDisposable {
       this.#deps.log.warn("cannot store the addresses of allowed names", { error });
     }
   }
+}
+
+/**
+ * Pairs are grouped by the rule that covers their name; those without a rule are one more group. The largest group loses
+ * first, so look-ups of other names cost a database's name nothing. Within it, the names that were not looked up for
+ * longest go, after the old addresses of names that keep changing them.
+ */
+function evictionOrder({ byName }: Learnt, lists: readonly RuleList[]): readonly Omit<Pair, "workloadId">[] {
+  const rulesFor = indexByName(lists.flatMap(({ rules }) => rules));
+  const groups = Map.groupBy(byName, ([name]) => rulesFor(name)[0]);
+  const ranked = [...groups.values()].flatMap((names) => {
+    const pairs = (start: number, end?: number) =>
+      names.flatMap(([name, addresses]) => [...addresses].slice(start, end).map((address) => ({ name, address })));
+    const ordered = [...pairs(0, -stableAddresses), ...pairs(-stableAddresses)];
+    return ordered.map((pair, index) => ({ pair, groupSize: ordered.length - index }));
+  });
+  return ranked.sort((a, b) => b.groupSize - a.groupSize).map(({ pair }) => pair);
 }
 
 function withoutName({ byAddress }: Learnt, address: IpAddress, name: string): readonly string[] {

@@ -16,7 +16,7 @@ import { flowDirectory } from "./directory.ts";
 import { HostAddresses } from "./host-addresses.ts";
 import { announcedOwner, type ServiceWorkload } from "./identity.ts";
 import { LearntNames } from "./learnt-names.ts";
-import { addressesOf, type KnownRecords, type Member, Members, ownerOf } from "./members.ts";
+import { addressesOf, isLimited, type KnownRecords, type Member, Members, ownerOf } from "./members.ts";
 import {
   type NamespacePlan,
   NamespacePlanner,
@@ -231,6 +231,11 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     return this.#subjectOf(sandboxId) !== undefined;
   }
 
+  /** Whether rules refuse some of the sandbox's calls. */
+  limitsCalls(sandboxId: string): boolean {
+    return isLimited(this.#subjectOf(sandboxId)?.policy, "to");
+  }
+
   /** Whether a sandbox's query may go to other name servers. */
   mayForward(sandboxId: string, name: string): boolean {
     const subject = this.#subjectOf(sandboxId);
@@ -246,7 +251,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     if (subject === undefined) return;
     const { identity, policy } = subject;
     if (mayLookUp(policy, name)) this.#reporter.lookup(identity, name, "allowed");
-    const isNew = this.#names.add(identity.id, name, addresses);
+    const isNew = this.#names.add(identity.id, name, addresses, policy.to);
     if (!policy.to.some(({ rules }) => rules.some(({ peer }) => matchesName(peer, name)))) return;
     // Another task of the service may have learnt the address a moment ago, so this waits in any case.
     const members = this.#members.ofOwner(identity.id).filter(({ kind }) => kind === "local");
