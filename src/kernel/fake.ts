@@ -240,6 +240,10 @@ class InMemoryKernel implements FakeKernel {
     return this.#refuseSocket(ns);
   }
 
+  sourceAddressFor(ns: Netns): never {
+    return this.#refuseSocket(ns);
+  }
+
   openUnbound(ns: Netns): number {
     return this.#refuseSocket(ns);
   }

@@ -60,6 +60,8 @@ export interface Kernel {
   peers(ns: Netns): readonly PeerInfo[];
   /** Unicast routes of the main table. */
   routes(ns: Netns): readonly RouteInfo[];
+  /** The source address that routing gives a packet to `destination`; undefined if there is no route. */
+  sourceAddressFor(ns: Netns, destination: IpAddress): IpAddress | undefined;
   /**
    * Reads the TCP sockets of a namespace: listening, opening and open ones, and those that ended within the last
    * minute. If there are very many, only some are returned.

@@ -36,7 +36,7 @@ import { Reconciler } from "./reconciler.ts";
 import { observeSecurityAssociations } from "./security/observe.ts";
 import { findSecurityProblem } from "./security/probe.ts";
 import { openIfAble, sweepSecurity } from "./security/sweep.ts";
-import { openBoundSocket, openUnboundSocket, type SocketRequest } from "./sockets.ts";
+import { openBoundSocket, openUnboundSocket, type SocketRequest, sourceAddressFor } from "./sockets.ts";
 import { sweep, sweepPeers } from "./sweep.ts";
 
 /** The most TCP sockets to read. Even so many take some milliseconds. */
@@ -184,6 +184,10 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   openSocket(ns: Netns, socket: SocketRequest): number {
     return this.#inside(ns, () => openBoundSocket(socket));
+  }
+
+  sourceAddressFor(ns: Netns, destination: IpAddress): IpAddress | undefined {
+    return this.#inside(ns, () => sourceAddressFor(destination));
   }
 
   openUnbound(ns: Netns, type: UnboundSocket): number {

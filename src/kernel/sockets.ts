@@ -2,7 +2,16 @@ import type { Socket } from "node:dgram";
 import { fchmodSync } from "node:fs";
 import { familyOf, type HostPort, type IpAddress, ipFromBytes, ipToBytes } from "../base/ip.ts";
 import { raiseDescriptor } from "./ffi/descriptors.ts";
-import { AF, bindSocket, closeFd, listenSocket, openSocketFd, SOCK, setSocketOption } from "./ffi/libc.ts";
+import {
+  AF,
+  bindSocket,
+  closeFd,
+  connectedAddress,
+  listenSocket,
+  openSocketFd,
+  SOCK,
+  setSocketOption,
+} from "./ffi/libc.ts";
 import type { UnboundSocket } from "./kernel.ts";
 
 const SO_REUSEADDR: readonly [number, number] = [1, 2];
@@ -76,6 +85,17 @@ export function openUnboundSocket(type: UnboundSocket | "udp4" | "udp6"): number
   const kind = type.startsWith("tcp") ? SOCK.stream : SOCK.datagram;
   const protocol = type === "icmp4" ? IPPROTO_ICMP : 0;
   return raiseDescriptor(openSocketFd(`open ${type} socket`, domain, kind | SOCK.nonBlocking, protocol));
+}
+
+/** Routes in the thread's current namespace. Connecting a UDP socket sends nothing. */
+export function sourceAddressFor(destination: IpAddress): IpAddress | undefined {
+  const fd = openUnboundSocket(`udp${familyOf(destination)}`);
+  try {
+    const local = connectedAddress(fd, socketAddress(destination, 0));
+    return local && decodeSocketAddress(local)?.address;
+  } finally {
+    closeFd(fd);
+  }
 }
 
 /**

@@ -104,6 +104,7 @@ function withSockets(kernel: Kernel): Kernel {
     links: (ns) => kernel.links(ns),
     peers: (ns) => kernel.peers(ns),
     routes: (ns) => kernel.routes(ns),
+    sourceAddressFor: (ns, destination) => kernel.sourceAddressFor(ns, destination),
     watchAddresses: (ns, listener) => kernel.watchAddresses(ns, listener),
     watchLinks: (ns, isWanted, listener) => kernel.watchLinks(ns, isWanted, listener),
     watchPacketLog: (ns, group, listener) => kernel.watchPacketLog(ns, group, listener),

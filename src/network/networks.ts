@@ -7,6 +7,7 @@ import type { Log } from "../base/log.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import type { KnownNetworks } from "./catalogue/known-networks.ts";
 import type { NetworksConfig } from "./config.ts";
+import { checkConfiningLabels } from "./confining-labels.ts";
 import type { Driver } from "./drivers/driver.ts";
 import type { EncryptionReport } from "./drivers/overlay/encryption/model.ts";
 import { checkMulticastOption } from "./drivers/overlay/mod.ts";
@@ -152,6 +153,7 @@ export class HostNetworks implements Networks {
     checkSourceGuardOption(requested);
     checkMulticastOption(requested);
     checkNetworkPolicy(requested);
+    checkConfiningLabels(requested.labels);
     return mutex.run(this.#turn(requested), async () => {
       const network = isMadeBySwarm(requested, swarm())
         ? await this.#createInSwarm(requested, signal)

@@ -205,7 +205,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     clock,
     log,
   };
-  const egress = new EgressRoutes(egressDeps);
+  const egress = new EgressRoutes({ ...egressDeps, netnsDirectory });
   const driverOf = (network: Network) => driver(network.spec.driver);
   const findNetwork = (term: string) => known.tryFindFor(term);
   const ensureGatewayBridge = (signal: AbortSignal) => predefined.ensureGatewayBridge(signal);

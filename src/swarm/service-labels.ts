@@ -1,14 +1,14 @@
 import { nearestName } from "../base/nearest-name.ts";
 import { getOwn } from "../base/records.ts";
+import { confiningLabels } from "../network/mod.ts";
 import { trustLabel } from "./state/trust.ts";
 
 /** Labels of services for settings that Docker's API has no field for (docs/labels.md). */
 export const serviceLabels = {
-  address: "weft.address",
+  ...confiningLabels,
   affinity: "weft.affinity",
   clientAddress: "weft.client-address",
   drainTimeout: "weft.drain-timeout",
-  egress: "weft.egress",
   ipv6: "weft.ipv6",
   rebalance: "weft.rebalance",
   startAfter: "weft.start-after",

@@ -79,6 +79,7 @@ export class WeftProcess {
       links: (ns: Netns) => real.links(ns),
       peers: (ns: Netns) => real.peers(ns),
       routes: (ns: Netns) => real.routes(ns),
+      sourceAddressFor: (ns, destination) => real.sourceAddressFor(ns, destination),
       tcpConnections: () => [],
       watchPacketLog: (ns, group, listener) => real.watchPacketLog(ns, group, listener),
       watchAddresses: (ns, listener) => real.watchAddresses(ns, () => withReal(listener, undefined)),

@@ -96,7 +96,9 @@ export async function openPolicyWorld(options: { readonly keeps?: boolean } = {}
       const changed = Object.entries(labelsByName).map(([name, labels]) => {
         const workload = { ...serviceWorkload(name, name, labels), networks: [], meshPorts: [] };
         services.set(name, workload);
-        return { serviceId: name, version: 1, task: usualBalancing, namedPorts: [], virtualIps: {}, workload };
+        const gateway = labels["weft.egress"]?.replace("service:", "");
+        const task = { ...usualBalancing, ...(gateway !== undefined && { egress: [gateway] }) };
+        return { serviceId: name, version: 1, task, namedPorts: [], virtualIps: {}, workload };
       });
       world.room.node.updateServiceSettings({ isComplete: false, changed, removed: [] });
       await world.room.policy.inForce(policyDigest(services.values()), signal);

@@ -1,6 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
 import { tryParseIp } from "../../base/ip.ts";
-import { hasPolicy, policyLabelsIn, readPolicy } from "../../network/mod.ts";
+import { checkConfiningLabels, hasPolicy, policyLabelsIn, readPolicy } from "../../network/mod.ts";
 import type { HealthSpec } from "../health/model.ts";
 import { checkWorkingDirectory } from "../lifecycle/merge.ts";
 import { checkRestartPolicy } from "../lifecycle/restart.ts";
@@ -32,6 +32,7 @@ export function checkSettings(spec: ContainerSpec): void {
   if (spec.healthcheck !== undefined) checkHealth(spec.healthcheck);
   checkNetworkMode(spec);
   checkPolicyLabels(spec);
+  if (spec.task === undefined) checkConfiningLabels(spec.labels);
   if (host.autoRemove && !["", "no"].includes(host.restartPolicy.name)) {
     refuse("can't create 'AutoRemove' container with restart policy");
   }
@@ -109,7 +110,6 @@ function checkConfinement(host: HostSpec): void {
   host.deviceRules.forEach(deviceRuleOf);
 }
 
-/** compat: the same as runconfig.validateNetMode. The order decides which conflict is reported. */
 function checkPolicyLabels({ labels, networkMode, task }: ContainerSpec): void {
   readPolicy(labels);
   const [label] = Object.keys(policyLabelsIn(labels));
@@ -123,6 +123,7 @@ function checkPolicyLabels({ labels, networkMode, task }: ContainerSpec): void {
   }
 }
 
+/** compat: the same as runconfig.validateNetMode. The order decides which conflict is reported. */
 function checkNetworkMode(spec: ContainerSpec): void {
   const { host, networkMode } = spec;
   const conflict = (text: string) => refuse(`conflicting options: ${text}`);

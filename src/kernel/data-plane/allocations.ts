@@ -51,6 +51,7 @@ export const routingTables = {
   // The id is "weft" in ASCII. The rules come before those of VPNs, which take all traffic.
   tunnels: { where: ["host"], id: 0x77656674, firstRule: 5100, ruleCount: 5, purpose: "Routes to other hosts through WireGuard tunnels" },
   egressReplies: { where: ["container"], id: 0x58000000, firstRule: 30_000, ruleCount: 1, purpose: "Replies of host-mode ports, in a task with `weft.egress`" },
+  egressQueries: { where: ["overlay"], id: 0x59000000, firstRule: 30_000, ruleCount: 1, purpose: "DNS queries for a task with `weft.egress`. The last three bytes of its address are added to the id" },
   // The rule comes after the main table.
   meshIpv6: { where: ["container"], id: 0x57000000, firstRule: 40_000, ruleCount: 1, purpose: "Replies to IPv6 clients of the mesh, in a task without a default route" },
 } as const satisfies Record<string, RoutingTable>;
@@ -120,6 +121,9 @@ export const nftTables = {
   egress: { name: "weft-egress", where: ["host"], when: "`weft.egress`", chains: {
     forward: { hook: "forward", priority: filter - 16, purpose: "Refuses what avoids the gateway" },
     source: { type: "nat", hook: "postrouting", priority: srcnat - 5, purpose: "Gives a gateway's traffic its address" },
+  } },
+  egressQueries: { name: "weft-queries-", where: ["overlay"], when: "`weft.egress` with `--dns`", chains: {
+    source: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Gives weftd's DNS queries the task's address" },
   } },
   floating: { name: "weft-floating", where: ["host"], when: "floating addresses", chains: {
     prerouting: { hook: "prerouting", priority: mangle - 1, purpose: "Refuses a port at addresses that its service does not name" },

@@ -30,6 +30,7 @@ const prototypes = {
   setsockopt: "int setsockopt(int fd, int level, int name, const uint8_t *value, uint32_t length)",
   _exit: "void _exit(int status)",
   getsockopt: "int getsockopt(int fd, int level, int name, _Out_ uint8_t *value, _Inout_ uint8_t *length)",
+  connect: "int connect(int fd, const uint8_t *address, uint32_t length)",
   getsockname: "int getsockname(int fd, _Out_ uint8_t *address, _Inout_ uint8_t *length)",
 } as const;
 
@@ -176,6 +177,11 @@ export function setSocketOption(
   const bytes = new Uint8Array(4);
   new DataView(bytes.buffer).setInt32(0, value, true);
   checked(step, call("setsockopt", fd, option[0], option[1], bytes, 4));
+}
+
+/** Connects a datagram socket, and returns its local address; undefined if the kernel refuses the destination. */
+export function connectedAddress(fd: number, destination: Uint8Array): Uint8Array | undefined {
+  return call("connect", fd, destination, destination.length) < 0 ? undefined : new Uint8Array(socketName(fd).buffer);
 }
 
 /** Reads an integer option; undefined if the descriptor is no socket. */

@@ -2,7 +2,7 @@
 import { EngineError } from "../../base/errors.ts";
 import { contains, familyOf, type IpAddress } from "../../base/ip.ts";
 import { getOwn } from "../../base/records.ts";
-import type { Network } from "../../network/mod.ts";
+import { checkConfiningLabels, type Network } from "../../network/mod.ts";
 import { type FloatingAddress, floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
@@ -55,6 +55,7 @@ export function checkAddressIsUnused(view: View, address: string): void {
 /** @throws {Error} that names the label. `serviceId` is empty for a new service. */
 export function checkEdgeLabels(view: View, spec: ServiceSpec, serviceId: string): void {
   const labels = spec.annotations?.labels ?? {};
+  if (spec.task?.runtime.case === "container") checkConfiningLabels(spec.task.runtime.value.labels, labels);
   const problems = {
     [serviceLabels.egress]: egressProblem(view, spec, serviceId),
     [serviceLabels.address]: addressProblem(view, spec),

@@ -33,6 +33,8 @@ export interface Upstream {
   readonly portHostOrder: number;
   /** The namespace that asks: the host's, or the container's for servers from `--dns`. */
   readonly from: Netns;
+  /** The address that asks, if routing shall not choose it. */
+  readonly source?: IpAddress;
 }
 
 /** A running resolver inside one namespace, listening on 127.0.0.11. Disposing closes its sockets for good. */

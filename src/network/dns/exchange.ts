@@ -34,7 +34,8 @@ export function queryOverUdp(
   if (signal.aborted) return Promise.resolve(undefined);
   const family = familyOf(upstream.address);
   const id = deps.random.below(0x10000);
-  const fd = deps.kernel.openSocket(upstream.from, { type: "udp", address: anyAddress[family], portHostOrder: 0 });
+  const address = upstream.source ?? anyAddress[family];
+  const fd = deps.kernel.openSocket(upstream.from, { type: "udp", address, portHostOrder: 0 });
   const socket = createSocket({
     type: family === 4 ? "udp4" : "udp6",
     // Addresses need no look-up, and Node's default one would go through the thread pool's queue.
@@ -118,6 +119,6 @@ export function queryOverTcp(
         .find((bytes) => bytes.length >= 2 && idOf(bytes) === id && isAnswerTo(query, bytes));
       if (answer !== undefined) settle(withId(answer, query.id));
     });
-    socket.connect(upstream.portHostOrder, hostOf(upstream));
+    socket.connect({ port: upstream.portHostOrder, host: hostOf(upstream), localAddress: upstream.source });
   });
 }

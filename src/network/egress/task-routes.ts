@@ -3,18 +3,21 @@ import { contains, type IpAddress, parseCidr } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import { type Kernel, type KernelObject, routingTables } from "../../kernel/mod.ts";
+import { overlayNamespace, subnetFor, subnetsOf } from "../drivers/overlay/mod.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { Endpoint, Network } from "../model.ts";
 import { connectsHosts } from "../scope.ts";
 import type { EndpointRecords } from "../services/endpoint-records.ts";
 import { chooseGateway, describeGateway, gatewayNameOf } from "./choose-gateway.ts";
 import { confinement, type EgressHostTable } from "./host-table.ts";
+import { type QueryRoute, queryRoute } from "./query-route.ts";
 
 interface EgressRoutesDeps {
   readonly kernel: Pick<Kernel, "reconcile" | "routes">;
   readonly hostTable: EgressHostTable;
   readonly records: EndpointRecords;
   readonly inherited: Pick<InheritedState, "whenReplaceable">;
+  readonly netnsDirectory: string;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -23,6 +26,8 @@ export interface EgressSandbox {
   readonly id: string;
   readonly path: string;
   readonly attached: readonly { readonly endpoint: Endpoint; readonly network: Network }[];
+  /** Whether it has name servers from `--dns`. */
+  readonly hasNameServers: boolean;
 }
 
 /** The tasks of one service on this host whose outgoing connections have no gateway. */
@@ -95,6 +100,12 @@ export class EgressRoutes implements AsyncDisposable {
     await this.#deps.kernel.reconcile(unitOf(sandboxId), [], signal);
   }
 
+  /** Where weftd can send DNS queries from, so that they take a task's gateway without passing its rules. */
+  queryOrigin(sandboxId: string): QueryRoute["origin"] | undefined {
+    const task = this.#tasks.get(sandboxId);
+    return task && this.#queryRoute(task)?.origin;
+  }
+
   blocked(): readonly BlockedEgress[] {
     const blocked = [...this.#tasks.values()].filter(({ gateway }) => gateway === undefined);
     const services = new Map(blocked.map(({ sandbox, names }) => [serviceOf(sandbox), names.at(-1)]));
@@ -132,9 +143,20 @@ export class EgressRoutes implements AsyncDisposable {
     if (task === undefined) return;
     const { sandbox, names, gateway: current } = task;
     const records = overlaysOf(sandbox).flatMap(({ network }) => this.#deps.records.on(network.id));
-    const onLink = records.filter(({ address }) => linkTo(sandbox, address) !== undefined);
+    const onLink = records.filter(({ address }) => overlayWith(sandbox, address) !== undefined);
     if (task.unsynced.size === 0) task.gateway = chooseGateway(onLink, { names, current })?.address;
-    await this.#deps.kernel.reconcile(unitOf(id), routeObjects(sandbox, task.gateway), signal);
+    const objects = [...routeObjects(sandbox, task.gateway), ...(this.#queryRoute(task)?.objects ?? [])];
+    await this.#deps.kernel.reconcile(unitOf(id), objects, signal);
+  }
+
+  #queryRoute({ sandbox, gateway }: Task): QueryRoute | undefined {
+    const toGateway = gateway && overlayWith(sandbox, gateway);
+    const { endpoint, network } = toGateway ?? overlaysOf(sandbox)[0] ?? {};
+    if (!sandbox.hasNameServers || network?.spec.driver !== "overlay" || endpoint?.ipv4 === undefined) return undefined;
+    const bridge = subnetFor(subnetsOf(network), endpoint.ipv4)?.bridge;
+    if (bridge === undefined) return undefined;
+    const ns = overlayNamespace(network, this.#deps.netnsDirectory);
+    return queryRoute({ ns, bridge, address: endpoint.ipv4.address, gateway: toGateway && gateway });
   }
 }
 
@@ -144,7 +166,7 @@ export class EgressRoutes implements AsyncDisposable {
  */
 function routeObjects(sandbox: EgressSandbox, gateway: IpAddress | undefined): readonly KernelObject[] {
   const ns = { path: sandbox.path };
-  const toGateway = gateway && linkTo(sandbox, gateway);
+  const toGateway = gateway && overlayWith(sandbox, gateway)?.endpoint.interfaceName;
   const link = toGateway ?? overlaysOf(sandbox)[0]?.endpoint.interfaceName;
   if (link === undefined) return [];
   const via = gateway !== undefined && toGateway !== undefined && { gateway };
@@ -168,9 +190,8 @@ function overlaysOf({ attached }: EgressSandbox): EgressSandbox["attached"] {
   return attached.filter(({ network }) => connectsHosts(network) && !network.spec.ingress);
 }
 
-function linkTo(sandbox: EgressSandbox, address: IpAddress): string | undefined {
-  return overlaysOf(sandbox).find(({ endpoint: { ipv4 } }) => ipv4 !== undefined && contains(ipv4, address))?.endpoint
-    .interfaceName;
+function overlayWith(sandbox: EgressSandbox, address: IpAddress): EgressSandbox["attached"][number] | undefined {
+  return overlaysOf(sandbox).find(({ endpoint: { ipv4 } }) => ipv4 !== undefined && contains(ipv4, address));
 }
 
 function serviceOf({ attached }: EgressSandbox): string {

@@ -33,7 +33,7 @@ export interface EndpointApplierDeps extends ContainerFilesDeps, SandboxResolver
   readonly remote: Pick<RemoteNetworks, "releaseChanges">;
   readonly hostPorts: HostPorts;
   readonly balancers: Pick<Balancers, "enter">;
-  readonly egress: Pick<EgressRoutes, "enter" | "leave">;
+  readonly egress: Pick<EgressRoutes, "enter" | "leave" | "queryOrigin">;
   readonly meshTasks: MeshTasks;
   readonly sourceGuard: Pick<SourceGuard, "refresh">;
   readonly policy: NetworkPolicy;
@@ -94,7 +94,12 @@ export class EndpointApplier implements Disposable {
       if (live.fresh.size > 0) this.#offerDnsChains(live);
       crashPoint("sandbox.settle");
       if (live.kind === "container") await this.#deps.balancers.enter(balanced(live, next), { isTakenOver }, signal);
-      await this.#deps.egress.enter({ id: live.id, path: live.path, attached: next }, { isTakenOver }, signal);
+      const hasNameServers = live.upstreams.some(({ from }) => from !== "host");
+      await this.#deps.egress.enter(
+        { id: live.id, path: live.path, attached: next, hasNameServers },
+        { isTakenOver },
+        signal,
+      );
     } else for (const { endpoint } of next) live.applied.set(endpoint.id, endpoint);
     await this.#updateExternalConnectivity(live, next, signal);
     if (live.kind === "container") writeContainerFiles(live.request.filesDirectory, live.id, files);

@@ -1,6 +1,8 @@
-import { contains, isLoopback } from "../../base/ip.ts";
+import { contains, familyOf, type IpAddress, isLoopback } from "../../base/ip.ts";
+import type { Kernel } from "../../kernel/mod.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { DnsServer, DnsServerOptions, NameTable, Upstream } from "../dns/dns.ts";
+import type { EgressRoutes } from "../egress/task-routes.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
 import { type Attached, gatewayOrder } from "./gateway.ts";
 import { attachedOf, type LiveSandbox } from "./live-sandbox.ts";
@@ -10,15 +12,18 @@ export interface SandboxResolverDeps {
   readonly catalogue: Catalogue;
   readonly names: NameTable;
   readonly policy: NetworkPolicy;
+  readonly egress: Pick<EgressRoutes, "queryOrigin">;
+  readonly kernel: Pick<Kernel, "sourceAddressFor">;
   readonly openDns: (options: DnsServerOptions, signal: AbortSignal) => Promise<DnsServer>;
 }
 
 /** Opens the container's name server if one of its networks has names, and closes it if none has any more. */
 export async function settleResolver(
-  { catalogue, names, openDns, policy }: SandboxResolverDeps,
+  deps: SandboxResolverDeps,
   { live, attached }: { live: LiveSandbox; attached: readonly Attached[] },
   signal: AbortSignal,
 ): Promise<void> {
+  const { catalogue, names, openDns, policy } = deps;
   const isNeeded = live.kind === "container" && attached.some(({ network }) => hasNames(network));
   if (!isNeeded) {
     await live.dns?.[Symbol.asyncDispose]();
@@ -36,8 +41,7 @@ export async function settleResolver(
           serviceId: endpoint.request.task?.serviceId,
         })),
       ),
-      upstreams: () =>
-        policy.isJudged(live.id) ? fromHost(live.upstreams, attachedOf(live, catalogue)) : live.upstreams,
+      upstreams: () => (policy.isJudged(live.id) ? upstreamsUnderPolicy(deps, live) : live.upstreams),
       filter: {
         mayForward: (name) => policy.mayForward(live.id, name),
         needsAddresses: () => policy.isJudged(live.id),
@@ -50,14 +54,28 @@ export async function settleResolver(
 }
 
 /**
- * Queries servers outside the container's networks from the host. Rules that let the queries of weftd out of the
- * container would let its programs query any name there too.
+ * Rules that let weftd's queries out of the container would let its programs query any name too. So servers outside its
+ * networks are queried from another namespace, but never around its egress gateway or a tunnel of its own.
  */
-function fromHost(upstreams: readonly Upstream[], attached: readonly Attached[]): readonly Upstream[] {
-  if (attached.every(({ network }) => network.spec.internal)) return upstreams;
-  const subnets = attached.flatMap(({ network }) => network.pools.map(({ subnet }) => subnet));
-  return upstreams.map((upstream) => {
-    const isInside = isLoopback(upstream.address) || subnets.some((subnet) => contains(subnet, upstream.address));
-    return isInside ? upstream : { ...upstream, from: "host" };
+function upstreamsUnderPolicy(
+  { catalogue, egress, kernel, policy }: SandboxResolverDeps,
+  live: LiveSandbox,
+): readonly Upstream[] {
+  const controlsNetwork = live.request.controlsNetwork === true;
+  // Its own firewall may hold queries back while its tunnel is down.
+  if (controlsNetwork && !policy.limitsCalls(live.id)) return live.upstreams;
+  const attached = attachedOf(live, catalogue);
+  const hasEgress = attached.some(({ endpoint }) => endpoint.request.task?.egress !== undefined);
+  if (!hasEgress && attached.every(({ network }) => network.spec.internal)) return live.upstreams;
+  const isAttached = (address: IpAddress | undefined) =>
+    address !== undefined &&
+    attached.some(({ network }) => network.pools.some(({ subnet }) => contains(subnet, address)));
+  return live.upstreams.flatMap((upstream): readonly Upstream[] => {
+    const { address, from } = upstream;
+    if (from === "host" || isLoopback(address) || isAttached(address)) return [upstream];
+    if (controlsNetwork && !isAttached(kernel.sourceAddressFor(from, address))) return [upstream];
+    if (!hasEgress) return [{ ...upstream, from: "host" }];
+    const origin = egress.queryOrigin(live.id);
+    return origin === undefined || familyOf(address) === 6 ? [] : [{ ...upstream, ...origin }];
   });
 }

@@ -6,6 +6,7 @@ import { formSwarm } from "../../support/app-image.ts";
 import { lan, openMirror, pageAt, taskNamespace, untilPage, webService, weftOk } from "../../support/edge.ts";
 import { eventually, withLab } from "../../support/lab.ts";
 import { openLaptop } from "../../support/laptop.ts";
+import { shell } from "../../support/network-world.ts";
 
 const floating = "10.30.10.50";
 
@@ -33,6 +34,8 @@ test("the edges of the network under a policy", { timeout: 600_000 }, async (t) 
     await t.test("outbound rules hold for a service with a fixed outgoing address", async () => {
       await using _mirror = await openMirror(lan(lab));
       startNameServer(lab.lab, "partner.example");
+      const others = `chain input { type filter hook input priority 0; udp dport 53 ip saddr != ${floating} reject; }`;
+      shell(`nsenter --net=${lan(lab)} nft 'table ip partner { ${others}; }'`);
       // The address goes to the other node, so that the packets cross the wire.
       await lab.ok(1, "node", "update", "--availability", "drain", "host1");
       await weftOk(lab, "address", "add", floating);
@@ -55,6 +58,31 @@ test("the edges of the network under a policy", { timeout: 600_000 }, async (t) 
       await setLabel("mail", "weft.allow.to=10.30.10.1:80");
       await untilPage(task, "http://10.30.10.1/", /^paid$/);
       assert.equal(await pageAt(task, "http://10.30.10.1:8000/"), undefined);
+    });
+
+    await t.test("weft.egress and weft.address are refused where they would have no effect", async () => {
+      for (const label of [`weft.egress=${floating}`, `weft.address=${floating}`]) {
+        for (const command of [
+          webService("misplaced", ...onManager, "--container-label", label),
+          ["create", "--label", label, "unused"],
+          ["network", "create", "--label", label, "misplaced"],
+        ]) {
+          assert.match((await lab.docker(1, ...command)).stderr, /has no effect on a container or network/);
+        }
+      }
+    });
+
+    await t.test("large packets reach a port with rules between hosts with a small MTU", async () => {
+      await lab.ok(1, ...webService("store", ...onManager, "--label", "weft.allow.from=app:80"));
+      await lab.ok(1, ...webService("app", "--network", "back", "--constraint", "node.role==worker"));
+      const app = await taskNamespace(lab, 2, "app");
+      await lab.ok(1, "service", "update", "-d", "--label-add", "weft.allow.to=store:80", "app");
+      const virtualIp = await lab.ok(1, "service", "inspect", "-f", "{{(index .Endpoint.VirtualIPs 0).Addr}}", "store");
+      const url = `http://${virtualIp.split("/")[0]}/`;
+      await untilPage(app, url, /^host1$/);
+      for (const host of [1, 2]) await lab.inHost(host, "ip", "link", "set", "eth0", "mtu", "1450");
+      await untilPage(app, `${url}?${"x".repeat(3000)}`, /^host1$/);
+      assert.match(shell(`nsenter --net=${app} ip route show cache`), /mtu 1400/);
     });
 
     await t.test("rules for clients hold at a floating address", async () => {

@@ -4,7 +4,7 @@
  * `PeerTable`; the manager has assigned addresses and VNIs.
  */
 
-export { unfilteredBridges } from "./desired.ts";
+export { overlayNamespace, subnetFor, subnetsOf, unfilteredBridges } from "./desired.ts";
 export { type OverlayDeps, type OverlayDriver, openOverlayDriver } from "./driver.ts";
 export { cannotEncrypt } from "./encryption/mod.ts";
 export { carriesIpv6, ipv6For } from "./ipv6.ts";
