@@ -1,5 +1,6 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { keepsFixedAddresses } from "../../swarm/state/fixed-addresses.ts";
+import { withSortedLists } from "../../swarm/state/sorted-spec.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { EndpointSpecSchema, type TaskSpec, TaskSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
@@ -21,7 +22,8 @@ function matchesSpec(view: Pick<ServiceView, "service" | "node">, task: Task): b
   if (wanted === found) return true;
   // Credentials only matter for tasks that have not pulled yet, or could not.
   const hasPulled = stateOf(task) > TaskState.PREPARING && stateOf(task) !== TaskState.REJECTED;
-  const [a, b] = hasPulled ? [withoutPull(wanted), withoutPull(found)] : [wanted, found];
+  const comparable = (spec: TaskSpec) => withSortedLists(hasPulled ? withoutPull(spec) : spec);
+  const [a, b] = [comparable(wanted), comparable(found)];
   if (equals(TaskSpecSchema, a, b)) return true;
   if (!equals(TaskSpecSchema, withoutPlacement(a), withoutPlacement(b))) return false;
   // New placement rules are for new tasks. A task whose node still meets them stays.
