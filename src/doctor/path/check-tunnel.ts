@@ -120,7 +120,7 @@ export function hasValidChecksums(path: Path): Step {
   const isSilent = reach.connections.some(({ outcome }) => outcome === "silent");
   const loss =
     lossOf(path, smallProbeBytes) ??
-    lossOf(path, Math.max(...reach.sent)) ??
+    lossOf(path, Math.max(smallProbeBytes, ...reach.sent)) ??
     // Some cards only damage TCP packets, so a connection without a response counts too.
     (isSilent ? { a: path.from, b: path.to, refused: received.refused } : undefined);
   if (loss === undefined || loss.refused.damaged === 0) return ok(name, "no packet was damaged");
@@ -173,6 +173,17 @@ export function carries(path: Path): Step {
   const loss = lossOf(path, smallProbeBytes);
   if (loss === undefined) return ok(name, "arrive, and answers come back");
   const { a, b, sent, came } = loss;
+  // Without probes, only a cut between the hosts can be told from an application that does not answer.
+  if (trip.reach.sent.length === 0 && came !== 0 && loss.refused.undecrypted === 0) {
+    return bad(name, "WEFT213", {
+      what: `connections from ${from.container.name} to ${to.container.name} get no answer, though network policy allows them`,
+      evidence: ["only TCP was tried, because network policy allows nothing else"],
+      remedy:
+        "check the firewall rules of both hosts and inside the container, and whether the application accepts connections",
+      node: to.node,
+      network: shared.to.networkName,
+    });
+  }
   if (from.node === to.node || sent === undefined || came === undefined) return bad(name, ...lostInside(path, loss));
   const evidence = [`${a.node} sent ${sent} VXLAN packets to ${b.node}, and ${came} arrived`];
   if (loss.isReturn) evidence.push(`the other direction works: ${b.node} to ${a.node}`);
@@ -268,7 +279,7 @@ export function carriesLarge(path: Path): Step {
   const name = "large packets";
   const { from, to, shared, trip } = path;
   if (trip === undefined || shared === undefined || isExplained(path)) return untested(name);
-  if (!trip.reach.answered.includes(smallProbeBytes)) return untested(name);
+  if (trip.reach.sent.length === 0 || !trip.reach.answered.includes(smallProbeBytes)) return untested(name);
   const largest = Math.max(...trip.reach.sent);
   if (trip.reach.answered.includes(largest)) return ok(name, `${largest} bytes arrive, and answers come back`);
   const [a, b] = trip.heard.sizes.includes(largest) ? [to, from] : [from, to];

@@ -19,7 +19,7 @@ import {
   triedSchema,
 } from "./queries.ts";
 import type { QueryHandler } from "./query-handler.ts";
-import type { End, Path } from "./step.ts";
+import type { End, Path, PortVerdict } from "./step.ts";
 
 export interface ExamineOptions {
   readonly handler: QueryHandler;
@@ -59,10 +59,9 @@ export async function examinePath(
   const seen = { from: a.end, to: b.end, shared: sharedNetwork(a.end.container, b.end.container) };
   const verdicts = await policyVerdicts(seen, port, options);
   const [attempt, shared] = await Promise.all([
-    // Refused probes would look like a broken network.
     verdicts === undefined
-      ? tryTrip({ a, b, path: seen, port }, signal)
-      : { fault: "network policy would refuse them" },
+      ? tryTrip({ a, b, path: seen, ports: portsOf(b.end, port) }, signal)
+      : tryAllowedPorts({ a, b, path: seen }, verdicts, signal),
     awaitingGossip(seen, [a, b], clock, signal),
   ]);
   const path = {
@@ -209,16 +208,35 @@ async function tryOtherPort(a: Found, b: Found, signal: AbortSignal): Promise<bo
   }
 }
 
-/** Lets one container listen and the other send, and then asks the first what it has received. */
-async function tryTrip(
-  {
-    a,
-    b,
-    path,
-    port,
-  }: { readonly a: Found; readonly b: Found; readonly path: Omit<Path, "trip">; readonly port: number | undefined },
+interface TripRequest {
+  readonly a: Found;
+  readonly b: Found;
+  readonly path: Omit<Path, "trip">;
+  readonly ports: readonly number[];
+  readonly isTcpOnly?: true;
+}
+
+type Attempt = { readonly trip: Path["trip"] } | { readonly fault: string };
+
+/** Refused probes would look like a broken network, so connections to the allowed ports take their place. */
+async function tryAllowedPorts(
+  ends: Omit<TripRequest, "ports">,
+  verdicts: readonly PortVerdict[],
   signal: AbortSignal,
-): Promise<{ readonly trip: Path["trip"] } | { readonly fault: string }> {
+): Promise<Attempt> {
+  if (verdicts.length === 0)
+    return { fault: "network policy limits the ports, and none is known: name one with --port" };
+  const ports = verdicts.filter(({ report }) => report.verdict !== "refused").map(({ port }) => port);
+  if (ports.length === 0) return { fault: "network policy would refuse them" };
+  const attempt = await tryTrip({ ...ends, ports, isTcpOnly: true }, signal);
+  if (!("trip" in attempt) || attempt.trip === undefined) return attempt;
+  const { reach, heard } = attempt.trip;
+  const isAnswered = reach.connections.some(({ outcome }) => outcome !== "silent");
+  return { trip: { heard, reach: { ...reach, sent: [], answered: isAnswered ? [smallProbeBytes] : [] } } };
+}
+
+/** Lets one container listen and the other send, and then asks the first what it has received. */
+async function tryTrip({ a, b, path, ports, isTcpOnly }: TripRequest, signal: AbortSignal): Promise<Attempt> {
   const { shared, from, to } = path;
   const isReady = from.container.isRunning && to.container.isRunning && shared?.from.isUp && shared.to.isUp;
   if (shared === undefined || !isReady) return { trip: undefined };
@@ -239,7 +257,7 @@ async function tryTrip(
     );
     const virtualIp = shared.to.service?.virtualIp;
     const addresses = virtualIp ? [shared.to.address, virtualIp] : [shared.to.address];
-    const targets = portsOf(to, port).flatMap((one) => addresses.map((address) => ({ address, port: one })));
+    const targets = ports.flatMap((one) => addresses.map((address) => ({ address, port: one })));
     const reach = reachSchema.parse(
       await a.send(
         {
@@ -252,6 +270,7 @@ async function tryTrip(
           address: shared.to.address,
           name: shared.to.names[0] ?? "",
           targets,
+          isTcpOnly,
         },
         signal,
       ),

@@ -37,6 +37,8 @@ export const querySchema = z.discriminatedUnion("kind", [
     name: shortText,
     /** The addresses and TCP ports to connect to. */
     targets: z.array(z.object({ address: ip, port })).max(20),
+    /** Leaves out the UDP probes, which network policy would refuse. Earlier releases send them in any case. */
+    isTcpOnly: z.boolean().optional(),
   }),
   z.object({ kind: z.literal("heard"), ticket: shortText }),
   /** Asks the host to listen for probes at its own end of tunnels, on any port, until `heard` asks for the result. */

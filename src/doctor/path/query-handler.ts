@@ -125,14 +125,14 @@ export class QueryHandler implements AsyncDisposable {
     const { address, ticket, probePort: port, name, targets, peer } = query;
     const { sandbox, endpoint, pid } = this.#find(query);
     const ns = { path: sandbox.netnsPath };
-    const sizes = [smallProbeBytes, endpoint.mtuBytes];
+    const sizes = query.isTcpOnly ? [] : [smallProbeBytes, endpoint.mtuBytes];
     const inner = [address, endpoint.address] as const;
     const frames = await this.#countFrames(`${ticket}-out`, { ...query, inner }, signal);
     const refusedBefore = await readRefusals(pid);
     try {
       const [resolved, answered, connections] = await Promise.all([
         name === "" ? undefined : this.#resolve(sandbox, { name, own: endpoint.names[0] ?? name }, signal),
-        sendProbes(kernel, { ns, address, port, ticket, sizes }, clock, signal),
+        sizes.length === 0 ? [] : sendProbes(kernel, { ns, address, port, ticket, sizes }, clock, signal),
         Promise.all(targets.map(async (to) => ({ ...to, outcome: await tryConnection(kernel, ns, to) }))),
       ]);
       const path = peer === null ? undefined : examiner.pathTo(query.network, address);
