@@ -165,6 +165,9 @@ export class FakeServices implements ServiceControl {
   async resources<T>(kind: ResourceKind<T>) {
     return decodeResources(kind, this.#resources);
   }
+  async updatePolicy(): Promise<void> {
+    throw new EngineError("unsupported", "the services in memory have no network policy");
+  }
   async putResource(kind: string, name: string, json: string) {
     await this.removeResource(kind, name);
     this.#resources = [...this.#resources, { kind, name, json }];

@@ -21,7 +21,16 @@ export type { Flow, FlowsReport, Peer } from "../flows/mod.ts";
 /** The response of `GET /weft/firewall`. */
 export type { FirewallReport, PortReport, Reach } from "../network/mod.ts";
 /** The answers of `/weft/policy/…`. */
-export type { CheckReport, ModeReport, NodeStatus as PolicyNodeStatus, Suggestion } from "../policy/mod.ts";
+export type {
+  CheckReport,
+  LockReport,
+  ModeReport,
+  NetworkReport,
+  NodeStatus as PolicyNodeStatus,
+  PolicyEntry,
+  PolicyList,
+  Suggestion,
+} from "../policy/mod.ts";
 /**
  * The answers of Weft's own endpoints about the swarm, such as `POST /weft/rebalance`. `GET /weft/traffic` sends a
  * `NodeTraffic` on each line.

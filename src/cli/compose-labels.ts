@@ -108,7 +108,7 @@ function parse(text: string): Document {
 
 type Content = Map<string, unknown>;
 
-/** What the file means: nothing is shared any more, and lists of labels are maps. */
+/** Copies the data, so that nothing is shared and lists of labels are maps. */
 function contentOf(document: Document): Content {
   const copyMap = (map: object): Content => new Map(Object.entries(map).map(([key, value]) => [key, copy(value, key)]));
   const copy = (value: unknown, key: string): unknown => {

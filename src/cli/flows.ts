@@ -5,7 +5,7 @@ import { parseGoDuration } from "../base/go-values.ts";
 import type { Command } from "./command.ts";
 import { callDaemon, jsonLines, sendToDaemon } from "./daemon.ts";
 import type { OptionValue } from "./option-values.ts";
-import { print, printLine, table } from "./output.ts";
+import { print, printLine, table, warn } from "./output.ts";
 
 /** Go's durations, and days. */
 function parseAge(text: string): number | undefined {
@@ -47,10 +47,6 @@ On a manager it shows the whole swarm, elsewhere this host.`,
 export function sinceParameter(text: string | undefined): { readonly since?: string } {
   const ageMs = parseAge(text ?? "");
   return ageMs === undefined ? {} : { since: new Date(Math.max(0, Date.now() - ageMs)).toISOString() };
-}
-
-function warn(text: string): void {
-  process.stderr.write(`warning: ${text}\n`);
 }
 
 async function follow(path: string, { isJson }: { readonly isJson: boolean }, signal: AbortSignal): Promise<void> {

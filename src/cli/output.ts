@@ -3,6 +3,10 @@ export function printLine(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
+export function warn(text: string): void {
+  process.stderr.write(`warning: ${text}\n`);
+}
+
 /** Prints text, or JSON for programs. */
 export function print(text: string, json: object, isJson: boolean): void {
   process.stdout.write(isJson ? `${JSON.stringify(json, undefined, 2)}\n` : text);

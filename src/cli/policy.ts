@@ -1,9 +1,10 @@
-import type { CheckReport, ModeReport, PolicyNodeStatus, Suggestion } from "../api/mod.ts";
-import { allVisible } from "../base/foreign-text.ts";
-import { type Command, UsageError } from "./command.ts";
+import type { CheckReport, LockReport, ModeReport, NetworkReport, PolicyNodeStatus, Suggestion } from "../api/mod.ts";
+import { allVisible, shell } from "../base/foreign-text.ts";
+import { type Command, type ParsedArguments, UsageError } from "./command.ts";
 import { callDaemon } from "./daemon.ts";
 import { durationText, sinceOption, sinceParameter } from "./flows.ts";
-import { print, printLine, table } from "./output.ts";
+import { print, printLine, table, warn } from "./output.ts";
+import { policyListCommand } from "./policy-list.ts";
 
 /** Differs from the status of an error, so that a script can expect a refusal. */
 const refusedStatus = 3;
@@ -49,29 +50,111 @@ A DNS name is taken to have a public address.`,
   },
 };
 
+const lockArgument = { name: "STACK", about: "a stack, or a service that is in none" };
+
+const lockCommands: readonly Command[] = [
+  {
+    name: "policy lock",
+    summary: "Refuse every change that would open a service of a stack",
+    details: `Lists of rules can still be changed, but not removed, set to any or audited. The lock outlasts docker stack rm.
+Run it on a manager.`,
+    takes: [lockArgument],
+    example: "weft policy lock shop",
+    run: async ({ words: [name] }, signal) => {
+      const { unprotected } = (await callDaemon("/weft/policy/lock", process.env, signal, { name })) as LockReport;
+      printLine(`Locked ${name}: changes that would open its services are refused.`);
+      if (unprotected.length > 0) warn(`no rules are enforced for ${unprotected.join(", ")}`);
+      return 0;
+    },
+  },
+  {
+    name: "policy unlock",
+    summary: "Remove the lock of a stack, and keep its rules",
+    takes: [lockArgument],
+    example: "weft policy unlock shop",
+    run: async ({ words: [name] }, signal) => {
+      await callDaemon("/weft/policy/unlock", process.env, signal, { name });
+      printLine(`Unlocked ${name}. Its rules are unchanged.`);
+      return 0;
+    },
+  },
+];
+
+const networkLabels = { from: "weft.allow.from", mode: "weft.policy" } as const;
+
+const networkCommand: Command = {
+  name: "policy network",
+  summary: "Change the rules of an overlay network that exists",
+  details: `The docker command sends a network's labels only when it creates the network. This changes them without
+restarting tasks, and returns when all nodes follow. Run it on a manager.`,
+  takes: [{ name: "NETWORK", about: "an overlay network of the swarm" }],
+  options: {
+    from: { value: "LIST", about: `set ${networkLabels.from}: who may call its members`, isRepeated: true },
+    mode: { value: "MODE", about: `set ${networkLabels.mode}: audit or enforce` },
+    clear: { about: "first remove both labels" },
+  },
+  example: "weft policy network shop_default --from stack:shop",
+  run: async ({ words: [name], has, value }, signal) => {
+    const given = Object.entries(networkLabels).filter(([option]) => has(option));
+    if (given.length === 0 && !has("clear")) throw new UsageError(networkCommand, "expected --from, --mode or --clear");
+    const add = Object.fromEntries(given.map(([option, label]) => [label, value(option)]));
+    const request = { name, add, remove: has("clear") ? Object.values(networkLabels) : [] };
+    const report = allVisible(
+      (await callDaemon("/weft/policy/network", process.env, signal, request)) as NetworkReport,
+    );
+    const labels = Object.entries(report.labels).map(([label, text]) => `${label}=${JSON.stringify(text)}`);
+    printLine(`Network ${name} has ${labels.join(" and ") || "no rules"}.`);
+    return printProblems(report, printLine);
+  },
+};
+
+async function suggest({ words: [name = ""], has, value }: ParsedArguments, signal: AbortSignal): Promise<number> {
+  const path = `/weft/policy/suggestion?${new URLSearchParams({ name, ...sinceParameter(value("since")) })}`;
+  const request = async (body?: object) =>
+    allVisible((await callDaemon(path, process.env, signal, body)) as Suggestion & { readonly applied?: ModeReport });
+  const file = value("write");
+  // Other commands need not wait for the YAML parser to load.
+  const { prepareWrite } = await import("./policy-file.ts");
+  // Nothing is applied if the file cannot take the labels.
+  if (file !== undefined && has("apply")) await prepareWrite(file, await request());
+  const suggestion = await request(has("apply") ? {} : undefined);
+  const { applied } = suggestion;
+  print(formatSuggestion(suggestion, Date.now()), suggestion, has("json"));
+  const toError = (line: string) => process.stderr.write(`${line}\n`);
+  const status = applied === undefined ? 0 : printChange("Enforcing the rules of", applied, toError);
+  if (file !== undefined) {
+    for (const line of await (await prepareWrite(file, suggestion)).commit()) toError(line);
+    if (applied === undefined) toError("They take effect when you deploy the file.");
+  } else if (applied !== undefined) {
+    toError(
+      `The next deploy replaces the labels. To put them into the stack file: ${shell`weft policy suggest ${name} --write FILE`}`,
+    );
+  }
+  for (const stack of applied?.unlocked ?? [])
+    toError(`To refuse deploys that would remove them: ${shell`weft policy lock ${stack}`}`);
+  return status;
+}
+
 export const policyCommands: readonly Command[] = [
+  policyListCommand,
   modeCommand("audit", "Record the flows of a stack, service or network, and refuse nothing"),
   {
     name: "policy suggest",
     summary: "Print the labels that allow what a stack has done during an audit",
     details: "Rules that it has are kept. Read the result: it allows whatever was seen, wanted or not.",
     takes: [{ ...stackArgument, about: "a stack, service, compose project or container" }],
-    options: { apply: { about: "also set the labels on the services, and enforce them" }, since: sinceOption, json },
-    example: "weft policy suggest shop --apply",
-    run: async ({ words: [name = ""], has, value }, signal) => {
-      const query = new URLSearchParams({ name, ...sinceParameter(value("since")) });
-      const path = `/weft/policy/suggestion?${query}`;
-      const response = await callDaemon(path, process.env, signal, has("apply") ? {} : undefined);
-      const suggestion = allVisible(response as Suggestion & { readonly applied?: ModeReport });
-      print(formatSuggestion(suggestion, Date.now()), suggestion, has("json"));
-      if (suggestion.applied === undefined) return 0;
-      const toError = (line: string) => process.stderr.write(`${line}\n`);
-      const status = printChange("Enforcing the rules of", suggestion.applied, toError);
-      toError("Copy the labels into the stack file, because the next deploy replaces them.");
-      return status;
+    options: {
+      apply: { about: "also set the labels on the services, and enforce them" },
+      write: { value: "FILE", about: "also put the labels into this compose or stack file" },
+      since: sinceOption,
+      json,
     },
+    example: "weft policy suggest shop --apply --write shop.yml",
+    run: suggest,
   },
   modeCommand("enforce", "Refuse what the rules of a stack, service or network do not allow"),
+  ...lockCommands,
+  networkCommand,
   checkCommand,
   {
     name: "policy status",
@@ -93,14 +176,20 @@ function isBehind({ state }: PolicyNodeStatus): boolean {
 }
 
 /** @returns the exit status. */
-function printChange(
-  verb: string,
-  { services, skippedJobs, nodes }: ModeReport,
-  write: (line: string) => void,
-): number {
+function printChange(verb: string, report: ModeReport, write: (line: string) => void): number {
+  const { services, skippedJobs, nodes } = report;
   const count = nodes.filter(({ state }) => state === "enforcing").length;
   if (services.length > 0) write(`${verb} ${services.join(", ")} on ${count} ${count === 1 ? "node" : "nodes"}.`);
   for (const name of skippedJobs) write(`The job ${name} is unchanged, because a change would run it again.`);
+  return printProblems(report, write);
+}
+
+/** @returns the exit status. */
+function printProblems(
+  { nodes, warnings = [] }: Pick<ModeReport, "nodes" | "warnings">,
+  write: (line: string) => void,
+): number {
+  for (const text of warnings) warn(text);
   for (const { node, reason } of nodes.filter(isBehind)) write(`Not yet on ${node}: ${reason}`);
   return nodes.some(isBehind) ? 1 : 0;
 }

@@ -32,7 +32,7 @@ export {
   settingsOfProxy,
 } from "./proxy-service.ts";
 export { ReceivedRoutes } from "./received-routes.ts";
-export { type CertificateFacts, reportRoutes } from "./report.ts";
+export { type CertificateFacts, type RouteRefusal, refusedRoutes, reportRoutes } from "./report.ts";
 export { type RouteChange, RoutePublisher, type SwarmObjects, type Touched, touchedBy } from "./route-publisher.ts";
 export { isRouted, readService, type SwarmFacts } from "./service.ts";
 export { swarmFacts } from "./swarm-facts.ts";

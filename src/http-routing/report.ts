@@ -3,7 +3,7 @@ import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { covers } from "./certificates.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
-import { isForPlain } from "./model.ts";
+import { isForPlain, type LabelProblem, type RoutedService } from "./model.ts";
 import { type Failure, pauseMs } from "./orders/schedule.ts";
 import { readService, type SwarmFacts } from "./service.ts";
 
@@ -31,6 +31,23 @@ export interface CertificateFacts {
   readonly nowMs: number;
 }
 
+/** Why network policy keeps the proxies of a cluster from a service's port; undefined if it does not. */
+export type RouteRefusal = (
+  service: Service,
+  target: { readonly cluster: string; readonly network: string; readonly port: number },
+) => string | undefined;
+
+export function refusedRoutes(
+  service: Service,
+  { entries, cluster = "" }: RoutedService,
+  refusal: RouteRefusal,
+): readonly LabelProblem[] {
+  return entries.flatMap(({ hosts, path, network, port }) => {
+    const reason = refusal(service, { cluster, network, port });
+    return reason === undefined ? [] : hosts.map((host) => ({ route: `${host}${path}`, reason }));
+  });
+}
+
 export interface CountedService {
   readonly service: Service;
   readonly running: number;
@@ -40,7 +57,7 @@ export interface CountedService {
 /** Every route that services request, sorted by name. Pure. */
 export function reportRoutes(
   services: readonly CountedService[],
-  swarm: SwarmFacts,
+  swarm: SwarmFacts & { readonly refusal?: RouteRefusal },
   /** The settings of all sets of proxies. */
   proxies: readonly ProxySettings[],
   certificates: CertificateFacts,
@@ -61,11 +78,13 @@ export function reportRoutes(
     const plain = new Set(
       entries.filter(isForPlain).flatMap(({ hosts, path }) => hosts.map((host) => `${host}${path}`)),
     );
+    const blocked = swarm.refusal === undefined ? [] : refusedRoutes(service, read.service, swarm.refusal);
     const served = [...routes].map(([route, host]): RouteReport => {
       const leadsTo = leading.get(route) ?? "";
       const isShut = !plain.has(route) && !certificates.known.some((one) => covers(one, host));
       const own = isShut ? withoutCertificate : running === 0 ? "no running task" : "";
-      const problem = missing || (leadsTo === "" ? own : "");
+      const problem =
+        missing || (leadsTo === "" ? own || (blocked.find((one) => one.route === route)?.reason ?? "") : "");
       return { ...row, route, certificate: certificateOf(host, certificates), leadsTo, fault: problem };
     });
     const refused = read.faults.map(({ route, reason }) => ({ ...row, route, certificate: "-", fault: reason }));

@@ -53,6 +53,7 @@ export function leaderHandlers(
     },
     saveRegistry: ({ server, auth }) => services.saveRegistry(server, new Secret(auth)).then(empty),
     removeRegistry: ({ server }) => services.removeRegistry(server).then(empty),
+    updatePolicy: ({ updates }) => services.updatePolicy(updates).then(empty),
     putResource: async ({ kind, name, json }) => ({ value: await services.putResource(kind, name, json) }),
     removeResource: ({ kind, name }) => services.removeResource(kind, name).then(empty),
 

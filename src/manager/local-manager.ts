@@ -103,7 +103,7 @@ export class LocalManager {
     this.#changeListener = own.objects.changes.listen((changes) => {
       if (this.changes.size === 0) return;
       for (const change of changes) {
-        const event = swarmChangeOf(change);
+        const event = swarmChangeOf(change, own.objects);
         if (event !== undefined) this.changes.emit(event);
         for (const ofVolume of volumeEventsOf(change)) this.changes.emit(ofVolume);
       }

@@ -125,6 +125,7 @@ export class HostNodeNetworks implements NodeNetworks {
 
   updateServiceSettings(update: SettingsUpdate): void {
     this.#deps.settings.update(update);
+    this.#deps.shared.rules.update(update);
   }
 
   policyProblem(): string | undefined {

@@ -243,6 +243,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
   const tunnelGuard = new TunnelGuard(kernel, swarm);
   const shared = new SharedNetworks({
     ...context,
+    policy,
     overlay,
     discovery,
     drainAcks,

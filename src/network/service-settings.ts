@@ -31,6 +31,8 @@ export interface SettingsUpdate {
   readonly changed: readonly ServiceSettings[];
   /** Ids of services. */
   readonly removed: readonly string[];
+  /** The policy labels of overlays that were changed after their creation, by id. */
+  readonly networkRules?: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
 
 export function isNamedOnly({ name, publishedPort }: ServicePort): boolean {

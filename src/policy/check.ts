@@ -5,6 +5,7 @@ import {
   type Connection,
   type Decision,
   decide,
+  displayName,
   effectivePolicy,
   formatRule,
   formatRules,
@@ -90,7 +91,7 @@ function stepOf(
   const { verdict } = decision;
   if (decision.verdict === "allowed") {
     const { by } = decision;
-    if (by === undefined) return { side, verdict, reason: `${identity.name} has no ${label}` };
+    if (by === undefined) return { side, verdict, reason: `${displayName(identity.name)} has no ${label}` };
     const source = by.list.isDefault === true ? `the default ${label}` : label;
     return { side, verdict, reason: `${source} of ${by.list.owner} has ${formatRule(by.rule)}` };
   }

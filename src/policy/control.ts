@@ -1,27 +1,41 @@
-import { EngineError, messageOf } from "../base/errors.ts";
+import { EngineError } from "../base/errors.ts";
 import { type IpAddress, tryParseIp } from "../base/ip.ts";
-import { getOwn } from "../base/records.ts";
 import type { Flows } from "../flows/mod.ts";
 import {
   classOf,
   fullServiceName,
-  type Labels,
   type Mode,
-  type Networks,
   needsPolicy,
   type Participant,
+  parseDisplayName,
   policyLabels,
   type Target,
 } from "../network/mod.ts";
-import { workloadOfService } from "../swarm/mod.ts";
+import {
+  type LockReport,
+  labelNetwork,
+  labelServices,
+  type ModeReport,
+  type NetworkChange,
+  type NetworkReport,
+  setLock,
+} from "./changes.ts";
 import { type CheckReport, checkConnection, type End } from "./check.ts";
+import { type ListFilter, listPolicy, type PolicyList } from "./list.ts";
 import { findContainer } from "./node-queries.ts";
-import { confirmOnNodes, findOnNodes, type NodeStatus, type NodesOptions } from "./nodes.ts";
+import { confirmOnNodes, findOnNodes, type NodeStatus } from "./nodes.ts";
 import { type Suggestion, suggestLabels } from "./suggest.ts";
+import {
+  type ContainerReview,
+  type NewContainer,
+  reviewContainer,
+  type ServiceChange,
+  serviceWarnings,
+} from "./warnings.ts";
+import { listServices, type WorkloadSources } from "./workloads.ts";
 
-export interface PolicyControlOptions extends NodesOptions {
-  readonly networks: Pick<Networks, "list" | "find">;
-  readonly flows: Pick<Flows, "queryBySide">;
+export interface PolicyControlOptions extends WorkloadSources {
+  readonly flows: Pick<Flows, "query" | "queryBySide">;
 }
 
 export interface CheckRequest {
@@ -36,16 +50,6 @@ export interface ModeTarget {
   readonly kind: "stack-or-service" | "network";
   readonly name: string;
 }
-
-export interface ModeReport {
-  readonly services: readonly string[];
-  /** A change would run a job again, so jobs get their labels only from the stack file. */
-  readonly skippedJobs: readonly string[];
-  readonly nodes: readonly NodeStatus[];
-}
-
-/** The orchestrator writes services too, so an update can be out of sequence. */
-const maxAttempts = 5;
 
 export class PolicyControl {
   readonly #options: PolicyControlOptions;
@@ -71,7 +75,8 @@ export class PolicyControl {
   async setMode(target: ModeTarget, mode: Mode, signal: AbortSignal): Promise<ModeReport> {
     const members = target.kind === "network" ? await this.#servicesOn(target.name) : await this.#members(target.name);
     const labels = { [policyLabels.mode]: mode };
-    return this.#setLabels(
+    return labelServices(
+      this.#options,
       members.map(({ identity }) => ({ identity, labels })),
       signal,
     );
@@ -104,60 +109,31 @@ export class PolicyControl {
         `cannot apply rules that may be incomplete: ${reason}. Leave out --apply to see them`,
       );
     }
-    return this.#setLabels(members, signal);
+    return labelServices(this.#options, members, signal);
   }
 
-  async #setLabels(
-    changes: readonly { readonly identity: { readonly kind: string; readonly id: string }; readonly labels: Labels }[],
-    signal: AbortSignal,
-  ): Promise<ModeReport> {
-    if (changes.some(({ identity }) => identity.kind !== "service")) {
-      const advice = "set them in the compose file or with docker run, and create the containers again";
-      throw new EngineError("unsupported", `cannot change the labels of containers: ${advice}`);
-    }
-    const [services, skippedJobs]: [string[], string[]] = [[], []];
-    for (const { identity, labels } of changes) {
-      try {
-        const { name, isJob } = await this.#update(identity.id, labels);
-        (isJob ? skippedJobs : services).push(name);
-      } catch (error) {
-        if (services.length === 0) throw error;
-        throw new EngineError("conflict", `${messageOf(error)}. Changed before that: ${services.join(", ")}`, {
-          cause: error,
-        });
-      }
-    }
-    return { services: services.sort(), skippedJobs, nodes: await this.status(signal) };
+  list(filter: ListFilter, signal: AbortSignal): Promise<PolicyList> {
+    return listPolicy(this.#options, filter, signal);
   }
 
-  async #update(serviceId: string, labels: Labels): Promise<{ readonly name: string; readonly isJob: boolean }> {
-    const control = this.#options.swarm.control();
-    for (let attempt = 1; ; attempt++) {
-      const { spec, meta } = await control.findService(serviceId);
-      if (spec?.annotations === undefined) throw new EngineError("not-found", `service ${serviceId} not found`);
-      const { annotations, mode } = spec;
-      const result = { name: annotations.name, isJob: mode.case === "replicatedJob" || mode.case === "globalJob" };
-      if (result.isJob || Object.entries(labels).every(([name, value]) => getOwn(annotations.labels, name) === value))
-        return result;
-      const next = { ...spec, annotations: { ...annotations, labels: { ...annotations.labels, ...labels } } };
-      try {
-        await control.updateService(serviceId, meta?.version?.index ?? 0n, next, {
-          rollback: "",
-          registryAuthFrom: "spec",
-        });
-        return result;
-      } catch (error) {
-        if (attempt === maxAttempts || !messageOf(error).includes("out of sequence")) throw error;
-      }
-    }
+  labelNetwork(change: NetworkChange, signal: AbortSignal): Promise<NetworkReport> {
+    return labelNetwork(this.#options, change, signal);
   }
 
-  /** Only managers know services. */
-  async #services(): Promise<readonly Participant[]> {
-    const { swarm, networks } = this.#options;
-    if (!swarm.info().controlAvailable) return [];
-    const specs = new Map((await networks.list()).map(({ id, spec }) => [id, spec]));
-    return (await swarm.control().services()).map((service) => workloadOfService(service, (id) => specs.get(id)));
+  setLock(lock: { readonly name: string; readonly isLocked: boolean }): Promise<LockReport> {
+    return setLock(this.#options, lock);
+  }
+
+  serviceWarnings(change: ServiceChange): Promise<readonly string[]> {
+    return serviceWarnings(this.#options, change);
+  }
+
+  reviewContainer(container: NewContainer): Promise<ContainerReview> {
+    return reviewContainer(this.#options, container);
+  }
+
+  #services(): Promise<readonly Participant[]> {
+    return listServices(this.#options);
   }
 
   async #servicesOn(term: string): Promise<readonly Participant[]> {
@@ -185,8 +161,8 @@ export class PolicyControl {
     if (address !== undefined) return { kind: "outside", class: this.#classOf(address), address, names: [] };
     const participant =
       (await this.#services()).find(({ identity }) => identity.name === term) ??
-      findContainer(host, term) ??
-      (swarm.info().controlAvailable ? await findOnNodes(this.#options, term) : undefined);
+      findContainer(host, parseDisplayName(term)) ??
+      (swarm.info().controlAvailable ? await findOnNodes(this.#options, parseDisplayName(term)) : undefined);
     if (participant !== undefined) return { kind: "participant", participant };
     if (role === "caller" || !term.includes("."))
       throw this.#notFound(`no service or running container is named ${term}`);

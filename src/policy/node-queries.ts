@@ -1,11 +1,13 @@
 // A manager's queries to nodes about network policy. Requests and responses are JSON.
+
 import * as z from "zod";
 import { parseIp } from "../base/ip.ts";
 import { fullServiceName, type HostPolicy, type Participant, workloadSchema } from "../network/mod.ts";
+import { textMap } from "../wire/json/fields.ts";
 
 const requestSchema = z.discriminatedUnion("kind", [
-  /** The response comes when the rules with this digest are in the kernel. */
-  z.object({ kind: z.literal("policy.wait"), digest: z.string() }),
+  /** The response comes when the rules with this digest, and those of these networks, are in the kernel. */
+  z.object({ kind: z.literal("policy.wait"), digest: z.string(), networks: z.record(z.string(), textMap).default({}) }),
   z.object({ kind: z.literal("policy.find"), term: z.string() }),
 ]);
 export type PolicyRequest = z.infer<typeof requestSchema>;
@@ -42,6 +44,7 @@ export async function handlePolicyQuery(
   const request = requestSchema.safeParse(JSON.parse(text)).data;
   if (request === undefined) return undefined;
   if (request.kind === "policy.find") return JSON.stringify(findContainer(policy(), request.term) ?? null);
+  await policy().settleNetworks(request.networks, signal);
   await policy().inForce(request.digest, signal);
   return "{}";
 }

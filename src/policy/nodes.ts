@@ -2,7 +2,7 @@ import { anySignal, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import { type HostPolicy, type Participant, policyDigest } from "../network/mod.ts";
-import { policyProblemOf, type Swarm, workloadOfService } from "../swarm/mod.ts";
+import { networkRulesKind, policyProblemOf, type Swarm, workloadOfService } from "../swarm/mod.ts";
 import type { Node } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import { foundSchema, type PolicyRequest } from "./node-queries.ts";
@@ -31,13 +31,16 @@ export async function confirmOnNodes(options: NodesOptions, signal: AbortSignal)
   for (;;) {
     // Nodes may skip the state that is waited for, so a further change starts another round.
     const outdated = new AbortController();
-    using _listener = swarm.changes(({ kind }) => kind === "service" && outdated.abort());
+    using _listener = swarm.changes(({ kind }) => (kind === "service" || kind === "network") && outdated.abort());
     const services = (await swarm.control().services()).filter(({ endpoint }) => endpoint !== undefined);
     const digest = policyDigest(services.map((service) => workloadOfService(service, () => undefined)));
+    const rules = await swarm.control().resources(networkRulesKind);
+    const networks = Object.fromEntries(rules.map(({ name, value }) => [name, value.labels]));
+    const request = { kind: "policy.wait", digest, networks } as const;
     const statuses = await Promise.all(
       (await swarm.nodes()).map(async (node) => {
         const status =
-          confirmed.get(node.id) ?? (await confirm(options, { node, digest }, anySignal(deadline, outdated.signal)));
+          confirmed.get(node.id) ?? (await confirm(options, { node, request }, anySignal(deadline, outdated.signal)));
         if (status.state === "enforcing") confirmed.set(node.id, status);
         return status;
       }),
@@ -50,7 +53,7 @@ export async function confirmOnNodes(options: NodesOptions, signal: AbortSignal)
 
 async function confirm(
   { swarm }: NodesOptions,
-  { node, digest }: { readonly node: Node; readonly digest: string },
+  { node, request }: { readonly node: Node; readonly request: PolicyRequest },
   signal: AbortSignal,
 ): Promise<NodeStatus> {
   const name = node.description?.hostname ?? node.id;
@@ -58,7 +61,7 @@ async function confirm(
   if (problem !== undefined) return { node: name, state: "unable", reason: problem };
   if (node.status?.state === NodeStatus_State.DOWN) return { node: name, state: "behind", reason: "it is down" };
   try {
-    await withSignal(query(swarm, node, { kind: "policy.wait", digest }), signal);
+    await withSignal(query(swarm, node, request), signal);
     return { node: name, state: "enforcing", reason: "" };
   } catch (error) {
     const reason = signal.aborted ? `no confirmation within ${confirmTimeoutMs / 1000} s` : messageOf(error);

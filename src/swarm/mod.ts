@@ -26,11 +26,24 @@ export {
   presentNetworks,
   wireGuardKeyField,
 } from "./resources/peer.ts";
+export { networkRulesKind, policyLockKind } from "./resources/policy.ts";
+export { lockNameOf } from "./resources/policy-lock.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { labelWarnings } from "./service-labels.ts";
-export { edgeLabelWarnings, supportsEdge, unsupportedNodesWarning } from "./state/edge-labels.ts";
+export {
+  edgeLabelWarnings,
+  supportsEdge,
+  unknownGatewayWarnings,
+  unsupportedNodesWarning,
+} from "./state/edge-labels.ts";
 export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
-export { policyProblemOf, workloadOfService } from "./state/policy.ts";
+export {
+  aliasesOf,
+  memberWithoutRules,
+  policyProblemOf,
+  supportsPolicyUpdates,
+  workloadOfService,
+} from "./state/policy.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export type * from "./swarm.ts";

@@ -157,6 +157,8 @@ export interface ServiceChanges {
     },
   ): Promise<Service>;
   removeService(id: string): Promise<void>;
+  /** Makes all of the changes or none. No task is replaced, and no job runs again. */
+  updatePolicy(updates: readonly PolicyUpdate[]): Promise<void>;
   /**
    * Moves tasks of replicated services to where they would be placed now, one of each service at a time. Without
    * names: all services. Returns the moves; with `dryRun` nothing is moved.
@@ -180,6 +182,13 @@ export interface ServiceChanges {
   /** Creates or replaces a resource. Returns the JSON that is stored, with whatever the leader has allocated. */
   putResource(kind: string, name: string, json: string): Promise<string>;
   removeResource(kind: string, name: string): Promise<void>;
+}
+
+/** A change of the policy labels of a service or an overlay. */
+export interface PolicyUpdate {
+  readonly id: string;
+  readonly add: Readonly<Record<string, string>>;
+  readonly remove: readonly string[];
 }
 
 /** The streams that all nodes send to the leader while somebody wants them. */

@@ -1,7 +1,9 @@
 import { type ContainerSpec, type ImageToRun, parseContainerName, refusePrivateDataRoot } from "../../engine/mod.ts";
+import { containerWorkload, openingAttributes } from "../../network/mod.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import type { ApiModules } from "../modules.ts";
 import { parseContainer } from "../parse/container.ts";
+import { publishForContainer } from "./container-event.ts";
 import { networkFinder } from "./network-finder.ts";
 
 export const containerCreateRoutes: readonly Route[] = [{ method: "POST", path: "/containers/create", handle: create }];
@@ -23,7 +25,14 @@ async function create(call: Call, modules: ApiModules): Promise<Reply> {
   const complete = await withOneNameEach(spec, modules);
   const made = await modules.containers.create(complete, name, call.signal);
   const foreign = platform === "" ? foreignWarning(image, modules) : [];
-  return json({ Id: made.id, Warnings: [...warnings, ...foreign, ...made.warnings] }, 201);
+  const policy = await modules.policy.reviewContainer({
+    workload: containerWorkload(made.id, name ?? made.id.slice(0, 12), spec.labels),
+    isReplacement: "com.docker.compose.replace" in spec.labels,
+  });
+  if (policy.opened.length > 0) {
+    publishForContainer(modules, modules.containers.find(made.id), "update", openingAttributes(policy.opened));
+  }
+  return json({ Id: made.id, Warnings: [...warnings, ...foreign, ...made.warnings, ...policy.warnings] }, 201);
 }
 
 /** compat: dockerd's warning about an image for another platform. */

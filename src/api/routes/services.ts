@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
 import { policyLabelsIn } from "../../network/mod.ts";
+import type { ServiceChange } from "../../policy/mod.ts";
 import { edgeLabelWarnings, labelWarnings, serviceVolumeWarnings } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -66,7 +67,10 @@ async function createOne(call: Call, modules: ApiModules): Promise<Reply> {
   const control = modules.swarm.control();
   const { spec, warnings } = await pinImage(withAuth(parseServiceSpec(body), call), call, modules);
   const service = await control.createService(spec);
-  return json({ ID: service.id, Warnings: await withProblems(warnings, service, modules) }, 201);
+  return json(
+    { ID: service.id, Warnings: await withProblems(warnings, { before: undefined, after: service }, modules) },
+    201,
+  );
 }
 
 async function update(call: Call, modules: ApiModules): Promise<Reply> {
@@ -81,7 +85,11 @@ async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const updated = await control.updateService(service.id, version, spec, options);
   const late = await awaitPolicy({ before: service, after: updated }, modules, call.gone);
   return json({
-    Warnings: await withProblems(late.length === 0 ? warnings : [...(warnings ?? []), ...late], updated, modules),
+    Warnings: await withProblems(
+      late.length === 0 ? warnings : [...(warnings ?? []), ...late],
+      { before: service, after: updated },
+      modules,
+    ),
   });
 }
 
@@ -97,11 +105,16 @@ async function awaitPolicy(
   return behind.map(({ node, reason }) => `node ${node} does not enforce the new rules yet: ${reason}`);
 }
 
-/** Adds warnings about labels and ports of the service that have no effect. */
-async function withProblems(warnings: readonly string[] | null, service: Service, modules: ApiModules) {
+/** Adds warnings about protection that the service has lost, and about labels and ports that have no effect. */
+async function withProblems(warnings: readonly string[] | null, change: ServiceChange, modules: ApiModules) {
+  const service = change.after;
   const labels = service.spec?.annotations?.labels ?? {};
-  const problems = [...labelWarnings(labels), ...edgeLabelWarnings(labels, await modules.swarm.nodes())];
-  problems.push(...serviceVolumeWarnings(service.spec));
+  const problems = [
+    ...(await modules.policy.serviceWarnings(change)),
+    ...labelWarnings(labels),
+    ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
+    ...serviceVolumeWarnings(service.spec),
+  ];
   if (await isPublishIneffective(service, modules)) problems.push(discardedPorts);
   return await withRouteProblems(
     problems.length === 0 ? warnings : [...(warnings ?? []), ...problems],

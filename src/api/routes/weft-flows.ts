@@ -1,7 +1,9 @@
 import { type FlowsReport, maxNameLength } from "../../flows/mod.ts";
+import { parseDisplayName } from "../../network/mod.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import type { ApiModules } from "../modules.ts";
+import { flowJson } from "../shapes/flow.ts";
 import { drained } from "./stream-pump.ts";
 
 /**
@@ -11,17 +13,17 @@ import { drained } from "./stream-pump.ts";
 export const weftFlowsRoutes: readonly Route[] = [{ method: "GET", path: "/weft/flows", handle: listFlows }];
 
 async function listFlows({ query, gone }: Call, { flows }: ApiModules): Promise<Reply> {
-  const name = query.text("name");
+  const name = parseDisplayName(query.text("name"));
   if (name.length > maxNameLength)
     throw invalid(`the name has ${name.length} characters, expected at most ${maxNameLength}`);
   const filter = { name, sinceMs: query.timeMs("since") ?? 0, onlyRefused: query.flag("refused") };
-  if (!query.flag("follow")) return json(await flows.query(filter, gone));
+  if (!query.flag("follow")) return json(reportJson(await flows.query(filter, gone)));
   return {
     kind: "stream",
     contentType: "application/json",
     run: async (out) => {
       const publish = async (report: FlowsReport) => {
-        if (!out.write(`${JSON.stringify(report)}\n`)) await drained(out);
+        if (!out.write(`${JSON.stringify(reportJson(report))}\n`)) await drained(out);
       };
       try {
         await flows.follow(filter, publish, gone);
@@ -30,4 +32,8 @@ async function listFlows({ query, gone }: Call, { flows }: ApiModules): Promise<
       }
     },
   };
+}
+
+function reportJson(report: FlowsReport): FlowsReport {
+  return { ...report, flows: report.flows.map(flowJson) };
 }

@@ -15,6 +15,7 @@ import {
   proxyServiceName,
   type RoutedService,
   readService,
+  refusedRoutes,
   reportRoutes,
   type SwarmFacts,
   swarmFacts,
@@ -34,6 +35,7 @@ import { type Call, json, type Reply, type Route } from "../call.ts";
 import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
 import { serviceStatus } from "../shapes/service.ts";
+import { routeRefusal } from "./route-policy.ts";
 
 /** Weft's own API for `weft http`: the proxies are a service too, and its spec keeps their settings. */
 export const weftHttpRoutes: readonly Route[] = [
@@ -131,7 +133,12 @@ async function status(_call: Call, { swarm, networks, clock }: ApiModules): Prom
   const read = services.flatMap((service) => readService(service, facts, proxies)?.service ?? []);
   return json({
     isEnabled: sets.length > 0,
-    routes: reportRoutes(counted, facts, proxies, await certificateFacts(control, read, clock)),
+    routes: reportRoutes(
+      counted,
+      { ...facts, refusal: await routeRefusal({ swarm, networks }) },
+      proxies,
+      await certificateFacts(control, read, clock),
+    ),
     nodes: nodes.map((node) => ({
       name: hostnameOf(node),
       isServing: first === undefined || serving.has(node.id),
@@ -159,7 +166,9 @@ export async function withRouteProblems<T extends readonly string[] | null>(
   if (!isRouted(service)) return warnings;
   const proxies = (await modules.swarm.control().services()).filter(isProxyService).map(proxySettingsOf);
   if (proxies.length === 0) return warnings;
-  const problems = readService(service, await factsOf(modules), proxies)?.faults ?? [];
+  const read = readService(service, await factsOf(modules), proxies);
+  if (read === undefined) return warnings;
+  const problems = [...read.faults, ...refusedRoutes(service, read.service, await routeRefusal(modules))];
   if (problems.length === 0) return warnings;
   return [...(warnings ?? []), ...problems.map(({ route, reason }) => `HTTP route ${route} is not served: ${reason}`)];
 }

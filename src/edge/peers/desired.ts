@@ -9,7 +9,7 @@ import {
   sizeOf,
 } from "../../base/ip.ts";
 import { baseChain, type KernelObject, marks, type Netns, nftLines, nftTables } from "../../kernel/mod.ts";
-import { bareSandbox, gatewayBridgeName, type SandboxRequest } from "../../network/mod.ts";
+import { bareSandbox, gatewayBridgeName, peerSandboxName, type SandboxRequest } from "../../network/mod.ts";
 import { type GatewayLayout, type Peer, peerId, presentNetworks, type Resource } from "../../swarm/mod.ts";
 
 /**
@@ -22,7 +22,11 @@ export function sandboxRequestOf({ name, value: peer }: Resource<Peer>): Sandbox
   // Without this, a sandbox on internal networks would have nowhere to publish its port.
   const bridge = networks.every(({ isInternal }) => isInternal) ? [gatewayBridgeName] : [];
   return {
-    ...bareSandbox({ id: peerId(peer), name: `peer.${name}`, networks: [...networks.map(({ id }) => id), ...bridge] }),
+    ...bareSandbox({
+      id: peerId(peer),
+      name: peerSandboxName(name),
+      networks: [...networks.map(({ id }) => id), ...bridge],
+    }),
     publish: [
       { protocol: "udp", containerPort: port, hostAddress: undefined, hostPortFirst: port, hostPortLast: port },
     ],

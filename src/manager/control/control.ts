@@ -8,6 +8,8 @@ import { EngineError } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { type Cidr, contains, containsCidr, formatCidr, networkOf, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
+import { resourceId } from "../../swarm/resources/kind.ts";
+import { networkRulesKind } from "../../swarm/resources/policy.ts";
 import { networkClaim } from "../../swarm/state/claims.ts";
 import { formerManagers } from "../../swarm/state/former-managers.ts";
 import { fullDiskText, hasFullDisk } from "../../swarm/state/full-disk.ts";
@@ -237,6 +239,8 @@ export class Control {
       refuseUsed(draft, network);
       detachPeers(draft, id);
       draft.delete("network", id);
+      const rules = resourceId(networkRulesKind.name, id);
+      if (draft.get("resource", rules) !== undefined) draft.delete("resource", rules);
       this.#manager.term.pointers.forget(id);
     });
   }

@@ -4,6 +4,7 @@ import { EngineError } from "../../base/errors.ts";
 import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, parseJson, type ResourceKind, resourceId } from "../../swarm/resources/kind.ts";
 import { peerKind } from "../../swarm/resources/peer.ts";
+import { policyLockKind } from "../../swarm/resources/policy.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { WeftResourceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { admitFloatingAddress, checkAddressIsUnused } from "./edge-checks.ts";
@@ -26,6 +27,7 @@ export function ruleFor<T>(kind: ResourceKind<T>, rule: ResourceRule<T>): KindRu
 }
 
 const rules: readonly KindRule[] = [
+  ruleFor(policyLockKind, { admit: (_draft, { value, existing }) => existing ?? value }),
   ruleFor(peerKind, { admit: admitPeer }),
   ruleFor(floatingAddressKind, { admit: admitFloatingAddress, checkRemoval: checkAddressIsUnused }),
 ];

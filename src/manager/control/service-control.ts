@@ -12,6 +12,7 @@ import { parseRegistry } from "../../swarm/state/registries.ts";
 import type {
   NodeStreams,
   NodeTraffic,
+  PolicyUpdate,
   RebalanceReport,
   ServiceChanges,
   ServiceLogLine,
@@ -34,6 +35,7 @@ import {
 } from "./data-writes.ts";
 import type { LogBroker } from "./log-broker.ts";
 import { findObject, isNameTaken, nameOf } from "./lookups.ts";
+import { updatePolicy } from "./policy-writes.ts";
 import { removeLogin, saveLogin } from "./registry-logins.ts";
 import { putResource, removeResource } from "./resources.ts";
 import { isSwarmNetwork, type LocalNetwork } from "./service-networks.ts";
@@ -89,6 +91,10 @@ export class Services implements ServiceChanges, NodeStreams {
   async removeService(term: string): Promise<void> {
     const { id } = findObject(this.#objects, "service", term);
     await this.#write((draft) => removeService(draft, id));
+  }
+
+  updatePolicy(updates: readonly PolicyUpdate[]): Promise<void> {
+    return this.#write((draft) => updatePolicy(draft, updates));
   }
 
   async rebalance(terms: readonly string[], dryRun: boolean): Promise<RebalanceReport> {

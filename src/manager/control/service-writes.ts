@@ -4,9 +4,11 @@ import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import { checkNamedPorts } from "../../swarm/state/named-ports.ts";
 import { checkVersion, type Draft } from "../../swarm/state/objects.ts";
+import { workloadIn } from "../../swarm/state/policy.ts";
 import { checkVolumesLabel } from "../../swarm/volumes/mounts.ts";
 import { type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import {
@@ -26,6 +28,8 @@ import { awaitedBy, cycleOf } from "../orchestrator/start-order.ts";
 import { checkEdgeLabels } from "./edge-checks.ts";
 import { withFixedAddresses } from "./fixed-addresses.ts";
 import { isNameTaken } from "./lookups.ts";
+import { checkLock, recordRemoval } from "./policy-locks.ts";
+import { differsInPolicyAlone, withNewPolicy } from "./policy-writes.ts";
 import { checkIngressIsThere, type LocalNetwork, resolveNetworks } from "./service-networks.ts";
 import { checkServicePolicy } from "./service-policy.ts";
 import { checkPortsAreFree } from "./validation/endpoint-spec.ts";
@@ -57,6 +61,7 @@ export function createService(draft: Draft, { id, local, now, ...request }: Serv
     throw new ConnectError(text, Code.AlreadyExists);
   }
   const service = create(ServiceSchema, { id, spec, specVersion: create(VersionSchema) });
+  checkLock(draft, undefined, workloadIn(draft, service));
   draft.put("service", isJob(spec) ? { ...service, jobStatus: jobStatus(0n, now) } : service);
 }
 
@@ -85,7 +90,7 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
     throw new ConnectError("renaming services is not supported", Code.Unimplemented);
   }
   const next =
-    update.rollback === "previous" ? rolledBack(service, update.now) : withSpec(service, { ...update, spec });
+    update.rollback === "previous" ? rolledBack(draft, service, update.now) : withSpec(service, { ...update, spec });
   const nextSpec = withFixedAddresses(draft, next.spec ?? spec, update.id);
   // A rollback has to pass these checks too: its ports may be taken and its secrets deleted.
   if (!isSameEndpoint(nextSpec.endpoint, service.spec?.endpoint)) {
@@ -97,7 +102,10 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   checkServicePolicy(draft, nextSpec, service);
   checkIngressIsThere(draft, nextSpec);
   checkVersion(service, update.version);
-  const written = { ...next, spec: nextSpec };
+  const isPolicyChange =
+    update.rollback === "" && service.spec !== undefined && differsInPolicyAlone(service.spec, nextSpec);
+  const written = isPolicyChange && !isJob(nextSpec) ? withNewPolicy(service, nextSpec) : { ...next, spec: nextSpec };
+  checkLock(draft, workloadIn(draft, service), workloadIn(draft, written));
   if (!isJob(update.spec)) draft.put("service", written);
   else {
     const iteration = (service.jobStatus?.jobIteration?.index ?? 0n) + 1n;
@@ -143,14 +151,14 @@ export function withSpec(service: Service, update: Pick<ServiceUpdate, "spec" | 
   };
 }
 
-function rolledBack(service: Service, now: Date): Service {
+function rolledBack(draft: Draft, service: Service, now: Date): Service {
   const { spec, previousSpec, specVersion, previousSpecVersion } = service;
   if (previousSpec === undefined) {
     throw new ConnectError(`service ${service.id} does not have a previous spec`, Code.FailedPrecondition);
   }
   return {
     ...service,
-    spec: previousSpec,
+    spec: rollbackTarget(draft, service, previousSpec).spec,
     previousSpec: spec as ServiceSpec, // a stored service has one
     specVersion: previousSpecVersion ?? create(VersionSchema),
     previousSpecVersion: specVersion ?? create(VersionSchema),
@@ -164,7 +172,9 @@ function rolledBack(service: Service, now: Date): Service {
 
 /** @throws {ConnectError} */
 export function removeService(draft: Draft, id: string): void {
-  if (draft.get("service", id) === undefined) throw new ConnectError(`service ${id} not found`, Code.NotFound);
+  const service = draft.get("service", id);
+  if (service === undefined) throw new ConnectError(`service ${id} not found`, Code.NotFound);
+  recordRemoval(draft, service);
   draft.delete("service", id);
 }
 

@@ -10,7 +10,7 @@ import {
   AssignmentsMessageSchema,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import { batchesOf, WorkerAssignments } from "./assignments.ts";
-import { allSharedAssignments, sharedAssignment } from "./shared-assignments.ts";
+import { allSharedAssignments, dependentAssignments, sharedAssignment } from "./shared-assignments.ts";
 
 /**
  * How long changes for a dockerd worker are held back to be sent together. It rejects attachments that arrive before
@@ -56,6 +56,7 @@ export class AssignmentStreams {
     if (touched !== undefined) this.#markTouched(touched);
     const shared = sharedAssignment(this.#objects, change);
     if (shared !== undefined) this.#markShared(change.id, shared);
+    for (const [id, settings] of dependentAssignments(this.#objects, change)) this.#markShared(id, settings);
     if (change.kind !== "task") return;
     const { before, after } = change;
     if (before !== undefined) this.#markFor(before.nodeId, change.id);

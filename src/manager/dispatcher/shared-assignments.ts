@@ -1,6 +1,7 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { isOverlay } from "../../swarm/state/network-facts.ts";
 import type { ObjectChange, View } from "../../swarm/state/objects.ts";
+import { servicesOn } from "../../swarm/state/policy.ts";
 import { encodeServiceSettings } from "../../swarm/state/service-settings.ts";
 import {
   type Assignment,
@@ -31,6 +32,18 @@ export function sharedAssignment(view: View, written: ObjectChange): AssignmentC
     return change(written.after === undefined ? REMOVE : UPDATE, { case: "weftResource", value });
   }
   return written.kind === "network" ? networkChange(written.before, written.after) : undefined;
+}
+
+/** The settings of services contain the rules of their networks. Returns those to send again, by service id. */
+export function dependentAssignments(
+  view: View,
+  written: ObjectChange,
+): readonly (readonly [string, AssignmentChange])[] {
+  if (written.kind !== "network" || written.before === undefined || written.after === undefined) return [];
+  return servicesOn(view, written.id).flatMap((service) => {
+    const settings = settingsChange(view, undefined, service);
+    return settings === undefined ? [] : [[service.id, settings] as const];
+  });
 }
 
 function settingsChange(

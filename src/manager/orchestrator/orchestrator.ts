@@ -2,6 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
+import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
@@ -9,7 +10,7 @@ import { registryOf } from "../../swarm/state/registries.ts";
 import { stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { RebalanceReport } from "../../swarm/swarm.ts";
 import type { Cluster, Node, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { planNode } from "./enforcer.ts";
 import { planGlobal, planGlobalJob } from "./global.ts";
 import { isRemovable, planHistory } from "./history.ts";
@@ -340,9 +341,18 @@ export class Orchestrator implements Disposable {
       case "rollback": {
         if (service?.previousSpec === undefined) return;
         const { previousSpec, previousSpecVersion, specVersion: _version, ...rest } = service;
+        const { spec, violation } = rollbackTarget(draft, service, previousSpec);
+        if (violation !== undefined) {
+          const paused = {
+            state: UpdateStatus_UpdateState.PAUSED,
+            message: `update failed, and was not rolled back: ${violation}`,
+          };
+          draft.put("service", { ...service, updateStatus: { ...step.status, ...paused } });
+          return;
+        }
         draft.put("service", {
           ...rest,
-          spec: previousSpec,
+          spec,
           ...(previousSpecVersion === undefined ? {} : { specVersion: previousSpecVersion }),
           updateStatus: step.status,
         });

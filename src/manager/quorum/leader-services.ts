@@ -31,6 +31,9 @@ export class LeaderServices extends CopiedRecords implements ServiceControl {
     leader.updateService({ id, version, spec, options }),
   );
   removeService = this.#forward("removeService", (leader, id) => leader.removeService({ id }).then(noResult));
+  updatePolicy = this.#forward("updatePolicy", (leader, updates) =>
+    leader.updatePolicy({ updates: updates.map((one) => ({ ...one, remove: [...one.remove] })) }).then(noResult),
+  );
   rebalance = this.#forward("rebalance", (leader, services, dryRun) =>
     leader.rebalance({ services: [...services], dryRun }).then(decodeRebalance),
   );

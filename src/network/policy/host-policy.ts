@@ -6,6 +6,7 @@ import type { Workload } from "../owner.ts";
 import { connectsHosts } from "../scope.ts";
 import type { ServiceSettings } from "../service-settings.ts";
 import { type KeyExists, networkPolicyLabels, type ServiceWorkload } from "./identity.ts";
+import type { Labels } from "./labels.ts";
 import { addressesOf, isImplicit, type KnownRecords } from "./members.ts";
 import type { NetworkPolicy } from "./network-policy.ts";
 import type { PolicyNetwork } from "./verdict.ts";
@@ -26,6 +27,8 @@ export interface HostPolicy {
   watchHostAddresses(listener: () => void): Disposable;
   /** The subnets of the overlays on this host. */
   overlaySubnets(): readonly Cidr[];
+  /** Resolves when the overlays with these ids have these policy labels. `inForce` then waits for the kernel. */
+  settleNetworks(rules: Readonly<Record<string, Labels>>, signal: AbortSignal): Promise<void>;
   /**
    * Resolves when the kernel enforces the rules of services with this `policyDigest`.
    * @throws if the kernel has refused them.
@@ -54,6 +57,7 @@ export function hostPolicy(components: {
   readonly policy: NetworkPolicy;
   readonly settings: Settings;
   readonly catalogue: KnownRecords;
+  readonly shared: { readonly rules: { readonly settle: HostPolicy["settleNetworks"] } };
 }): HostPolicy {
   const { policy, settings, catalogue } = components;
   return {
@@ -81,6 +85,7 @@ export function hostPolicy(components: {
         .networks()
         .filter(connectsHosts)
         .flatMap(({ pools }) => pools.map(({ subnet }) => subnet)),
+    settleNetworks: (rules, signal) => components.shared.rules.settle(rules, signal),
     hostAddresses: policy.hostAddresses,
     watchHostAddresses: (listener) => policy.hostsChanged.listen(listener),
     async inForce(digest, signal) {

@@ -9,5 +9,6 @@ export * from "./identity.ts";
 export * from "./labels.ts";
 export type { PortWithPolicy } from "./namespace-planner.ts";
 export * from "./placement.ts";
+export * from "./protection.ts";
 export * from "./rules.ts";
 export * from "./verdict.ts";

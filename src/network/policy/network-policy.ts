@@ -151,6 +151,11 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     this.#markWhere(({ plan }) => hasPolicy || (plan?.objects.length ?? 0) > 0);
   }
 
+  /** Call it when the labels of a network have changed. They also concern its members' other networks. */
+  networkChanged(): void {
+    this.#markWhere(() => true);
+  }
+
   /** Call it before the routing mesh opens a port, and with undefined after it has closed it. */
   async setMeshPort(key: string, port: (ServicePort & { readonly serviceId: string }) | undefined): Promise<void> {
     const services = this.#meshPorts.set(key, port);

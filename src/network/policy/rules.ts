@@ -31,7 +31,7 @@ export interface Rule {
 
 /** The sandbox of a WireGuard peer has this prefix before the peer's name. */
 const peerPrefix = "peer.";
-const words = ["any", "internet", "private", "host"] as const;
+export const peerWords = ["any", "internet", "private", "host"] as const;
 const prefixes = ["service", "container", "stack", "label", "peer"] as const;
 const namePattern = /^[a-zA-Z0-9][\w.-]*$/;
 const dnsPattern = /^([a-z0-9_][a-z0-9_-]{0,62}\.)*[a-z][a-z0-9-]{0,62}$/;
@@ -103,7 +103,7 @@ function parsePeer(text: string): Peer {
     if (network.address !== cidr.address) throw new SyntaxError(`the range begins at ${formatCidr(network)}`);
     return { kind: "cidr", cidr };
   }
-  const word = words.find((one) => one === text);
+  const word = peerWords.find((one) => one === text);
   if (word !== undefined) return { kind: word };
   if (text === "none") throw new SyntaxError("none cannot have a port or stand beside other entries");
   if (text === "*") throw new SyntaxError("write any to allow everybody");
@@ -114,7 +114,7 @@ function parsePeer(text: string): Peer {
 }
 
 function parsePrefixed(prefix: (typeof prefixes)[number], text: string): Peer {
-  if (prefix === "peer") return { kind: "container", name: `${peerPrefix}${checkedName(text)}` };
+  if (prefix === "peer") return { kind: "container", name: peerSandboxName(checkedName(text)) };
   if (prefix !== "label") return { kind: prefix, name: checkedName(text) };
   const at = text.indexOf("=");
   if (at <= 0) throw new SyntaxError("expected label:KEY=VALUE");
@@ -171,7 +171,7 @@ function formatPeer(peer: Peer): string {
     case "name":
       return peer.name;
     case "container":
-      return peer.name.startsWith(peerPrefix) ? `peer:${peer.name.slice(peerPrefix.length)}` : `container:${peer.name}`;
+      return peer.name.startsWith(peerPrefix) ? displayName(peer.name) : `container:${peer.name}`;
     case "service":
     case "stack":
       return `${peer.kind}:${peer.name}`;
@@ -191,5 +191,24 @@ function formatPeer(peer: Peer): string {
 
 /** Whether a name can stand in a rule without a prefix. */
 export function isPlainName(name: string): boolean {
-  return !name.includes(".") && ![...words, ...prefixes, "none"].includes(name);
+  return !name.includes(".") && ![...peerWords, ...prefixes, "none"].includes(name);
+}
+
+export function peerSandboxName(peer: string): string {
+  return `${peerPrefix}${peer}`;
+}
+
+/** A container's name as users know it: the sandbox `peer.alice` is `peer:alice`. */
+export function displayName(container: string): string {
+  return container.startsWith(peerPrefix) ? `peer:${container.slice(peerPrefix.length)}` : container;
+}
+
+/** The inverse of `displayName`. */
+export function parseDisplayName(name: string): string {
+  return name.replace(/^peer:/, peerPrefix);
+}
+
+/** Whether the name is that of a peer's or a gateway's sandbox. Containers cannot have a colon in theirs. */
+export function isOwnSandbox(name: string): boolean {
+  return displayName(name).includes(":");
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { KeyedMutex } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
@@ -9,6 +10,7 @@ import type { OverlayDriver } from "../drivers/overlay/mod.ts";
 import type { TunnelGuard } from "../firewall/tunnel-guard.ts";
 import type { NodeMesh } from "../ingress/mod.ts";
 import type { Network, SwarmNetwork } from "../model.ts";
+import type { NetworkPolicy } from "../policy/network-policy.ts";
 import { isBalancer } from "../sandbox/balancer-request.ts";
 import { hasNames } from "../sandbox/names.ts";
 import type { Sandboxes } from "../sandbox/sandboxes.ts";
@@ -16,6 +18,7 @@ import { connectsHosts } from "../scope.ts";
 import type { Discovery } from "../services/discovery.ts";
 import type { DrainAcks } from "../services/drain-acks.ts";
 import type { PeerTable } from "../swarm.ts";
+import { NetworkRules } from "./network-rules.ts";
 
 interface SharedNetworksDeps {
   readonly catalogue: Catalogue;
@@ -25,6 +28,7 @@ interface SharedNetworksDeps {
   readonly peerTable: PeerTable;
   readonly sandboxes: Sandboxes;
   readonly mesh: NodeMesh;
+  readonly policy: Pick<NetworkPolicy, "networkChanged">;
   readonly tunnelGuard: TunnelGuard;
   readonly ensureGatewayBridge: (signal: AbortSignal) => Promise<Network>;
   readonly clock: Clock;
@@ -36,6 +40,7 @@ interface SharedNetworksDeps {
  * The agent installs and removes them.
  */
 export class SharedNetworks implements AsyncDisposable {
+  readonly rules: NetworkRules;
   readonly #deps: SharedNetworksDeps;
   readonly #mutex = new KeyedMutex();
   readonly #watches = new Map<string, Disposable>();
@@ -55,6 +60,7 @@ export class SharedNetworks implements AsyncDisposable {
 
   constructor(deps: SharedNetworksDeps) {
     this.#deps = deps;
+    this.rules = new NetworkRules({ ...deps, apply: (id, signal) => this.#applyRules(id, signal) });
     this.#reaping = new KeyedLoop({
       clock: deps.clock,
       apply: (id, signal) => this.#reapOne(id, signal),
@@ -86,12 +92,13 @@ export class SharedNetworks implements AsyncDisposable {
     }
   }
 
-  async install({ network, nodeAddress }: SwarmNetwork, signal: AbortSignal): Promise<void> {
+  async install({ network: assigned, nodeAddress }: SwarmNetwork, signal: AbortSignal): Promise<void> {
     await this.#deps.tunnelGuard.close(signal);
-    this.#requested.add(network.id);
+    this.#requested.add(assigned.id);
     // This waits for removals, because the new network may have a VNI or a subnet of one that is being removed.
     await this.#reaping.settle();
-    await this.#mutex.run(network.id, async () => {
+    await this.#mutex.run(assigned.id, async () => {
+      const network = this.rules.withCurrentLabels(assigned);
       this.#doomed.delete(network.id);
       const record = nodeAddress === undefined ? { network } : { network, nodeAddress };
       const before = this.#deps.catalogue.record(network.id);
@@ -111,6 +118,20 @@ export class SharedNetworks implements AsyncDisposable {
         else if (!network.spec.ingress) this.#reaping.mark([network.id]);
         throw error;
       }
+    });
+  }
+
+  #applyRules(networkId: string, signal: AbortSignal): Promise<void> {
+    const { catalogue, overlay, policy } = this.#deps;
+    return this.#mutex.run(networkId, async () => {
+      const record = catalogue.record(networkId);
+      if (record === undefined) return;
+      const network = this.rules.withCurrentLabels(record.network);
+      if (!isDeepStrictEqual(network, record.network)) await catalogue.putNetwork({ ...record, network });
+      policy.networkChanged();
+      await overlay.ensureNetwork(network, signal);
+      // Other hosts learn from an endpoint's record whether rules are in force for it.
+      for (const endpoint of catalogue.endpointsOn(networkId)) overlay.announceAgain?.(network, endpoint);
     });
   }
 
@@ -180,6 +201,7 @@ export class SharedNetworks implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.rules.stop();
     for (const watch of this.#watches.values()) watch[Symbol.dispose]();
     this.#watches.clear();
     await this.#deps.overlay[Symbol.asyncDispose]();

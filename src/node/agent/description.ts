@@ -72,6 +72,7 @@ export function describeNode(
     engine: { engineVersion: facts.engineVersion, labels, plugins },
     weftManagerFault: problems.manager,
     weftEdge: true,
+    weftPolicyUpdates: true,
     weftPolicyProblem: problems.policy ?? "",
     weftRoutedSubnets: encodeRoutedSubnets(facts.routedSubnets ?? []),
     tlsInfo: {

@@ -1,5 +1,6 @@
 import type { Network, NodeNetworks, ServiceSettings } from "../../network/mod.ts";
-import { type EncodedResource, encodedResourceOf } from "../../swarm/resources/kind.ts";
+import { decodeResources, type EncodedResource, encodedResourceOf } from "../../swarm/resources/kind.ts";
+import { networkRulesKind } from "../../swarm/resources/policy.ts";
 import type { ResourceUpdate } from "../../swarm/resources/table.ts";
 import { decodeNetwork } from "../../swarm/state/network-codec.ts";
 import { decodeServiceSettings } from "../../swarm/state/service-settings.ts";
@@ -49,6 +50,8 @@ export class SharedAssignments {
       }
     }
     this.#onResources({ ...resources, isComplete: isComplete && message.weftHasResources });
-    this.#networks().updateServiceSettings({ isComplete, changed, removed });
+    const rules = decodeResources(networkRulesKind, resources.changed);
+    const networkRules = Object.fromEntries(rules.map(({ name, value }) => [name, value.labels]));
+    this.#networks().updateServiceSettings({ isComplete, changed, removed, networkRules });
   }
 }

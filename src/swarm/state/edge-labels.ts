@@ -1,8 +1,10 @@
 // The service labels `weft.egress`, `weft.address` and `weft.affinity=label:KEY`.
+
 import { familyOf, type IpAddress, tryParseIp } from "../../base/ip.ts";
+import { nearestName } from "../../base/nearest-name.ts";
 import { addressGatewayName } from "../../network/mod.ts";
 import { isSpecial } from "../../underlay/mod.ts";
-import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { serviceLabels, stackLabel } from "../service-labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
@@ -28,6 +30,21 @@ export function egressOf(labels: Labels): Egress | undefined {
 export function gatewayNamesOf(egress: Egress): readonly string[] {
   if (egress.kind === "address") return [addressGatewayName(egress.address)];
   return egress.kind === "service" ? egress.names : [];
+}
+
+/** A gateway that does not exist is no error, because a deploy creates services in any order. */
+export function unknownGatewayWarnings({ spec }: Service, services: readonly Service[]): readonly string[] {
+  const { name: owner = "", labels = {} } = spec?.annotations ?? {};
+  const egress = egressOf(labels);
+  if (egress?.kind !== "service") return [];
+  const names = services.map((service) => service.spec?.annotations?.name ?? "").filter((name) => name !== owner);
+  if (egress.names.some((name) => names.includes(name))) return [];
+  const typed = egress.names.at(-1) ?? "";
+  const prefix = `${labels[stackLabel] ?? ""}_`;
+  const ofStack = names.filter((name) => name.startsWith(prefix)).map((name) => name.slice(prefix.length));
+  const meant = nearestName(typed, [...ofStack, ...names]);
+  const advice = meant === undefined ? "" : `: did you mean service:${meant}?`;
+  return [`${serviceLabels.egress} of ${owner}: there is no service ${typed}, so no connection can leave${advice}`];
 }
 
 /** The entries of `weft.address`, each undefined if it is no address. */

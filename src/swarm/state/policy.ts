@@ -1,13 +1,17 @@
 // Network policy as the swarm's objects say it.
 
 import {
+  containerWorkload,
   hasPolicy,
+  type Labels,
   needsPolicy,
   networkPolicyLabels,
+  type Participant,
   type PolicyNetwork,
   type ServicePort,
   type ServiceWorkload,
   serviceWorkload,
+  withPolicyLabels,
 } from "../../network/mod.ts";
 import type { Network, Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -21,9 +25,26 @@ export function policyProblemOf({ description }: Node): string | undefined {
   return problem === "" ? undefined : problem;
 }
 
-function networkIdsOf(spec: ServiceSpec | undefined): readonly string[] {
+/** Whether the node follows locks of stacks, and changes of the rules of networks. */
+export function supportsPolicyUpdates({ description }: Node): boolean {
+  return description?.weftPolicyUpdates === true;
+}
+
+function attachmentsOf(spec: ServiceSpec | undefined) {
   const configs = spec?.task?.networks ?? [];
-  return (configs.length > 0 ? configs : (spec?.networks ?? [])).map(({ target }) => target);
+  return configs.length > 0 ? configs : (spec?.networks ?? []);
+}
+
+function networkIdsOf(spec: ServiceSpec | undefined): readonly string[] {
+  return attachmentsOf(spec).map(({ target }) => target);
+}
+
+export function aliasesOf({ spec }: Service): readonly string[] {
+  return attachmentsOf(spec).flatMap(({ aliases }) => aliases);
+}
+
+export function servicesOn(view: Pick<View, "list">, networkId: string): readonly Service[] {
+  return view.list("service").filter(({ spec }) => networkIdsOf(spec).includes(networkId));
 }
 
 /** The networks that the user has attached the service to. */
@@ -42,6 +63,24 @@ export function workloadOfService(
   });
   const { name = "", labels = {} } = spec?.annotations ?? {};
   return { ...serviceWorkload(id, name, labels), networks, meshPorts: meshPortsIn(endpoint?.ports ?? []) };
+}
+
+export function workloadIn(view: Pick<View, "get">, service: Service): ServiceWorkload {
+  return workloadOfService(service, (id) => view.get("network", id)?.spec?.annotations);
+}
+
+/** Stands for the members of a network that have no labels of their own. */
+export function memberWithoutRules({ name, labels }: PolicyNetwork): Participant {
+  return { ...containerWorkload("", `network ${name}`, {}), networks: [{ id: name, name, labels }] };
+}
+
+/** The spec with these policy labels in place of its own. */
+export function withPolicyOf(spec: ServiceSpec, labels: Labels): ServiceSpec {
+  const { annotations } = spec;
+  return {
+    ...spec,
+    annotations: annotations && { ...annotations, labels: withPolicyLabels(annotations.labels, labels) },
+  };
 }
 
 export function meshPortsIn(ports: readonly PortConfig[]): readonly ServicePort[] {
@@ -63,6 +102,9 @@ export function taskHasPolicy({ serviceAnnotations, networks }: Task): boolean {
 export function taskNeedsPolicy(view: Pick<View, "list"> | undefined, task: Task): boolean {
   if (taskHasPolicy(task)) return true;
   const own = new Set(task.networks.map(({ network }) => network?.id));
+  // A network may have got its rules while the task was waiting for a node.
+  if (view?.list("network").some(({ id, spec }) => own.has(id) && hasPolicy(spec?.annotations?.labels ?? {})))
+    return true;
   return (view?.list("service") ?? []).some(
     ({ id, spec }) =>
       hasPolicy(spec?.annotations?.labels ?? {}) &&

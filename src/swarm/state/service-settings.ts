@@ -18,7 +18,7 @@ import { labelFamilies, serviceLabels, stackLabel } from "../service-labels.ts";
 import { affinityLabelOf, egressOf, exclusiveAddressesOf, gatewayNamesOf } from "./edge-labels.ts";
 import { namedPorts } from "./named-ports.ts";
 import type { View } from "./objects.ts";
-import { meshPortsIn, workloadOfService } from "./policy.ts";
+import { meshPortsIn, workloadIn } from "./policy.ts";
 import { isHostPort, servicePort } from "./ports.ts";
 
 type Labels = Readonly<Record<string, string>>;
@@ -44,11 +44,7 @@ export function encodeServiceSettings(view: Pick<View, "get">, service: Service)
   const all = spec?.annotations?.labels ?? {};
   const isSent = (label: string) => isNetworkLabel(label) || (label === stackLabel && serviceLabels.egress in all);
   const labels = Object.entries(all).filter(([label]) => isSent(label));
-  const {
-    identity,
-    labels: policyLabels,
-    networks,
-  } = workloadOfService(service, (networkId) => view.get("network", networkId)?.spec?.annotations);
+  const { identity, labels: policyLabels, networks } = workloadIn(view, service);
   return create(WeftServiceSettingsSchema, {
     id,
     version: meta?.version?.index ?? 0n,

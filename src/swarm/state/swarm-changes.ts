@@ -1,9 +1,11 @@
 import { getOwn } from "../../base/records.ts";
+import { openedSides, openingAttributes, type Side } from "../../network/mod.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeRole, NodeStatus_State, TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import type { SwarmChange } from "../swarm.ts";
-import type { ObjectChange } from "./objects.ts";
+import type { ObjectChange, View } from "./objects.ts";
+import { memberWithoutRules, servicesOn, workloadIn, workloadOfService } from "./policy.ts";
 
 type Attributes = Readonly<Record<string, string>>;
 
@@ -11,12 +13,34 @@ type Attributes = Readonly<Record<string, string>>;
  * The event for `docker events` from a stored change. There is one for each write of an object, with old and new
  * values, but none for the cluster, resources and volumes. Pure.
  */
-export function swarmChangeOf(change: ObjectChange): SwarmChange | undefined {
+export function swarmChangeOf(change: ObjectChange, view: Pick<View, "get" | "list">): SwarmChange | undefined {
   const { kind, id, before, after } = change;
   if (kind === "cluster" || kind === "resource" || kind === "volume" || (after ?? before) === undefined)
     return undefined;
   const action = before === undefined ? "create" : after === undefined ? "remove" : "update";
-  return { kind, action, id, name: nameOf(change), attributes: differences(change) };
+  return {
+    kind,
+    action,
+    id,
+    name: nameOf(change),
+    attributes: { ...differences(change), ...openingAttributes(openedBy(change, view)) },
+  };
+}
+
+/** The sides of network policy that the change has opened, for a service or for members of a network. */
+function openedBy(change: ObjectChange, view: Pick<View, "get" | "list">): readonly Side[] {
+  if (change.before === undefined || change.after === undefined) return [];
+  if (change.kind === "service") return openedSides(workloadIn(view, change.before), workloadIn(view, change.after));
+  if (change.kind !== "network") return [];
+  const [before, after] = [change.before.spec?.annotations, change.after.spec?.annotations];
+  if (before === undefined || after === undefined) return [];
+  const formerly = (id: string) => (id === change.id ? before : view.get("network", id)?.spec?.annotations);
+  return [
+    ...openedSides(memberWithoutRules(before), memberWithoutRules(after)),
+    ...servicesOn(view, change.id).flatMap((one) =>
+      openedSides(workloadOfService(one, formerly), workloadIn(view, one)),
+    ),
+  ];
 }
 
 function nameOf(change: ObjectChange): string {

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file leader.proto.
  */
 export const file_leader: GenFile = /*@__PURE__*/
-  fileDesc("CgxsZWFkZXIucHJvdG8SC3dlZnQubGVhZGVyIhcKB1JlZnVzYWwSDAoEY29kZRgBIAEoCSIXCglJZFJlcXVlc3QSCgoCaWQYASABKAkiFQoESnNvbhINCgV2YWx1ZRgBIAEoCSLPAQoSVXBkYXRlU3dhcm1SZXF1ZXN0Ei0KBHNwZWMYASABKAsyHy5kb2NrZXIuc3dhcm1raXQudjEuQ2x1c3RlclNwZWMSDwoHdmVyc2lvbhgCIAEoBBI4CgZyb3RhdGUYAyABKAsyKC53ZWZ0LmxlYWRlci5VcGRhdGVTd2FybVJlcXVlc3QuUm90YXRpb24aPwoIUm90YXRpb24SDgoGd29ya2VyGAEgASgIEg8KB21hbmFnZXIYAiABKAgSEgoKdW5sb2NrX2tleRgDIAEoCCIuCglVbmxvY2tLZXkSFwoFdmFsdWUYASABKAlCA4ABAUgAiAEBQggKBl92YWx1ZSLfAQoRS2V5Um90YXRpb25SZXBvcnQSMwoGZ29zc2lwGAEgASgLMiMud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQuVGFncxI3CgplbmNyeXB0aW9uGAIgASgLMiMud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQuVGFncxIVCgd1cGRhdGVkGAMgAygJUgR0b2xkEgwKBGF3YXkYBCADKAkaNwoEVGFncxIQCghwcmV2aW91cxgBIAEoDRIPCgdzZW5kaW5nGAIgASgNEgwKBG5leHQYAyABKA0iXAoRVXBkYXRlTm9kZVJlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIqCgRzcGVjGAMgASgLMhwuZG9ja2VyLnN3YXJta2l0LnYxLk5vZGVTcGVjIi4KEVJlbW92ZU5vZGVSZXF1ZXN0EgoKAmlkGAEgASgJEg0KBWZvcmNlGAIgASgIIi0KEFF1ZXJ5Tm9kZVJlcXVlc3QSCgoCaWQYASABKAkSDQoFcXVlcnkYAiABKAki/QEKFUVuYWJsZVVuZGVybGF5UmVxdWVzdBI9CghzZXR0aW5ncxgBIAEoCzIrLndlZnQubGVhZGVyLkVuYWJsZVVuZGVybGF5UmVxdWVzdC5TZXR0aW5ncxqkAQoIU2V0dGluZ3MSEwoGc3VibmV0GAEgASgJSACIAQESEQoEcG9ydBgCIAEoDUgBiAEBEhoKDWZhbGxiYWNrX3BvcnQYAyABKA1IAogBARIbCg5hbGxvd3NfcGFydGlhbBgEIAEoCEgDiAEBQgkKB19zdWJuZXRCBwoFX3BvcnRCEAoOX2ZhbGxiYWNrX3BvcnRCEQoPX2FsbG93c19wYXJ0aWFsIkUKFENyZWF0ZU5ldHdvcmtSZXF1ZXN0Ei0KBHNwZWMYASABKAsyHy5kb2NrZXIuc3dhcm1raXQudjEuTmV0d29ya1NwZWMiRQoUQ3JlYXRlU2VydmljZVJlcXVlc3QSLQoEc3BlYxgBIAEoCzIfLmRvY2tlci5zd2FybWtpdC52MS5TZXJ2aWNlU3BlYyLXAQoUVXBkYXRlU2VydmljZVJlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBItCgRzcGVjGAMgASgLMh8uZG9ja2VyLnN3YXJta2l0LnYxLlNlcnZpY2VTcGVjEjoKB29wdGlvbnMYBCABKAsyKS53ZWZ0LmxlYWRlci5VcGRhdGVTZXJ2aWNlUmVxdWVzdC5PcHRpb25zGjcKB09wdGlvbnMSEAoIcm9sbGJhY2sYASABKAkSGgoScmVnaXN0cnlfYXV0aF9mcm9tGAIgASgJIjUKEFJlYmFsYW5jZVJlcXVlc3QSEAoIc2VydmljZXMYASADKAkSDwoHZHJ5X3J1bhgCIAEoCCKAAgoPUmViYWxhbmNlUmVwb3J0EjAKBW1vdmVzGAEgAygLMiEud2VmdC5sZWFkZXIuUmViYWxhbmNlUmVwb3J0Lk1vdmUSNQoHc2tpcHBlZBgCIAMoCzIkLndlZnQubGVhZGVyLlJlYmFsYW5jZVJlcG9ydC5Ta2lwcGVkGlsKBE1vdmUSDwoHc2VydmljZRgBIAEoCRIMCgRzbG90GAIgASgNEgwKBGZyb20YAyABKAkSCgoCdG8YBCABKAkSDQoFb3JkZXIYBSABKAkSCwoDd2h5GAYgASgJGicKB1NraXBwZWQSDwoHc2VydmljZRgBIAEoCRILCgN3aHkYAiABKAkiRQoTUmViaW5kVm9sdW1lUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCSJDChNDcmVhdGVTZWNyZXRSZXF1ZXN0EiwKBHNwZWMYASABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuU2VjcmV0U3BlYyJgChNVcGRhdGVTZWNyZXRSZXF1ZXN0EgoKAmlkGAEgASgJEg8KB3ZlcnNpb24YAiABKAQSLAoEc3BlYxgDIAEoCzIeLmRvY2tlci5zd2FybWtpdC52MS5TZWNyZXRTcGVjIkMKE0NyZWF0ZUNvbmZpZ1JlcXVlc3QSLAoEc3BlYxgBIAEoCzIeLmRvY2tlci5zd2FybWtpdC52MS5Db25maWdTcGVjImAKE1VwZGF0ZUNvbmZpZ1JlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIsCgRzcGVjGAMgASgLMh4uZG9ja2VyLnN3YXJta2l0LnYxLkNvbmZpZ1NwZWMiQgoRUHV0VmVyc2lvblJlcXVlc3QSDAoEa2luZBgBIAEoCRIMCgRuYW1lGAIgASgJEhEKBGRhdGEYAyABKAxCA4ABASIyCg1WZXJzaW9uUmVwb3J0Eg8KB3ZlcnNpb24YASABKA0SEAoIc2VydmljZXMYAiADKAkiOAoTU2F2ZVJlZ2lzdHJ5UmVxdWVzdBIOCgZzZXJ2ZXIYASABKAkSEQoEYXV0aBgCIAEoCUIDgAEBIicKFVJlbW92ZVJlZ2lzdHJ5UmVxdWVzdBIOCgZzZXJ2ZXIYASABKAkiPgoSUHV0UmVzb3VyY2VSZXF1ZXN0EgwKBGtpbmQYASABKAkSDAoEbmFtZRgCIAEoCRIMCgRqc29uGAMgASgJIjMKFVJlbW92ZVJlc291cmNlUmVxdWVzdBIMCgRraW5kGAEgASgJEgwKBG5hbWUYAiABKAkisgIKElNlcnZpY2VMb2dzUmVxdWVzdBI6CghzZWxlY3RvchgBIAEoCzIoLndlZnQubGVhZGVyLlNlcnZpY2VMb2dzUmVxdWVzdC5TZWxlY3RvchI4CgdvcHRpb25zGAIgASgLMicud2VmdC5sZWFkZXIuU2VydmljZUxvZ3NSZXF1ZXN0Lk9wdGlvbnMaMQoIU2VsZWN0b3ISEwoLc2VydmljZV9pZHMYASADKAkSEAoIdGFza19pZHMYAiADKAkacwoHT3B0aW9ucxIOCgZzdGRvdXQYASABKAgSDgoGc3RkZXJyGAIgASgIEg4KBmZvbGxvdxgDIAEoCBIRCgR0YWlsGAQgASgBSACIAQESEgoFc2luY2UYBSABKAlIAYgBAUIHCgVfdGFpbEIICgZfc2luY2Ui2AEKB0xvZ0xpbmUSEgoKc2VydmljZV9pZBgBIAEoCRIPCgdub2RlX2lkGAIgASgJEg8KB3Rhc2tfaWQYAyABKAkSDgoGc3RyZWFtGAQgASgJEgwKBHRpbWUYBSABKAkSDAoEZGF0YRgGIAEoDBI4CgphdHRyaWJ1dGVzGAcgAygLMiQud2VmdC5sZWFkZXIuTG9nTGluZS5BdHRyaWJ1dGVzRW50cnkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiywIKC05vZGVUcmFmZmljEg8KB25vZGVfaWQYASABKAkSKgoEcm93cxgCIAMoCzIcLndlZnQubGVhZGVyLk5vZGVUcmFmZmljLlJvdxqCAQoERmxvdxIMCgRwZWVyGAEgASgJEgwKBHBvcnQYAiABKA0SEQoJaXNfc2VydmVkGAMgASgIEgwKBG9wZW4YBCABKAESDQoFZW5kZWQYBSABKAESDgoGc2lsZW50GAYgASgBEhAKCHJlY2VpdmVkGAcgASgBEgwKBHNlbnQYCCABKAEaegoDUm93Eg0KBW93bmVyGAEgASgJEg8KB25ldHdvcmsYAiABKAkSEAoIcmVjZWl2ZWQYAyABKAESDAoEc2VudBgEIAEoARIzCgVmbG93cxgFIAMoCzIdLndlZnQubGVhZGVyLk5vZGVUcmFmZmljLkZsb3dSBXRhbGtzMq4QCgZMZWFkZXISRgoLVXBkYXRlU3dhcm0SHy53ZWZ0LmxlYWRlci5VcGRhdGVTd2FybVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSPgoMR2V0VW5sb2NrS2V5EhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYud2VmdC5sZWFkZXIuVW5sb2NrS2V5EksKEVJvdGF0ZU5ldHdvcmtLZXlzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Gh4ud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQSRAoKVXBkYXRlTm9kZRIeLndlZnQubGVhZGVyLlVwZGF0ZU5vZGVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkQKClJlbW92ZU5vZGUSHi53ZWZ0LmxlYWRlci5SZW1vdmVOb2RlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJACg5SZWxlYXNlTWFuYWdlchIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRI9CglRdWVyeU5vZGUSHS53ZWZ0LmxlYWRlci5RdWVyeU5vZGVSZXF1ZXN0GhEud2VmdC5sZWFkZXIuSnNvbhJMCg5FbmFibGVVbmRlcmxheRIiLndlZnQubGVhZGVyLkVuYWJsZVVuZGVybGF5UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJBCg9EaXNhYmxlVW5kZXJsYXkSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSTwoNQ3JlYXRlTmV0d29yaxIhLndlZnQubGVhZGVyLkNyZWF0ZU5ldHdvcmtSZXF1ZXN0GhsuZG9ja2VyLnN3YXJta2l0LnYxLk5ldHdvcmsSPwoNUmVtb3ZlTmV0d29yaxIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJPCg1DcmVhdGVTZXJ2aWNlEiEud2VmdC5sZWFkZXIuQ3JlYXRlU2VydmljZVJlcXVlc3QaGy5kb2NrZXIuc3dhcm1raXQudjEuU2VydmljZRJPCg1VcGRhdGVTZXJ2aWNlEiEud2VmdC5sZWFkZXIuVXBkYXRlU2VydmljZVJlcXVlc3QaGy5kb2NrZXIuc3dhcm1raXQudjEuU2VydmljZRI/Cg1SZW1vdmVTZXJ2aWNlEhYud2VmdC5sZWFkZXIuSWRSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkgKCVJlYmFsYW5jZRIdLndlZnQubGVhZGVyLlJlYmFsYW5jZVJlcXVlc3QaHC53ZWZ0LmxlYWRlci5SZWJhbGFuY2VSZXBvcnQSSAoMUmViaW5kVm9sdW1lEiAud2VmdC5sZWFkZXIuUmViaW5kVm9sdW1lUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJMCgxDcmVhdGVTZWNyZXQSIC53ZWZ0LmxlYWRlci5DcmVhdGVTZWNyZXRSZXF1ZXN0GhouZG9ja2VyLnN3YXJta2l0LnYxLlNlY3JldBJICgxVcGRhdGVTZWNyZXQSIC53ZWZ0LmxlYWRlci5VcGRhdGVTZWNyZXRSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ej4KDFJlbW92ZVNlY3JldBIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJMCgxDcmVhdGVDb25maWcSIC53ZWZ0LmxlYWRlci5DcmVhdGVDb25maWdSZXF1ZXN0GhouZG9ja2VyLnN3YXJta2l0LnYxLkNvbmZpZxJICgxVcGRhdGVDb25maWcSIC53ZWZ0LmxlYWRlci5VcGRhdGVDb25maWdSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ej4KDFJlbW92ZUNvbmZpZxIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJICgpQdXRWZXJzaW9uEh4ud2VmdC5sZWFkZXIuUHV0VmVyc2lvblJlcXVlc3QaGi53ZWZ0LmxlYWRlci5WZXJzaW9uUmVwb3J0EkgKDFNhdmVSZWdpc3RyeRIgLndlZnQubGVhZGVyLlNhdmVSZWdpc3RyeVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSTAoOUmVtb3ZlUmVnaXN0cnkSIi53ZWZ0LmxlYWRlci5SZW1vdmVSZWdpc3RyeVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSQQoLUHV0UmVzb3VyY2USHy53ZWZ0LmxlYWRlci5QdXRSZXNvdXJjZVJlcXVlc3QaES53ZWZ0LmxlYWRlci5Kc29uEkwKDlJlbW92ZVJlc291cmNlEiIud2VmdC5sZWFkZXIuUmVtb3ZlUmVzb3VyY2VSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkYKC1NlcnZpY2VMb2dzEh8ud2VmdC5sZWFkZXIuU2VydmljZUxvZ3NSZXF1ZXN0GhQud2VmdC5sZWFkZXIuTG9nTGluZTABEj0KB1RyYWZmaWMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaGC53ZWZ0LmxlYWRlci5Ob2RlVHJhZmZpYzABYgZwcm90bzM", [file_google_protobuf_empty, file_swarm_objects, file_swarm_specs]);
+  fileDesc("CgxsZWFkZXIucHJvdG8SC3dlZnQubGVhZGVyIhcKB1JlZnVzYWwSDAoEY29kZRgBIAEoCSIXCglJZFJlcXVlc3QSCgoCaWQYASABKAkiFQoESnNvbhINCgV2YWx1ZRgBIAEoCSLPAQoSVXBkYXRlU3dhcm1SZXF1ZXN0Ei0KBHNwZWMYASABKAsyHy5kb2NrZXIuc3dhcm1raXQudjEuQ2x1c3RlclNwZWMSDwoHdmVyc2lvbhgCIAEoBBI4CgZyb3RhdGUYAyABKAsyKC53ZWZ0LmxlYWRlci5VcGRhdGVTd2FybVJlcXVlc3QuUm90YXRpb24aPwoIUm90YXRpb24SDgoGd29ya2VyGAEgASgIEg8KB21hbmFnZXIYAiABKAgSEgoKdW5sb2NrX2tleRgDIAEoCCIuCglVbmxvY2tLZXkSFwoFdmFsdWUYASABKAlCA4ABAUgAiAEBQggKBl92YWx1ZSLfAQoRS2V5Um90YXRpb25SZXBvcnQSMwoGZ29zc2lwGAEgASgLMiMud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQuVGFncxI3CgplbmNyeXB0aW9uGAIgASgLMiMud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQuVGFncxIVCgd1cGRhdGVkGAMgAygJUgR0b2xkEgwKBGF3YXkYBCADKAkaNwoEVGFncxIQCghwcmV2aW91cxgBIAEoDRIPCgdzZW5kaW5nGAIgASgNEgwKBG5leHQYAyABKA0iXAoRVXBkYXRlTm9kZVJlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIqCgRzcGVjGAMgASgLMhwuZG9ja2VyLnN3YXJta2l0LnYxLk5vZGVTcGVjIi4KEVJlbW92ZU5vZGVSZXF1ZXN0EgoKAmlkGAEgASgJEg0KBWZvcmNlGAIgASgIIi0KEFF1ZXJ5Tm9kZVJlcXVlc3QSCgoCaWQYASABKAkSDQoFcXVlcnkYAiABKAki/QEKFUVuYWJsZVVuZGVybGF5UmVxdWVzdBI9CghzZXR0aW5ncxgBIAEoCzIrLndlZnQubGVhZGVyLkVuYWJsZVVuZGVybGF5UmVxdWVzdC5TZXR0aW5ncxqkAQoIU2V0dGluZ3MSEwoGc3VibmV0GAEgASgJSACIAQESEQoEcG9ydBgCIAEoDUgBiAEBEhoKDWZhbGxiYWNrX3BvcnQYAyABKA1IAogBARIbCg5hbGxvd3NfcGFydGlhbBgEIAEoCEgDiAEBQgkKB19zdWJuZXRCBwoFX3BvcnRCEAoOX2ZhbGxiYWNrX3BvcnRCEQoPX2FsbG93c19wYXJ0aWFsIkUKFENyZWF0ZU5ldHdvcmtSZXF1ZXN0Ei0KBHNwZWMYASABKAsyHy5kb2NrZXIuc3dhcm1raXQudjEuTmV0d29ya1NwZWMiRQoUQ3JlYXRlU2VydmljZVJlcXVlc3QSLQoEc3BlYxgBIAEoCzIfLmRvY2tlci5zd2FybWtpdC52MS5TZXJ2aWNlU3BlYyLXAQoUVXBkYXRlU2VydmljZVJlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBItCgRzcGVjGAMgASgLMh8uZG9ja2VyLnN3YXJta2l0LnYxLlNlcnZpY2VTcGVjEjoKB29wdGlvbnMYBCABKAsyKS53ZWZ0LmxlYWRlci5VcGRhdGVTZXJ2aWNlUmVxdWVzdC5PcHRpb25zGjcKB09wdGlvbnMSEAoIcm9sbGJhY2sYASABKAkSGgoScmVnaXN0cnlfYXV0aF9mcm9tGAIgASgJIuEBChNVcGRhdGVQb2xpY3lSZXF1ZXN0EjgKB3VwZGF0ZXMYASADKAsyJy53ZWZ0LmxlYWRlci5VcGRhdGVQb2xpY3lSZXF1ZXN0LlVwZGF0ZRqPAQoGVXBkYXRlEgoKAmlkGAEgASgJEj0KA2FkZBgCIAMoCzIwLndlZnQubGVhZGVyLlVwZGF0ZVBvbGljeVJlcXVlc3QuVXBkYXRlLkFkZEVudHJ5Eg4KBnJlbW92ZRgDIAMoCRoqCghBZGRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjUKEFJlYmFsYW5jZVJlcXVlc3QSEAoIc2VydmljZXMYASADKAkSDwoHZHJ5X3J1bhgCIAEoCCKAAgoPUmViYWxhbmNlUmVwb3J0EjAKBW1vdmVzGAEgAygLMiEud2VmdC5sZWFkZXIuUmViYWxhbmNlUmVwb3J0Lk1vdmUSNQoHc2tpcHBlZBgCIAMoCzIkLndlZnQubGVhZGVyLlJlYmFsYW5jZVJlcG9ydC5Ta2lwcGVkGlsKBE1vdmUSDwoHc2VydmljZRgBIAEoCRIMCgRzbG90GAIgASgNEgwKBGZyb20YAyABKAkSCgoCdG8YBCABKAkSDQoFb3JkZXIYBSABKAkSCwoDd2h5GAYgASgJGicKB1NraXBwZWQSDwoHc2VydmljZRgBIAEoCRILCgN3aHkYAiABKAkiRQoTUmViaW5kVm9sdW1lUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCSJDChNDcmVhdGVTZWNyZXRSZXF1ZXN0EiwKBHNwZWMYASABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuU2VjcmV0U3BlYyJgChNVcGRhdGVTZWNyZXRSZXF1ZXN0EgoKAmlkGAEgASgJEg8KB3ZlcnNpb24YAiABKAQSLAoEc3BlYxgDIAEoCzIeLmRvY2tlci5zd2FybWtpdC52MS5TZWNyZXRTcGVjIkMKE0NyZWF0ZUNvbmZpZ1JlcXVlc3QSLAoEc3BlYxgBIAEoCzIeLmRvY2tlci5zd2FybWtpdC52MS5Db25maWdTcGVjImAKE1VwZGF0ZUNvbmZpZ1JlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIsCgRzcGVjGAMgASgLMh4uZG9ja2VyLnN3YXJta2l0LnYxLkNvbmZpZ1NwZWMiQgoRUHV0VmVyc2lvblJlcXVlc3QSDAoEa2luZBgBIAEoCRIMCgRuYW1lGAIgASgJEhEKBGRhdGEYAyABKAxCA4ABASIyCg1WZXJzaW9uUmVwb3J0Eg8KB3ZlcnNpb24YASABKA0SEAoIc2VydmljZXMYAiADKAkiOAoTU2F2ZVJlZ2lzdHJ5UmVxdWVzdBIOCgZzZXJ2ZXIYASABKAkSEQoEYXV0aBgCIAEoCUIDgAEBIicKFVJlbW92ZVJlZ2lzdHJ5UmVxdWVzdBIOCgZzZXJ2ZXIYASABKAkiPgoSUHV0UmVzb3VyY2VSZXF1ZXN0EgwKBGtpbmQYASABKAkSDAoEbmFtZRgCIAEoCRIMCgRqc29uGAMgASgJIjMKFVJlbW92ZVJlc291cmNlUmVxdWVzdBIMCgRraW5kGAEgASgJEgwKBG5hbWUYAiABKAkisgIKElNlcnZpY2VMb2dzUmVxdWVzdBI6CghzZWxlY3RvchgBIAEoCzIoLndlZnQubGVhZGVyLlNlcnZpY2VMb2dzUmVxdWVzdC5TZWxlY3RvchI4CgdvcHRpb25zGAIgASgLMicud2VmdC5sZWFkZXIuU2VydmljZUxvZ3NSZXF1ZXN0Lk9wdGlvbnMaMQoIU2VsZWN0b3ISEwoLc2VydmljZV9pZHMYASADKAkSEAoIdGFza19pZHMYAiADKAkacwoHT3B0aW9ucxIOCgZzdGRvdXQYASABKAgSDgoGc3RkZXJyGAIgASgIEg4KBmZvbGxvdxgDIAEoCBIRCgR0YWlsGAQgASgBSACIAQESEgoFc2luY2UYBSABKAlIAYgBAUIHCgVfdGFpbEIICgZfc2luY2Ui2AEKB0xvZ0xpbmUSEgoKc2VydmljZV9pZBgBIAEoCRIPCgdub2RlX2lkGAIgASgJEg8KB3Rhc2tfaWQYAyABKAkSDgoGc3RyZWFtGAQgASgJEgwKBHRpbWUYBSABKAkSDAoEZGF0YRgGIAEoDBI4CgphdHRyaWJ1dGVzGAcgAygLMiQud2VmdC5sZWFkZXIuTG9nTGluZS5BdHRyaWJ1dGVzRW50cnkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiywIKC05vZGVUcmFmZmljEg8KB25vZGVfaWQYASABKAkSKgoEcm93cxgCIAMoCzIcLndlZnQubGVhZGVyLk5vZGVUcmFmZmljLlJvdxqCAQoERmxvdxIMCgRwZWVyGAEgASgJEgwKBHBvcnQYAiABKA0SEQoJaXNfc2VydmVkGAMgASgIEgwKBG9wZW4YBCABKAESDQoFZW5kZWQYBSABKAESDgoGc2lsZW50GAYgASgBEhAKCHJlY2VpdmVkGAcgASgBEgwKBHNlbnQYCCABKAEaegoDUm93Eg0KBW93bmVyGAEgASgJEg8KB25ldHdvcmsYAiABKAkSEAoIcmVjZWl2ZWQYAyABKAESDAoEc2VudBgEIAEoARIzCgVmbG93cxgFIAMoCzIdLndlZnQubGVhZGVyLk5vZGVUcmFmZmljLkZsb3dSBXRhbGtzMvgQCgZMZWFkZXISRgoLVXBkYXRlU3dhcm0SHy53ZWZ0LmxlYWRlci5VcGRhdGVTd2FybVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSPgoMR2V0VW5sb2NrS2V5EhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYud2VmdC5sZWFkZXIuVW5sb2NrS2V5EksKEVJvdGF0ZU5ldHdvcmtLZXlzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Gh4ud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQSRAoKVXBkYXRlTm9kZRIeLndlZnQubGVhZGVyLlVwZGF0ZU5vZGVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkQKClJlbW92ZU5vZGUSHi53ZWZ0LmxlYWRlci5SZW1vdmVOb2RlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJACg5SZWxlYXNlTWFuYWdlchIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRI9CglRdWVyeU5vZGUSHS53ZWZ0LmxlYWRlci5RdWVyeU5vZGVSZXF1ZXN0GhEud2VmdC5sZWFkZXIuSnNvbhJMCg5FbmFibGVVbmRlcmxheRIiLndlZnQubGVhZGVyLkVuYWJsZVVuZGVybGF5UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJBCg9EaXNhYmxlVW5kZXJsYXkSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSTwoNQ3JlYXRlTmV0d29yaxIhLndlZnQubGVhZGVyLkNyZWF0ZU5ldHdvcmtSZXF1ZXN0GhsuZG9ja2VyLnN3YXJta2l0LnYxLk5ldHdvcmsSPwoNUmVtb3ZlTmV0d29yaxIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJPCg1DcmVhdGVTZXJ2aWNlEiEud2VmdC5sZWFkZXIuQ3JlYXRlU2VydmljZVJlcXVlc3QaGy5kb2NrZXIuc3dhcm1raXQudjEuU2VydmljZRJPCg1VcGRhdGVTZXJ2aWNlEiEud2VmdC5sZWFkZXIuVXBkYXRlU2VydmljZVJlcXVlc3QaGy5kb2NrZXIuc3dhcm1raXQudjEuU2VydmljZRI/Cg1SZW1vdmVTZXJ2aWNlEhYud2VmdC5sZWFkZXIuSWRSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkgKDFVwZGF0ZVBvbGljeRIgLndlZnQubGVhZGVyLlVwZGF0ZVBvbGljeVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSSAoJUmViYWxhbmNlEh0ud2VmdC5sZWFkZXIuUmViYWxhbmNlUmVxdWVzdBocLndlZnQubGVhZGVyLlJlYmFsYW5jZVJlcG9ydBJICgxSZWJpbmRWb2x1bWUSIC53ZWZ0LmxlYWRlci5SZWJpbmRWb2x1bWVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkwKDENyZWF0ZVNlY3JldBIgLndlZnQubGVhZGVyLkNyZWF0ZVNlY3JldFJlcXVlc3QaGi5kb2NrZXIuc3dhcm1raXQudjEuU2VjcmV0EkgKDFVwZGF0ZVNlY3JldBIgLndlZnQubGVhZGVyLlVwZGF0ZVNlY3JldFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSPgoMUmVtb3ZlU2VjcmV0EhYud2VmdC5sZWFkZXIuSWRSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkwKDENyZWF0ZUNvbmZpZxIgLndlZnQubGVhZGVyLkNyZWF0ZUNvbmZpZ1JlcXVlc3QaGi5kb2NrZXIuc3dhcm1raXQudjEuQ29uZmlnEkgKDFVwZGF0ZUNvbmZpZxIgLndlZnQubGVhZGVyLlVwZGF0ZUNvbmZpZ1JlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSPgoMUmVtb3ZlQ29uZmlnEhYud2VmdC5sZWFkZXIuSWRSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkgKClB1dFZlcnNpb24SHi53ZWZ0LmxlYWRlci5QdXRWZXJzaW9uUmVxdWVzdBoaLndlZnQubGVhZGVyLlZlcnNpb25SZXBvcnQSSAoMU2F2ZVJlZ2lzdHJ5EiAud2VmdC5sZWFkZXIuU2F2ZVJlZ2lzdHJ5UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJMCg5SZW1vdmVSZWdpc3RyeRIiLndlZnQubGVhZGVyLlJlbW92ZVJlZ2lzdHJ5UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJBCgtQdXRSZXNvdXJjZRIfLndlZnQubGVhZGVyLlB1dFJlc291cmNlUmVxdWVzdBoRLndlZnQubGVhZGVyLkpzb24STAoOUmVtb3ZlUmVzb3VyY2USIi53ZWZ0LmxlYWRlci5SZW1vdmVSZXNvdXJjZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSRgoLU2VydmljZUxvZ3MSHy53ZWZ0LmxlYWRlci5TZXJ2aWNlTG9nc1JlcXVlc3QaFC53ZWZ0LmxlYWRlci5Mb2dMaW5lMAESPQoHVHJhZmZpYxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubGVhZGVyLk5vZGVUcmFmZmljMAFiBnByb3RvMw", [file_google_protobuf_empty, file_swarm_objects, file_swarm_specs]);
 
 /**
  * A detail of gRPC errors: the leader refused the request, with this code of base/errors.ts.
@@ -422,6 +422,52 @@ export const UpdateServiceRequest_OptionsSchema: GenMessage<UpdateServiceRequest
   messageDesc(file_leader, 12, 0);
 
 /**
+ * @generated from message weft.leader.UpdatePolicyRequest
+ */
+export type UpdatePolicyRequest = Message<"weft.leader.UpdatePolicyRequest"> & {
+  /**
+   * @generated from field: repeated weft.leader.UpdatePolicyRequest.Update updates = 1;
+   */
+  updates: UpdatePolicyRequest_Update[];
+};
+
+/**
+ * Describes the message weft.leader.UpdatePolicyRequest.
+ * Use `create(UpdatePolicyRequestSchema)` to create a new message.
+ */
+export const UpdatePolicyRequestSchema: GenMessage<UpdatePolicyRequest> = /*@__PURE__*/
+  messageDesc(file_leader, 13);
+
+/**
+ * @generated from message weft.leader.UpdatePolicyRequest.Update
+ */
+export type UpdatePolicyRequest_Update = Message<"weft.leader.UpdatePolicyRequest.Update"> & {
+  /**
+   * Of a service or network.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: map<string, string> add = 2;
+   */
+  add: { [key: string]: string };
+
+  /**
+   * @generated from field: repeated string remove = 3;
+   */
+  remove: string[];
+};
+
+/**
+ * Describes the message weft.leader.UpdatePolicyRequest.Update.
+ * Use `create(UpdatePolicyRequest_UpdateSchema)` to create a new message.
+ */
+export const UpdatePolicyRequest_UpdateSchema: GenMessage<UpdatePolicyRequest_Update> = /*@__PURE__*/
+  messageDesc(file_leader, 13, 0);
+
+/**
  * @generated from message weft.leader.RebalanceRequest
  */
 export type RebalanceRequest = Message<"weft.leader.RebalanceRequest"> & {
@@ -441,7 +487,7 @@ export type RebalanceRequest = Message<"weft.leader.RebalanceRequest"> & {
  * Use `create(RebalanceRequestSchema)` to create a new message.
  */
 export const RebalanceRequestSchema: GenMessage<RebalanceRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 13);
+  messageDesc(file_leader, 14);
 
 /**
  * @generated from message weft.leader.RebalanceReport
@@ -463,7 +509,7 @@ export type RebalanceReport = Message<"weft.leader.RebalanceReport"> & {
  * Use `create(RebalanceReportSchema)` to create a new message.
  */
 export const RebalanceReportSchema: GenMessage<RebalanceReport> = /*@__PURE__*/
-  messageDesc(file_leader, 14);
+  messageDesc(file_leader, 15);
 
 /**
  * @generated from message weft.leader.RebalanceReport.Move
@@ -507,7 +553,7 @@ export type RebalanceReport_Move = Message<"weft.leader.RebalanceReport.Move"> &
  * Use `create(RebalanceReport_MoveSchema)` to create a new message.
  */
 export const RebalanceReport_MoveSchema: GenMessage<RebalanceReport_Move> = /*@__PURE__*/
-  messageDesc(file_leader, 14, 0);
+  messageDesc(file_leader, 15, 0);
 
 /**
  * @generated from message weft.leader.RebalanceReport.Skipped
@@ -529,7 +575,7 @@ export type RebalanceReport_Skipped = Message<"weft.leader.RebalanceReport.Skipp
  * Use `create(RebalanceReport_SkippedSchema)` to create a new message.
  */
 export const RebalanceReport_SkippedSchema: GenMessage<RebalanceReport_Skipped> = /*@__PURE__*/
-  messageDesc(file_leader, 14, 1);
+  messageDesc(file_leader, 15, 1);
 
 /**
  * See VolumeRebinding in swarm/swarm.ts.
@@ -558,7 +604,7 @@ export type RebindVolumeRequest = Message<"weft.leader.RebindVolumeRequest"> & {
  * Use `create(RebindVolumeRequestSchema)` to create a new message.
  */
 export const RebindVolumeRequestSchema: GenMessage<RebindVolumeRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 15);
+  messageDesc(file_leader, 16);
 
 /**
  * @generated from message weft.leader.CreateSecretRequest
@@ -575,7 +621,7 @@ export type CreateSecretRequest = Message<"weft.leader.CreateSecretRequest"> & {
  * Use `create(CreateSecretRequestSchema)` to create a new message.
  */
 export const CreateSecretRequestSchema: GenMessage<CreateSecretRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 16);
+  messageDesc(file_leader, 17);
 
 /**
  * @generated from message weft.leader.UpdateSecretRequest
@@ -602,7 +648,7 @@ export type UpdateSecretRequest = Message<"weft.leader.UpdateSecretRequest"> & {
  * Use `create(UpdateSecretRequestSchema)` to create a new message.
  */
 export const UpdateSecretRequestSchema: GenMessage<UpdateSecretRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 17);
+  messageDesc(file_leader, 18);
 
 /**
  * @generated from message weft.leader.CreateConfigRequest
@@ -619,7 +665,7 @@ export type CreateConfigRequest = Message<"weft.leader.CreateConfigRequest"> & {
  * Use `create(CreateConfigRequestSchema)` to create a new message.
  */
 export const CreateConfigRequestSchema: GenMessage<CreateConfigRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 18);
+  messageDesc(file_leader, 19);
 
 /**
  * @generated from message weft.leader.UpdateConfigRequest
@@ -646,7 +692,7 @@ export type UpdateConfigRequest = Message<"weft.leader.UpdateConfigRequest"> & {
  * Use `create(UpdateConfigRequestSchema)` to create a new message.
  */
 export const UpdateConfigRequestSchema: GenMessage<UpdateConfigRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 19);
+  messageDesc(file_leader, 20);
 
 /**
  * @generated from message weft.leader.PutVersionRequest
@@ -675,7 +721,7 @@ export type PutVersionRequest = Message<"weft.leader.PutVersionRequest"> & {
  * Use `create(PutVersionRequestSchema)` to create a new message.
  */
 export const PutVersionRequestSchema: GenMessage<PutVersionRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 20);
+  messageDesc(file_leader, 21);
 
 /**
  * @generated from message weft.leader.VersionReport
@@ -697,7 +743,7 @@ export type VersionReport = Message<"weft.leader.VersionReport"> & {
  * Use `create(VersionReportSchema)` to create a new message.
  */
 export const VersionReportSchema: GenMessage<VersionReport> = /*@__PURE__*/
-  messageDesc(file_leader, 21);
+  messageDesc(file_leader, 22);
 
 /**
  * @generated from message weft.leader.SaveRegistryRequest
@@ -721,7 +767,7 @@ export type SaveRegistryRequest = Message<"weft.leader.SaveRegistryRequest"> & {
  * Use `create(SaveRegistryRequestSchema)` to create a new message.
  */
 export const SaveRegistryRequestSchema: GenMessage<SaveRegistryRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 22);
+  messageDesc(file_leader, 23);
 
 /**
  * @generated from message weft.leader.RemoveRegistryRequest
@@ -738,7 +784,7 @@ export type RemoveRegistryRequest = Message<"weft.leader.RemoveRegistryRequest">
  * Use `create(RemoveRegistryRequestSchema)` to create a new message.
  */
 export const RemoveRegistryRequestSchema: GenMessage<RemoveRegistryRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 23);
+  messageDesc(file_leader, 24);
 
 /**
  * @generated from message weft.leader.PutResourceRequest
@@ -765,7 +811,7 @@ export type PutResourceRequest = Message<"weft.leader.PutResourceRequest"> & {
  * Use `create(PutResourceRequestSchema)` to create a new message.
  */
 export const PutResourceRequestSchema: GenMessage<PutResourceRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 24);
+  messageDesc(file_leader, 25);
 
 /**
  * @generated from message weft.leader.RemoveResourceRequest
@@ -787,7 +833,7 @@ export type RemoveResourceRequest = Message<"weft.leader.RemoveResourceRequest">
  * Use `create(RemoveResourceRequestSchema)` to create a new message.
  */
 export const RemoveResourceRequestSchema: GenMessage<RemoveResourceRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 25);
+  messageDesc(file_leader, 26);
 
 /**
  * @generated from message weft.leader.ServiceLogsRequest
@@ -809,7 +855,7 @@ export type ServiceLogsRequest = Message<"weft.leader.ServiceLogsRequest"> & {
  * Use `create(ServiceLogsRequestSchema)` to create a new message.
  */
 export const ServiceLogsRequestSchema: GenMessage<ServiceLogsRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 26);
+  messageDesc(file_leader, 27);
 
 /**
  * @generated from message weft.leader.ServiceLogsRequest.Selector
@@ -831,7 +877,7 @@ export type ServiceLogsRequest_Selector = Message<"weft.leader.ServiceLogsReques
  * Use `create(ServiceLogsRequest_SelectorSchema)` to create a new message.
  */
 export const ServiceLogsRequest_SelectorSchema: GenMessage<ServiceLogsRequest_Selector> = /*@__PURE__*/
-  messageDesc(file_leader, 26, 0);
+  messageDesc(file_leader, 27, 0);
 
 /**
  * @generated from message weft.leader.ServiceLogsRequest.Options
@@ -870,7 +916,7 @@ export type ServiceLogsRequest_Options = Message<"weft.leader.ServiceLogsRequest
  * Use `create(ServiceLogsRequest_OptionsSchema)` to create a new message.
  */
 export const ServiceLogsRequest_OptionsSchema: GenMessage<ServiceLogsRequest_Options> = /*@__PURE__*/
-  messageDesc(file_leader, 26, 1);
+  messageDesc(file_leader, 27, 1);
 
 /**
  * @generated from message weft.leader.LogLine
@@ -919,7 +965,7 @@ export type LogLine = Message<"weft.leader.LogLine"> & {
  * Use `create(LogLineSchema)` to create a new message.
  */
 export const LogLineSchema: GenMessage<LogLine> = /*@__PURE__*/
-  messageDesc(file_leader, 27);
+  messageDesc(file_leader, 28);
 
 /**
  * Rates are in bytes per second.
@@ -943,7 +989,7 @@ export type NodeTraffic = Message<"weft.leader.NodeTraffic"> & {
  * Use `create(NodeTrafficSchema)` to create a new message.
  */
 export const NodeTrafficSchema: GenMessage<NodeTraffic> = /*@__PURE__*/
-  messageDesc(file_leader, 28);
+  messageDesc(file_leader, 29);
 
 /**
  * @generated from message weft.leader.NodeTraffic.Flow
@@ -995,7 +1041,7 @@ export type NodeTraffic_Flow = Message<"weft.leader.NodeTraffic.Flow"> & {
  * Use `create(NodeTraffic_FlowSchema)` to create a new message.
  */
 export const NodeTraffic_FlowSchema: GenMessage<NodeTraffic_Flow> = /*@__PURE__*/
-  messageDesc(file_leader, 28, 0);
+  messageDesc(file_leader, 29, 0);
 
 /**
  * @generated from message weft.leader.NodeTraffic.Row
@@ -1032,7 +1078,7 @@ export type NodeTraffic_Row = Message<"weft.leader.NodeTraffic.Row"> & {
  * Use `create(NodeTraffic_RowSchema)` to create a new message.
  */
 export const NodeTraffic_RowSchema: GenMessage<NodeTraffic_Row> = /*@__PURE__*/
-  messageDesc(file_leader, 28, 1);
+  messageDesc(file_leader, 29, 1);
 
 /**
  * The response to a unary call has the header `weft-index`, the number of the leader's last write. The caller waits until
@@ -1156,6 +1202,14 @@ export const Leader: GenService<{
   removeService: {
     methodKind: "unary";
     input: typeof IdRequestSchema;
+    output: typeof EmptySchema;
+  },
+  /**
+   * @generated from rpc weft.leader.Leader.UpdatePolicy
+   */
+  updatePolicy: {
+    methodKind: "unary";
+    input: typeof UpdatePolicyRequestSchema;
     output: typeof EmptySchema;
   },
   /**

@@ -25,10 +25,12 @@ test("the edges of the network under a policy", { timeout: 600_000 }, async (t) 
       await lab.ok(1, ...webService("db", ...onManager, "--label", "weft.allow.from=peer:alice:80"));
       await laptop.connect(await weftOk(lab, "peer", "add", "alice", "--network", "back", "--via", "host2"));
       await eventually("db answers", 60_000, async () => (await laptop.get("http://db.back.weft/")) === "host1");
-      await untilLogged("db", /peer[.:]alice +db +80\/tcp +\d+ +allowed/);
+      await untilLogged("db", /peer:alice +db +80\/tcp +\d+ +allowed/);
+      assert.match(await weftOk(lab, "flows", "peer:alice"), /peer:alice +db/);
+      assert.match(await weftOk(lab, "policy", "check", "peer:alice", "db:80"), /ok {2}peer:alice has no/);
       await setLabel("db", "weft.allow.from=peer:bob:80");
       assert.equal(await laptop.get("http://db.back.weft/"), undefined);
-      await untilLogged("db", /peer[.:]alice +db +80\/tcp +\d+ +refused/);
+      await untilLogged("db", /peer:alice +db +80\/tcp +\d+ +refused/);
     });
 
     await t.test("outbound rules hold for a service with a fixed outgoing address", async () => {

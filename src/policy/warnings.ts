@@ -1,0 +1,71 @@
+// The warnings about network policy that the docker command prints after a change.
+import { fullServiceName, hasPolicy, openedSides, openingWarnings, type Side, type Workload } from "../network/mod.ts";
+import { unknownGatewayWarnings } from "../swarm/mod.ts";
+import type { Service } from "../wire/gen/swarm_objects_pb.ts";
+import { mistakeFinder } from "./mistakes.ts";
+import { listPeers, listServices, serviceReader, type WorkloadSources } from "./workloads.ts";
+
+/** @param created workloads that do not run yet. */
+export async function loadMistakeFinder(
+  sources: WorkloadSources,
+  created: readonly Workload[] = [],
+): Promise<ReturnType<typeof mistakeFinder>> {
+  const { host } = sources;
+  const containers = host.containers().filter(({ identity }) => identity.kind === "container");
+  return mistakeFinder(
+    [...(await listServices(sources)), ...containers, ...created, ...(await listPeers(sources))],
+    host.exists,
+  );
+}
+
+async function mistakesOf(sources: WorkloadSources, workload: Workload) {
+  const { identity, labels } = workload;
+  if (!hasPolicy(labels)) return [];
+  return (await loadMistakeFinder(sources, [workload]))(identity, labels);
+}
+
+export interface ServiceChange {
+  /** Undefined for a new service. */
+  readonly before: Service | undefined;
+  readonly after: Service;
+}
+
+export async function serviceWarnings(
+  sources: WorkloadSources,
+  { before, after }: ServiceChange,
+): Promise<readonly string[]> {
+  const read = await serviceReader(sources);
+  const workload = read(after);
+  return [
+    ...(before === undefined ? [] : openingWarnings(read(before), workload)),
+    ...(await mistakesOf(sources, workload)).map(({ text }) => text),
+    ...unknownGatewayWarnings(after, await sources.swarm.control().services()),
+  ];
+}
+
+export interface NewContainer {
+  readonly workload: Workload;
+  readonly isReplacement: boolean;
+}
+
+export interface ContainerReview {
+  readonly warnings: readonly string[];
+  readonly opened: readonly Side[];
+}
+
+/** Compose creates a replacement while the former container runs, so their rules can be compared. */
+export async function reviewContainer(
+  sources: WorkloadSources,
+  { workload, isReplacement }: NewContainer,
+): Promise<ContainerReview> {
+  const service = fullServiceName(workload.identity);
+  const mistakes = (await mistakesOf(sources, workload))
+    // The other containers of a compose project may not run yet.
+    .filter(({ hasSuggestion }) => hasSuggestion || service === undefined)
+    .map(({ text }) => text);
+  const candidates = isReplacement && service !== undefined ? sources.host.containers() : [];
+  const before = candidates.find(({ identity }) => fullServiceName(identity) === service);
+  if (before === undefined) return { warnings: mistakes, opened: [] };
+  const after = { ...workload, networks: before.networks };
+  return { warnings: [...openingWarnings(before, after), ...mistakes], opened: openedSides(before, after) };
+}

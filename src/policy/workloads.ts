@@ -1,0 +1,31 @@
+import { containerWorkload, type Networks, type Participant, peerSandboxName } from "../network/mod.ts";
+import { aliasesOf, peerKind, workloadOfService } from "../swarm/mod.ts";
+import type { Service } from "../wire/gen/swarm_objects_pb.ts";
+import type { NodesOptions } from "./nodes.ts";
+
+export interface WorkloadSources extends NodesOptions {
+  readonly networks: Pick<Networks, "list" | "find">;
+}
+
+export interface ServiceParticipant extends Participant {
+  readonly service: Service;
+  readonly aliases: readonly string[];
+}
+
+/** Returns a function that joins a service with the present labels of its networks. */
+export async function serviceReader({ networks }: WorkloadSources): Promise<(service: Service) => ServiceParticipant> {
+  const specs = new Map((await networks.list()).map(({ id, spec }) => [id, spec]));
+  return (service) => ({ ...workloadOfService(service, (id) => specs.get(id)), service, aliases: aliasesOf(service) });
+}
+
+/** Only managers know services. */
+export async function listServices(sources: WorkloadSources): Promise<readonly ServiceParticipant[]> {
+  const { swarm } = sources;
+  return swarm.info().controlAvailable ? (await swarm.control().services()).map(await serviceReader(sources)) : [];
+}
+
+/** The WireGuard peers, as far as rules name them. Only managers know them. */
+export async function listPeers({ swarm }: WorkloadSources) {
+  const peers = swarm.info().controlAvailable ? await swarm.control().resources(peerKind) : [];
+  return peers.map(({ name }) => containerWorkload("", peerSandboxName(name), {}));
+}
