@@ -61,7 +61,8 @@ export function flushConnections(socket: NetlinkSocket, match: ConntrackMatch, o
   return deleted;
 }
 
-function countConnections(socket: NetlinkSocket): number | undefined {
+/** Undefined if the kernel has no netlink interface for connection tracking. */
+export function countConnections(socket: NetlinkSocket): number | undefined {
   try {
     return decodeCount(socket.get("count connections", countRequest()));
   } catch (error) {
@@ -88,7 +89,8 @@ function filtersOf({ protocol, originalPorts, replySource }: ConntrackMatch): re
     family,
     ...(protocol !== undefined && { protocol: protocolNumbers[protocol] }),
     ...(port !== undefined && another === undefined && { originalPort: port }),
-    ...(replySource !== undefined && { replySource }),
+    // Many kernels, 6.1 among them, compare IPv6 addresses the wrong way round and return all other connections.
+    ...(replySource !== undefined && family === 4 && { replySource }),
   }));
 }
 

@@ -1,19 +1,31 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { IpAddress } from "../../base/ip.ts";
+import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Kernel, Netns } from "../../kernel/mod.ts";
-import { addressesOf, keepsFlows, resetConnections } from "../services/flush-flows.ts";
+import { flushEarlierFlows } from "../portmapping/flush-flows.ts";
+import { addressesOf, byReplySource, keepsFlows, resetConnections } from "../services/flush-flows.ts";
 import type { ServiceState } from "../services/service-table.ts";
 import type { RemoteName } from "../swarm.ts";
 import type { MeshSandbox } from "./desired.ts";
 import { ipv6Uplink } from "./ipv6-uplink.ts";
 
 interface MeshFlowsDeps {
-  readonly kernel: Pick<Kernel, "flushConntrack">;
+  readonly kernel: Pick<Kernel, "links" | "flushConntrack">;
   readonly log: Log;
 }
 
-/** Deletes connection tracking entries in the ingress sandbox, so that clients' flows follow their service. */
+/** The UDP ports and the backends whose flows are still to be ended. */
+interface Pending {
+  /** With each port, whether the host translates IPv6 clients too. */
+  readonly earlier: Map<number, boolean>;
+  readonly untranslated: Set<number>;
+  readonly backends: Set<IpAddress>;
+}
+
+/**
+ * Deletes connection tracking entries, so that clients' flows follow their service. Each search reads the kernel's whole
+ * table, so all that changes together shares one.
+ */
 export class MeshFlows implements Disposable {
   readonly #deps: MeshFlowsDeps;
   readonly #ns: Netns;
@@ -22,6 +34,7 @@ export class MeshFlows implements Disposable {
   readonly #programmed: () => Promise<void>;
   /** The addresses of the backends that keep their flows, by service. */
   readonly #backends = new Map<string, ReadonlySet<IpAddress>>();
+  #pending: Pending | undefined;
   #isClosed = false;
 
   /** @param programmed resolves when all changes of ports so far are in the kernel. */
@@ -35,13 +48,10 @@ export class MeshFlows implements Disposable {
   /** Ends UDP flows and unanswered connections to backends that are gone, so that they are balanced again. */
   changed({ serviceId, backends }: ServiceState): void {
     const now = new Set(backends.filter(keepsFlows).flatMap(({ address, ipv6 }) => (ipv6 ? [address, ipv6] : address)));
-    const lost = this.#backends.get(serviceId)?.difference(now) ?? new Set();
+    const lost = this.#backends.get(serviceId)?.difference(now) ?? [];
     if (now.size === 0) this.#backends.delete(serviceId);
     else this.#backends.set(serviceId, now);
-    if (lost.size === 0) return;
-    this.#afterProgramming(() => {
-      for (const replySource of lost) this.#deps.kernel.flushConntrack(this.#ns, { replySource, isHalfOpen: true });
-    });
+    for (const backend of lost) this.#schedule().backends.add(backend);
   }
 
   /** Resets TCP connections to a task that was given up, unless another task has its address by now. */
@@ -53,11 +63,30 @@ export class MeshFlows implements Disposable {
 
   /** Ends UDP flows that began while the port had no task. Their senders would keep them alive for ever. */
   cutUntranslated(port: number): void {
-    const isReplySource = (ip: IpAddress) => this.#entryAddresses.includes(ip);
-    const originalPorts = new Set([port]);
-    this.#bestEffort(() =>
-      this.#deps.kernel.flushConntrack(this.#ns, { protocol: "udp", originalPorts, isReplySource }),
-    );
+    this.#schedule().untranslated.add(port);
+  }
+
+  /** Ends the host's UDP flows that began before the port was published. */
+  cutEarlier(port: number, { hasIpv6 }: { readonly hasIpv6: boolean }): void {
+    this.#schedule().earlier.set(port, hasIpv6);
+  }
+
+  /** Ends the flows that wait for the ports to be programmed. That must have happened. */
+  cutPending(): void {
+    if (this.#pending === undefined || this.#isClosed) return;
+    const { earlier, untranslated, backends } = this.#pending;
+    this.#pending = undefined;
+    const flush = (match: Parameters<Kernel["flushConntrack"]>[1]) =>
+      this.#bestEffort(() => this.#deps.kernel.flushConntrack(this.#ns, match));
+    for (const [hasIpv6, ports] of Map.groupBy(earlier.keys(), (port) => earlier.get(port))) {
+      const targets = this.#entryAddresses.filter((ip) => hasIpv6 || familyOf(ip) === 4);
+      flushEarlierFlows(this.#deps, { ports: new Set(ports), targets });
+    }
+    if (untranslated.size > 0) {
+      for (const replySource of this.#entryAddresses)
+        flush({ protocol: "udp", originalPorts: untranslated, replySource });
+    }
+    for (const match of byReplySource(backends)) flush({ ...match, isHalfOpen: true });
   }
 
   /** Ends flows to backends that ended while weftd was not running. */
@@ -74,6 +103,12 @@ export class MeshFlows implements Disposable {
 
   [Symbol.dispose](): void {
     this.#isClosed = true;
+  }
+
+  #schedule(): Pending {
+    if (this.#pending === undefined) this.#afterProgramming(() => this.cutPending());
+    this.#pending ??= { earlier: new Map(), untranslated: new Set(), backends: new Set() };
+    return this.#pending;
   }
 
   #allBackends(): ReadonlySet<IpAddress> {

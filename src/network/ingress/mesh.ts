@@ -7,7 +7,6 @@ import { KeyedLoop } from "../../base/reconcile.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { PortBinding } from "../model.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
-import { flushEarlierFlows } from "../portmapping/flush-flows.ts";
 import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
 import type { PeerTable } from "../swarm.ts";
@@ -155,6 +154,7 @@ export class RoutingMesh implements AsyncDisposable {
   /** Resolves when every change seen so far is in the kernel. */
   async settle(): Promise<void> {
     await this.#opened?.loop.settle();
+    this.#opened?.flows.cutPending();
   }
 
   /** Like `settle`, but also waits until the network's ports do not use state from before the restart. */
@@ -187,7 +187,7 @@ export class RoutingMesh implements AsyncDisposable {
       stack,
       isHeld: true,
       published: new Map(),
-      flows: stack.use(new MeshFlows(this.#deps, sandbox, () => this.settle())),
+      flows: stack.use(new MeshFlows(this.#deps, sandbox, (): Promise<void> => opened.loop.settle())),
       loop: new KeyedLoop({
         clock,
         apply: (key, signal) => this.#program(opened, key, signal),
@@ -270,7 +270,7 @@ export class RoutingMesh implements AsyncDisposable {
     hostPorts.refuseOthers(holder);
     const isLedAnew = before === undefined || (before.ipv6 === "direct") !== (ipv6 === "direct");
     if (port.protocol !== "udp") return;
-    if (isLedAnew) flushEarlierFlows(this.#deps, new Set([port.publishedPort]));
+    if (isLedAnew) opened.flows.cutEarlier(port.publishedPort, { hasIpv6: ipv6 === "direct" });
     if (slots.length > 0 && (isLedAnew || before.slots.length === 0)) opened.flows.cutUntranslated(port.publishedPort);
   }
 

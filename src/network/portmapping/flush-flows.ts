@@ -10,16 +10,23 @@ interface FlowsDeps {
 
 /**
  * Ends UDP flows to these ports of this host that began before the ports were published; they would keep their old
- * destination. Flows to the same ports of other hosts are not touched. Never throws.
+ * destination. Flows to the same ports of other hosts are not touched, nor are those that already go to one of
+ * `targets`, as after a restart. Never throws.
  */
-export function flushEarlierFlows({ kernel, log }: FlowsDeps, originalPorts: ReadonlySet<number>): void {
+export function flushEarlierFlows(
+  { kernel, log }: FlowsDeps,
+  { ports, targets }: { readonly ports: ReadonlySet<number>; readonly targets: readonly (IpAddress | undefined)[] },
+): void {
   let own: ReadonlySet<IpAddress> | undefined;
   // The host's addresses are only looked up if there is such a flow.
   const isOriginalAddress = (ip: IpAddress) => {
     own ??= new Set(kernel.links("host").flatMap((link) => link.addresses.map(({ address }) => address)));
     return own.has(ip);
   };
-  bestEffort(log, () => kernel.flushConntrack("host", { protocol: "udp", originalPorts, isOriginalAddress }));
+  const isReplySource = (ip: IpAddress) => !targets.includes(ip);
+  bestEffort(log, () =>
+    kernel.flushConntrack("host", { protocol: "udp", originalPorts: ports, isOriginalAddress, isReplySource }),
+  );
 }
 
 /** Ends UDP flows that were led to this address, which serves nobody any more. Never throws. */

@@ -172,7 +172,8 @@ export class EndpointApplier implements Disposable {
         if (network.spec.ingress) await this.#deps.meshTasks.ensure(endpoint, live.path, signal);
         live.applied.set(endpoint.id, endpoint);
         const added = udpPortsOf(endpoint).filter((port) => !had.includes(port));
-        if (added.length > 0) flushEarlierFlows(this.#deps, new Set(added));
+        const targets = [endpoint.ipv4?.address, endpoint.ipv6?.address];
+        if (added.length > 0) flushEarlierFlows(this.#deps, { ports: new Set(added), targets });
       }),
     );
   }

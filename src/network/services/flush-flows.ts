@@ -23,11 +23,16 @@ export function keepsFlows({ isUnreachable, isDraining }: Backend): boolean {
 export function flushFlows(kernel: FlowKernel, ns: Netns, backends: ReadonlyMap<IpAddress, IpAddress>): void {
   // Translated flows may also have begun at a former virtual IP.
   const isOriginalAddress = (ip: IpAddress) => (backends.get(ip) ?? ip) === ip;
-  const replySources =
-    backends.size > maxFilteredDumps
-      ? [{ isReplySource: (ip: IpAddress) => backends.has(ip) }]
-      : [...backends.keys()].map((replySource) => ({ replySource }));
-  for (const match of replySources) kernel.flushConntrack(ns, { ...match, isOriginalAddress, isHalfOpen: true });
+  for (const match of byReplySource(new Set(backends.keys()))) {
+    kernel.flushConntrack(ns, { ...match, isOriginalAddress, isHalfOpen: true });
+  }
+}
+
+/** The cheapest searches that together find the flows to these backends. */
+export function byReplySource(backends: ReadonlySet<IpAddress>) {
+  return backends.size > maxFilteredDumps
+    ? [{ isReplySource: (ip: IpAddress) => backends.has(ip) }]
+    : [...backends].map((replySource) => ({ replySource }));
 }
 
 /**
