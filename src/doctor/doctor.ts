@@ -4,6 +4,7 @@ import type { Gossip } from "../gossip/mod.ts";
 import type { NetworkInspector } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import { hostChecks } from "./host/checks.ts";
+import { hasLostPackets } from "./host/full-tables.ts";
 import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
@@ -121,6 +122,7 @@ function needsSecondSample(now: Samples[0]): boolean {
   const { counters, encryption } = now;
   const stopped = encryption.networks.some(({ stoppedOut, stoppedIn }) => stoppedOut + stoppedIn > 0n);
   if (now.underlay?.peers.some(isLost) === true) return true;
+  if (now.tables?.some(hasLostPackets) === true) return true;
   return stopped || counters.reversePath + counters.backlog > 0 || doublesIn(now).length > 0;
 }
 

@@ -248,6 +248,23 @@ class InMemoryKernel implements FakeKernel {
     return this.#refuseSocket(ns);
   }
 
+  /** No administrator adds rules to this kernel. */
+  sourceRules(): readonly [] {
+    return [];
+  }
+
+  watchRules(): Disposable {
+    return new DisposableStack();
+  }
+
+  trackedConnections(): readonly [] {
+    return [];
+  }
+
+  conntrackUsage(): undefined {
+    return undefined;
+  }
+
   flushConntrack(ns: Netns): number {
     this.#world.get(ns);
     return 0;

@@ -1,5 +1,5 @@
 import type { Cidr, IpAddress, IpFamily, MacAddress } from "../base/ip.ts";
-import type { DnsChains, KernelObject, Netns, NftTable } from "./model.ts";
+import type { DnsChains, KernelObject, Netns, NftTable, Rule } from "./model.ts";
 
 /** The only way to the kernel. The real one is in open.ts, one in memory in fake.ts; both pass the same tests. */
 export interface Kernel {
@@ -62,6 +62,12 @@ export interface Kernel {
   routes(ns: Netns): readonly RouteInfo[];
   /** The source address that routing gives a packet to `destination`; undefined if there is no route. */
   sourceAddressFor(ns: Netns, destination: IpAddress): IpAddress | undefined;
+  /** The routing rules that select a table by the source address, and at most by the destination besides. */
+  sourceRules(ns: Netns): readonly Rule[];
+  /** Reads the entries of connection tracking, except those of closed connections. This takes long if there are many. */
+  trackedConnections(ns: Netns): readonly TrackedConnection[];
+  /** Undefined if the kernel does not report it. */
+  conntrackUsage(ns: Netns): ConntrackUsage | undefined;
   /**
    * Reads the TCP sockets of a namespace: listening, opening and open ones, and those that ended within the last
    * minute. If there are very many, only some are returned.
@@ -72,6 +78,8 @@ export interface Kernel {
    * may have changed. The listener has to check again by itself.
    */
   watchAddresses(ns: Netns, listener: () => void): Disposable;
+  /** Calls `listener` on a later tick when a routing rule was added or removed. */
+  watchRules(ns: Netns, listener: () => void): Disposable;
   /** Calls `listener` on a later tick when a link whose index is wanted may have changed, for example its carrier. */
   watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable;
   /**
@@ -173,6 +181,32 @@ export interface TcpConnection {
   /** Bytes that the other end has acknowledged; 0 for ended connections. */
   readonly sentBytes: number;
   readonly receivedBytes: number;
+}
+
+/** One direction of a tracked connection. */
+export interface Tuple {
+  readonly protocol: number;
+  readonly source: IpAddress | undefined;
+  readonly destination: IpAddress | undefined;
+  readonly sourcePort: number | undefined;
+  readonly destinationPort: number | undefined;
+  /** The zone of this direction alone; 0 if it has none. */
+  readonly zone: number;
+}
+
+export interface TrackedConnection {
+  readonly original: Tuple;
+  readonly reply: Tuple;
+  readonly mark: number;
+  /** Whether more has passed than one request and its reply. */
+  readonly isAssured: boolean;
+}
+
+/** The connection tracking of one namespace. */
+export interface ConntrackUsage {
+  readonly entries: number;
+  /** How many new connections were dropped because another had the same addresses and ports after translation. */
+  readonly failedInserts: number;
 }
 
 /** The headers of a packet that an nftables rule has logged. */

@@ -5,11 +5,13 @@ import type { Log } from "../base/log.ts";
 import { type Meter, noMeter } from "../base/meter.ts";
 import { kernelAppliers } from "./apply.ts";
 import { type ConntrackMatch, flushConnections } from "./conntrack/flush.ts";
+import { observeConnections, observeUsage } from "./conntrack/observe.ts";
 import { isFeatureDisabled } from "./disabled-features.ts";
 import { openSelfHealing, type SelfHealingReconciler } from "./drift/open.ts";
 import { LowDescriptors } from "./ffi/descriptors.ts";
 import { inNamespace, ownNamespaceFd } from "./ffi/namespace.ts";
 import {
+  type ConntrackUsage,
   type Kernel,
   KernelError,
   type LinkInfo,
@@ -18,14 +20,16 @@ import {
   type RouteInfo,
   type SecurityAssociation,
   type TcpConnection,
+  type TrackedConnection,
   type UnboundSocket,
 } from "./kernel.ts";
 import { findLink } from "./links.ts";
-import type { DnsChains, KernelObject, Netns, NftTable } from "./model.ts";
+import type { DnsChains, KernelObject, Netns, NftTable, Rule } from "./model.ts";
 import { listenToPacketLog } from "./netlink/nflog.ts";
+import { decodeRule, dumpRules, isSourceRule } from "./netlink/rule.ts";
 import { openNetlink } from "./netlink/socket.ts";
 import { decodeTcp, dumpTcp } from "./netlink/tcp.ts";
-import { watchAddressChanges, watchLinkChanges } from "./netlink/watcher.ts";
+import { watchAddressChanges, watchLinkChanges, watchRuleChanges } from "./netlink/watcher.ts";
 import { Namespaces } from "./netns/namespaces.ts";
 import { lowDescriptorsNeeded, NftContexts } from "./nftables/contexts.ts";
 import { type CounterValue, countersOf } from "./nftables/counters.ts";
@@ -165,6 +169,18 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     return observeRoutes(this.#namespaces.get(ns).route());
   }
 
+  sourceRules(ns: Netns): readonly Rule[] {
+    return this.#namespaces.get(ns).route().dump("list rules", dumpRules).filter(isSourceRule).map(decodeRule);
+  }
+
+  trackedConnections(ns: Netns): readonly TrackedConnection[] {
+    return observeConnections(this.#namespaces.get(ns).netfilter());
+  }
+
+  conntrackUsage(ns: Netns): ConntrackUsage | undefined {
+    return observeUsage(this.#namespaces.get(ns).netfilter());
+  }
+
   tcpConnections(ns: Netns): readonly TcpConnection[] {
     using socket = this.#inside(ns, () => openNetlink("diag"));
     return socket.dumpSome("list TCP sockets", dumpTcp(), maxConnections).map(decodeTcp);
@@ -172,6 +188,10 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   watchAddresses(ns: Netns, listener: () => void): Disposable {
     return this.#inside(ns, () => watchAddressChanges(listener));
+  }
+
+  watchRules(ns: Netns, listener: () => void): Disposable {
+    return this.#inside(ns, () => watchRuleChanges(listener));
   }
 
   watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable {

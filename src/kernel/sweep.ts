@@ -1,6 +1,6 @@
 import { isLinkLocal, tryParseMac } from "../base/ip.ts";
 import { tags } from "./claims.ts";
-import { routingTables } from "./data-plane/allocations.ts";
+import { marks, routingTables } from "./data-plane/allocations.ts";
 import { isNotFound } from "./kernel.ts";
 import { forgetLearned } from "./learned.ts";
 import { allLinks } from "./links.ts";
@@ -62,8 +62,9 @@ export async function sweep(world: World, directory: string, signal: AbortSignal
 function sweepHostRules({ namespaces, units }: World): readonly KernelObject[] {
   const socket = namespaces.get("host").route();
   const rules = socket.dump("list rules", dumpRules).map(decodeRule);
+  const { value, data } = marks.calledAddress;
   const strays = rules
-    .filter(({ table }) => table === routingTables.tunnels.id)
+    .filter(({ table, mark = 0 }) => table === routingTables.tunnels.id || (mark & ~data) === value)
     .map((rule) => ({ kind: "rule", ns: "host", rule }) as const)
     .filter((object) => !units.isClaimed(objectKey(object)));
   for (const { rule } of strays) socket.request("sweep rules", deleteRule(rule));

@@ -12,6 +12,7 @@ import type { OverlayDriver } from "./drivers/overlay/driver.ts";
 import { parseOverlayOptions } from "./drivers/overlay/options.ts";
 import type { Sandbox } from "./model.ts";
 import { ingressSandboxId } from "./scope.ts";
+import { readTableUsage, type TableUsage } from "./table-usage.ts";
 
 /** The doctor reads here what this host's kernel and resolver say now. */
 export interface NetworkInspector {
@@ -36,6 +37,7 @@ export interface NetworkInspector {
         readonly hosts: readonly { readonly host: IpAddress; readonly address: IpAddress }[];
       }
     | undefined;
+  tableUsage(): Promise<readonly TableUsage[]>;
   /** The host's servers for outside names. */
   outsideServers(): readonly NameServer[];
   /** Asks a server from this host. True for any answer. */
@@ -103,6 +105,7 @@ export function openInspector(deps: ExaminerDeps): NetworkInspector {
         }),
       };
     },
+    tableUsage: () => readTableUsage(deps),
     outsideServers: hostNameServers,
     isResponding: async (server, signal) => {
       const upstream = { ...server, portHostOrder: 53, from: "host" } as const;

@@ -43,3 +43,4 @@ export { isNamedOnly, type ServiceSettings, type SettingsUpdate, type TaskSettin
 export type { FollowedServices, ServiceFollower } from "./services/followers.ts";
 export type { Backend as ServiceBackend, ServiceState } from "./services/service-table.ts";
 export type * from "./swarm.ts";
+export type { TableUsage } from "./table-usage.ts";

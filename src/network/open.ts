@@ -28,9 +28,11 @@ import { HostForwarding } from "./firewall/forwarding.ts";
 import { hostTable } from "./firewall/host-table.ts";
 import { obeyInputObjects } from "./firewall/obey-input.ts";
 import { SourceGuard } from "./firewall/source-guard.ts";
+import { liberalTrackingIn } from "./firewall/tcp-tracking.ts";
 import { TunnelGuard } from "./firewall/tunnel-guard.ts";
 import { ephemeralPorts, filtersBridgedFrames, hostHasIpv6 } from "./host-facts.ts";
 import { FloatingPorts } from "./ingress/floating-ports.ts";
+import { meshPrefix } from "./ingress/ipv6.ts";
 import { NodeMesh } from "./ingress/mod.ts";
 import { InheritedState } from "./inherited-state.ts";
 import { type NetworkInspector, openInspector } from "./inspector.ts";
@@ -45,6 +47,7 @@ import { pluginDirectories } from "./plugins/mod.ts";
 import { type HostPolicy, hostPolicy } from "./policy/host-policy.ts";
 import { newNetworkPolicy, startNetworkPolicy } from "./policy-wiring.ts";
 import { HostPorts } from "./portmapping/host-ports.ts";
+import { ReplyRouting } from "./portmapping/reply-routing.ts";
 import { reportFirewall } from "./reach/report.ts";
 import { NetworkRecovery } from "./recovery.ts";
 import { Attachments } from "./sandbox/attachments.ts";
@@ -157,13 +160,19 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     isBuiltIn: (driver) => drivers.has(driver),
   });
   const driver = (name: string) => drivers.get(name) ?? remote.driver(name);
-  const hostPorts = new HostPorts({ kernel, log, hasIpv6, ephemeral: ephemeralPorts() });
-  const bridges = (): readonly string[] => {
-    const own = catalogue.networks().filter(({ spec }) => spec.driver === "bridge" && !spec.configOnly);
-    return [...own.map((network) => bridgeName(network, bridgeDefaults)), ...mesh.links];
-  };
+  const hostPorts = new HostPorts({ kernel, clock, log, hasIpv6, ephemeral: ephemeralPorts() });
+  const bridgeNetworks = () => catalogue.networks().filter(({ spec }) => spec.driver === "bridge" && !spec.configOnly);
+  const bridges = (): readonly string[] => [
+    ...bridgeNetworks().map((network) => bridgeName(network, bridgeDefaults)),
+    ...mesh.links,
+  ];
+  const subnets = () => [...bridgeNetworks().flatMap(({ pools }) => pools.map(({ subnet }) => subnet)), meshPrefix];
+  const replyRouting = new ReplyRouting({ kernel, subnets, clock, log });
   const forwardRule = new ForwardRuleReconciler({ chains: kernel.foreignChains, bridges, clock, log });
-  const bridgesChanged = (signal: AbortSignal) => forwardRule.bridgesChanged(signal);
+  const bridgesChanged = async (signal: AbortSignal) => {
+    await forwardRule.bridgesChanged(signal);
+    await replyRouting.update();
+  };
   const local = new LocalNetworks({
     ...context,
     bridgeDefaults,
@@ -345,6 +354,7 @@ function wire(options: NetworksOptions, catalogue: Catalogue) {
     driver,
     forwarding,
     forwardRule,
+    replyRouting,
     hasIpv6,
     predefined,
     remote,
@@ -367,6 +377,9 @@ async function start(components: Components, signal: AbortSignal): Promise<void>
   await components.egressTable.set(storedOwner, storedElements(catalogue), signal);
   await options.kernel.reconcile("host", hostObjects(components), signal);
   crashPoint("host.reconcile");
+  // The setting only exists once the host's table has loaded connection tracking.
+  await options.kernel.reconcile("host/tracking", [liberalTrackingIn("host")], signal);
+  await components.replyRouting.start();
   await forwarding.ensure(4, signal);
   await forwarding.resume(signal);
   await (options.forwardRule?.(signal) ?? forwardRule.ensure(signal));
@@ -398,6 +411,7 @@ async function close(components: Components): Promise<void> {
   components.recovery[Symbol.dispose]();
   await components.shared.stopReaping();
   await components.forwardRule[Symbol.asyncDispose]();
+  await components.replyRouting[Symbol.asyncDispose]();
   await components.egressGateways[Symbol.asyncDispose]();
   await components.egress[Symbol.asyncDispose]();
   await components.floatingPorts[Symbol.asyncDispose]();

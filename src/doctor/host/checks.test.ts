@@ -79,6 +79,7 @@ function claim(endpointId: string, ip: string, mac: string) {
 const allowance = "pps_allowance_exceeded of eth0";
 const counters = { reversePath: 5, backlog: 5, beyondAllowance: { [allowance]: 7 } };
 const dbVolume = { name: "data", service: "db", node: "host2", taskNode: "host1", otherCopies: [], reason: "" };
+const usage = { owner: "container dns.1", entries: 5, failedInserts: 50, unansweredPackets: 5 };
 const complete = { volumes: [], containers: [], images: [], failure: undefined };
 /** Many processes wait, but for a disk. */
 const load = { perProcessor: 20, cpuPressure: 0.3, cpuSteal: 0.1, ioPressure: 0.5, slowestWriteMs: 300 };
@@ -104,6 +105,7 @@ const healthy: HostReadings = {
   connections: { used: 10, limit: 1000 },
   neighbours: { used: 10, limit: 1024 },
   disk: { used: 10, limit: 100 },
+  tables: [usage],
   load,
   counters,
   volumeRemarks: [],
@@ -194,6 +196,9 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
     /"web" cannot reach hosts behind tun0/,
   ],
   ["WEFT306", { connections: { used: 800, limit: 1000 } }, /connection tracking table/],
+  ["WEFT306", { tables: [{ ...usage, entries: 800 }] }, /connection tracking table/],
+  ["WEFT340", { tables: [{ ...usage, unansweredPackets: 6 }] }, /^container dns\.1 has more UDP clients/],
+  ["WEFT341", { tables: [{ ...usage, failedInserts: 90 }] }, /no free source port/],
   ["WEFT308", { neighbours: { used: 1024, limit: 1024 } }, /neighbour \(ARP\) table/],
   [
     "WEFT312",

@@ -4,6 +4,7 @@ import type { CauseCode } from "../causes.ts";
 import { cause, type HostCheck } from "./check.ts";
 import { edgeChecks } from "./edge.ts";
 import { findEncryptionProblems } from "./encryption.ts";
+import { fullestTracking, fullTablesCheck } from "./full-tables.ts";
 import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
@@ -117,14 +118,15 @@ export const hostChecks: readonly HostCheck[] = [
       ];
     },
   },
-  table("connections", "WEFT306", ({ connections }) => connections, {
+  table("connections", "WEFT306", fullestTracking, {
     what: "new connections fail at random when the kernel's connection tracking table is full",
-    remedy: (limit) => `sysctl -w net.netfilter.nf_conntrack_max=${limit * 2}`,
+    remedy: ({ limit }) => `sysctl -w net.netfilter.nf_conntrack_max=${limit * 2}`,
   }),
+  fullTablesCheck,
   table("neighbours", "WEFT308", ({ neighbours }) => neighbours, {
     what: "containers lose each other at random when the kernel's neighbour (ARP) table is full",
-    remedy: (limit) =>
-      `sysctl -w net.ipv4.neigh.default.gc_thresh3=${limit * 4} net.ipv4.neigh.default.gc_thresh2=${limit * 2}`,
+    remedy: ({ limit, of = "ipv4" }) =>
+      `sysctl -w net.${of}.neigh.default.gc_thresh3=${limit * 4} net.${of}.neigh.default.gc_thresh2=${limit * 2}`,
   }),
   table(
     "disk",
@@ -216,7 +218,7 @@ function table(
   name: string,
   code: CauseCode,
   of: (readings: HostReadings) => Fill | undefined,
-  texts: { readonly what: string; readonly remedy: (limit: number) => string },
+  texts: { readonly what: string; readonly remedy: (fill: Fill) => string },
   from = nearlyFull,
 ): HostCheck {
   const percent = ({ used, limit }: Fill) => Math.floor((100 * used) / limit);
@@ -231,8 +233,10 @@ function table(
       if (fill === undefined || fill.used < fill.limit * from) return [];
       const { used, limit } = fill;
       const isFull = used >= limit;
-      const evidence = [`${used} of ${limit} used (${percent(fill)} %)`];
-      return [cause(code, isFull ? "error" : "warning", { what: texts.what, evidence, remedy: texts.remedy(limit) })];
+      const evidence = [
+        `${used} of ${limit} used (${percent(fill)} %)${fill.of === undefined ? "" : ` for ${fill.of}`}`,
+      ];
+      return [cause(code, isFull ? "error" : "warning", { what: texts.what, evidence, remedy: texts.remedy(fill) })];
     },
   };
 }

@@ -20,7 +20,7 @@ export interface ReadOptions {
   readonly containers: Pick<ContainerList, "list">;
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay" | "control">;
-  readonly examiner: Pick<NetworkInspector, "claims" | "outsideServers">;
+  readonly examiner: Pick<NetworkInspector, "claims" | "tableUsage" | "outsideServers">;
   readonly edge: Pick<Edge, "report" | "peers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
   /** The servers that `--dns` names. */
@@ -52,6 +52,7 @@ export async function readHost(
     readStrictLinks(own),
     readCounters(links.flatMap(({ name, isOurs }) => (isOurs ? [] : [name]))),
   ]);
+  const tables = await options.examiner.tableUsage();
   return {
     node: options.node,
     swarm,
@@ -68,6 +69,7 @@ export async function readHost(
     isForwarding: (await read("/proc/sys/net/ipv4/ip_forward"))?.trim() === "1",
     strictLinks,
     connections: await readConnections(),
+    tables,
     neighbours: await readNeighbours(),
     disk: await readDisk(dataRoot),
     load: await options.load.read(),
@@ -216,11 +218,16 @@ async function readConnections(): Promise<Fill | undefined> {
   return fill(await read(`${directory}/nf_conntrack_count`), await read(`${directory}/nf_conntrack_max`));
 }
 
-/** How full the table of neighbours is. All namespaces share the table, but only the first one shows its limit. */
+/** The fuller of the two tables of neighbours. All namespaces share them, but only the first one shows their limits. */
 async function readNeighbours(): Promise<Fill | undefined> {
-  const cache = (await read("/proc/net/stat/arp_cache"))?.split("\n")[1]?.trim().split(/\s+/)[0];
-  const used = cache === undefined ? undefined : String(Number.parseInt(cache, 16));
-  return fill(used, await read("/proc/sys/net/ipv4/neigh/default/gc_thresh3"));
+  const fills = [];
+  for (const [of, name] of Object.entries({ ipv4: "arp_cache", ipv6: "ndisc_cache" })) {
+    const cache = (await read(`/proc/net/stat/${name}`))?.split("\n")[1]?.trim().split(/\s+/)[0];
+    const used = cache === undefined ? undefined : String(Number.parseInt(cache, 16));
+    const found = fill(used, await read(`/proc/sys/net/${of}/neigh/default/gc_thresh3`));
+    if (found !== undefined) fills.push({ ...found, of });
+  }
+  return fills.sort((a, b) => b.used / b.limit - a.used / a.limit)[0];
 }
 
 async function readDisk(path: string): Promise<Fill | undefined> {

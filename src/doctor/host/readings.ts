@@ -2,7 +2,7 @@ import type { Cidr, IpAddress } from "../../base/ip.ts";
 import type { EdgeReport, PeerStatus } from "../../edge/mod.ts";
 import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipProblems } from "../../gossip/mod.ts";
-import type { Claim, EncryptionReport, FirewallReport } from "../../network/mod.ts";
+import type { Claim, EncryptionReport, FirewallReport, TableUsage } from "../../network/mod.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../../problems/mod.ts";
 import type { VolumeStatus } from "../../swarm/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
@@ -38,6 +38,7 @@ export interface HostReadings {
   readonly connections: Fill | undefined;
   readonly neighbours: Fill | undefined;
   readonly disk: Fill | undefined;
+  readonly tables?: readonly TableUsage[];
   readonly load: HostLoad;
   /** The number of seconds without a packet after which this host forgets a TCP connection that it translates. */
   readonly forgetsAfterS: number | undefined;
@@ -107,6 +108,8 @@ export interface TakenPort {
 }
 
 export interface Fill {
+  /** Which is the fullest, if there are several such tables. */
+  readonly of?: string;
   readonly used: number;
   readonly limit: number;
 }

@@ -32,11 +32,14 @@ test("matches() is exact where the kernel did not filter", () => {
     destination: parseIp(destination),
     sourcePort: 1000,
     destinationPort,
+    zone: 0,
   });
   const flow: Connection = {
     family: 2,
     original: tuple("192.0.2.2", "192.0.2.1", 53),
     reply: tuple("172.17.0.2", "192.0.2.2", 1000),
+    mark: 0,
+    isAssured: false,
     rawOriginal: new Uint8Array(),
     rawId: undefined,
     rawZone: undefined,

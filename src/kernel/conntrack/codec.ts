@@ -1,13 +1,17 @@
 import { type IpAddress, type IpFamily, ipFromBytes, ipToBytes } from "../../base/ip.ts";
+import type { TrackedConnection, Tuple } from "../kernel.ts";
 import { type Attributes, MessageBuilder, type NetlinkMessage, splitPayload } from "../netlink/codec.ts";
 import { flags } from "../netlink/socket.ts";
 
 /** linux/netfilter/nfnetlink_conntrack.h */
 const IPCTNL_MSG_CT_GET = (1 << 8) | 1;
 const IPCTNL_MSG_CT_DELETE = (1 << 8) | 2;
+const IPCTNL_MSG_CT_GET_STATS_CPU = (1 << 8) | 4;
 const IPCTNL_MSG_CT_GET_STATS = (1 << 8) | 5;
 const CTA_STATS_GLOBAL_ENTRIES = 1;
-const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, PROTOINFO: 4, ID: 12, ZONE: 18, FILTER: 25 } as const;
+const CTA_STATS_INSERT_FAILED = 9;
+const IPS_ASSURED = 1 << 2;
+const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, PROTOINFO: 4, MARK: 8, ID: 12, ZONE: 18, FILTER: 25 } as const;
 const CTA_FILTER = { ORIG_FLAGS: 1, REPLY_FLAGS: 2 } as const;
 /** Which fields of a tuple a filter compares; the numbers are bits (net/netfilter/nf_conntrack_netlink.c). */
 const CTA_FILTER_FLAG = { IP_SRC: 1 << 0, PROTO_NUM: 1 << 3, PROTO_DST_PORT: 1 << 5 } as const;
@@ -20,22 +24,12 @@ const CTA_PROTOINFO_TCP = 1;
 const CTA_PROTOINFO_TCP_STATE = 1;
 
 /** linux/netfilter/nf_conntrack_tcp.h, enum tcp_conntrack */
-export const tcpStates = { synSent: 1, synSent2: 9 } as const;
+export const tcpStates = { synSent: 1, timeWait: 7, close: 8, synSent2: 9 } as const;
 
 export const protocolNumbers = { tcp: 6, udp: 17 } as const;
 
-export interface Tuple {
-  readonly protocol: number;
-  readonly source: IpAddress | undefined;
-  readonly destination: IpAddress | undefined;
-  readonly sourcePort: number | undefined;
-  readonly destinationPort: number | undefined;
-}
-
-export interface Connection {
+export interface Connection extends TrackedConnection {
   readonly family: number;
-  readonly original: Tuple;
-  readonly reply: Tuple;
   /** The state of a TCP connection; undefined for other protocols. */
   readonly tcpState: number | undefined;
   /** The original tuple as the kernel wrote it. It identifies the entry for its deletion. */
@@ -97,7 +91,20 @@ export function countRequest(): MessageBuilder {
 }
 
 export function decodeCount(message: NetlinkMessage): number | undefined {
-  const bytes = splitPayload(message, "nfgenmsg", 4).attributes.sized(CTA_STATS_GLOBAL_ENTRIES, 4);
+  return bigEndian32(splitPayload(message, "nfgenmsg", 4).attributes, CTA_STATS_GLOBAL_ENTRIES);
+}
+
+/** Requests the namespace's statistics, which come as one message for each processor. */
+export function dumpStatistics(): MessageBuilder {
+  return new MessageBuilder(IPCTNL_MSG_CT_GET_STATS_CPU, flags.request | flags.dump).raw(Uint8Array.of(0, 0, 0, 0));
+}
+
+export function decodeFailedInserts(message: NetlinkMessage): number {
+  return bigEndian32(splitPayload(message, "nfgenmsg", 4).attributes, CTA_STATS_INSERT_FAILED) ?? 0;
+}
+
+function bigEndian32(attributes: Attributes, type: number): number | undefined {
+  const bytes = attributes.sized(type, 4);
   return bytes && new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
 }
 
@@ -122,6 +129,8 @@ export function decodeConnection(message: NetlinkMessage): Connection | undefine
     family: fixed.getUint8(0),
     original: decodeTuple(original),
     reply: decodeTuple(reply),
+    mark: bigEndian32(attributes, CTA.MARK) ?? 0,
+    isAssured: ((bigEndian32(attributes, CTA.STATUS) ?? 0) & IPS_ASSURED) !== 0,
     tcpState: attributes.nested(CTA.PROTOINFO)?.nested(CTA_PROTOINFO_TCP)?.u8(CTA_PROTOINFO_TCP_STATE),
     rawOriginal,
     rawId: attributes.bytes(CTA.ID),
@@ -142,5 +151,6 @@ function decodeTuple(tuple: Attributes): Tuple {
     destination: address(CTA_IP.V4_DST, CTA_IP.V6_DST),
     sourcePort: protocol?.u16be(CTA_PROTO.SRC_PORT),
     destinationPort: protocol?.u16be(CTA_PROTO.DST_PORT),
+    zone: tuple.u16be(CTA_TUPLE.ZONE) ?? 0,
   };
 }

@@ -14,7 +14,7 @@ export interface Mark extends Allocation {
   readonly on: "packet" | "connection" | "both";
   readonly value: number;
   readonly mask: number;
-  /** The further bits that carry a number. */
+  /** The further bits that carry a number. With `both`, only the connection has it. */
   readonly data?: number;
 }
 
@@ -31,6 +31,8 @@ export const marks = {
   forged: { where: ["host"], on: "packet", ...bit(0x08000000), purpose: "The source does not belong on the masqueraded bridge that the packet came from" },
   reversed: { where: ["host", "overlay"], on: "connection", ...bit(0x10000000), purpose: "Tracking began with a packet from the server" },
   judgedEarly: { where: ["host"], on: "connection", ...bit(0x20000000), purpose: "Network policy has reported the first packet before translation" },
+  sourceRouted: { where: ["host"], on: "connection", ...bit(0x40000000), purpose: "A client of a published port called an address that has routing rules of its own" },
+  calledAddress: { where: ["host"], on: "packet", value: 0x01003000, mask: 0x01003000, data: 0x7f, purpose: "Which of those addresses it called, or 0 for a call by the host itself" },
   // compat: dockerd's number, which is also the reqid of IPsec states (reference: network-data-plane 3.4)
   encrypt: { where: ["host"], on: "packet", value: 0xd0c4e3, mask: allBits, purpose: "A VXLAN packet of an encrypted network" },
   identity: { where: ["overlay"], on: "packet", value: 0, mask: 0, data: allBits, purpose: "The identity of the other end, while network policy evaluates a packet" },
@@ -104,36 +106,41 @@ export const nftTables = {
     output: { type: "nat", hook: "output", priority: dstnat, purpose: "Translates published ports for the host's programs" },
     postrouting: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Masquerades" },
   } },
+  replies: { name: "weft-replies", where: ["host"], when: "if the host has `ip rule from ADDRESS`", chains: {
+    called: { hook: "prerouting", priority: dstnat - 5, purpose: "Marks a first packet with the address that it calls" },
+    translated: { hook: "prerouting", priority: dstnat + 10, purpose: "Repeats that mark for connections to published ports" },
+    output: { hook: "output", priority: dstnat - 5, purpose: "Marks the host's own calls from such an address" },
+  } },
   anchor: { name: "weft-anchor", where: ["host"], when: "while weftd runs", chains: {
     postrouting: { type: "nat", hook: "postrouting", priority: srcnat + 50, purpose: "Keeps translation on during a flush" },
   } },
   user: { name: "user-weft", where: ["host"], when: "always", chains: {
     forward: { hook: "forward", priority: filter - 20, purpose: "Holds the administrator's rules" },
   } },
-  closed: { name: "weft-closed", where: ["host"], when: "Weft turned forwarding on", chains: {
+  closed: { name: "weft-closed", where: ["host"], when: "if Weft turned forwarding on", chains: {
     forward: { hook: "forward", priority: filter - 5, purpose: "Drops what the host did not forward before" },
   } },
-  policy: { name: "weft-policy", where: ["host", "overlay"], when: "network policy", chains: {
+  policy: { name: "weft-policy", where: ["host", "overlay"], when: "with network policy", chains: {
     prerouting: { hook: "prerouting", priority: dstnat - 10, where: ["host"], purpose: "Evaluates containers' calls to published ports" },
     input: { hook: "input", priority: filter - 21, where: ["host"], purpose: "Evaluates connections to the host" },
     forward: { hook: "forward", priority: filter - 21, purpose: "Evaluates containers' connections" },
   } },
-  egress: { name: "weft-egress", where: ["host"], when: "`weft.egress`", chains: {
+  egress: { name: "weft-egress", where: ["host"], when: "with `weft.egress`", chains: {
     forward: { hook: "forward", priority: filter - 16, purpose: "Refuses what avoids the gateway" },
     source: { type: "nat", hook: "postrouting", priority: srcnat - 5, purpose: "Gives a gateway's traffic its address" },
   } },
-  egressQueries: { name: "weft-queries-", where: ["overlay"], when: "`weft.egress` with `--dns`", chains: {
+  egressQueries: { name: "weft-queries-", where: ["overlay"], when: "with `weft.egress` and `--dns`", chains: {
     source: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Gives weftd's DNS queries the task's address" },
   } },
-  floating: { name: "weft-floating", where: ["host"], when: "floating addresses", chains: {
+  floating: { name: "weft-floating", where: ["host"], when: "with floating addresses", chains: {
     prerouting: { hook: "prerouting", priority: mangle - 1, purpose: "Refuses a port at addresses that its service does not name" },
     input: { hook: "input", priority: filter - 15, purpose: "Closes the host's own ports at a floating address" },
     forward: { hook: "forward", priority: filter - 15, purpose: "Resets connections that no holder knows" },
   } },
-  handover: { name: "weft-handover-", where: ["host"], when: "a floating address has moved here", chains: {
+  handover: { name: "weft-handover-", where: ["host"], when: "if a floating address has moved here", chains: {
     prerouting: { hook: "prerouting", priority: mangle - 10, purpose: "Passes older connections to the previous holder" },
   } },
-  underlay: { name: "weft-underlay", where: ["host"], when: "tunnels", chains: {
+  underlay: { name: "weft-underlay", where: ["host"], when: "with tunnels", chains: {
     spoofed: { hook: "prerouting", priority: raw - 1, purpose: "Drops tunnel addresses outside the tunnels" },
     kept: { hook: "prerouting", priority: mangle - 2, purpose: "Limits nodes' own addresses in tunnels to gossip and VXLAN" },
     ports: { type: "nat", hook: "prerouting", priority: dstnat + 1, purpose: "Translates the fallback port" },
@@ -142,43 +149,45 @@ export const nftTables = {
     passing: { hook: "forward", priority: filter - 14, purpose: "Relays, and limits the segment size of the mesh's clients" },
     leaving: { hook: "output", priority: raw, purpose: "Gives probes WireGuard's port, and keeps VXLAN in the tunnels" },
   } },
-  encrypted: { name: "weft-encrypted", where: ["host"], when: "encrypted networks", chains: {
+  encrypted: { name: "weft-encrypted", where: ["host"], when: "with encrypted networks", chains: {
     coming: { hook: "input", priority: raw, purpose: "Drops frames that came without encryption" },
     leading: { type: "route", hook: "output", priority: mangle, purpose: "Marks frames for encryption" },
     leaving: { hook: "postrouting", priority: 2_000_000_000, purpose: "Drops frames that would leave without encryption" },
   } },
-  doctor: { name: "weft-doctor-", where: ["host"], when: "`weft doctor` tests a path", chains: {
+  doctor: { name: "weft-doctor-", where: ["host"], when: "while `weft doctor` tests a path", chains: {
     in: { hook: "prerouting", priority: -400, purpose: "Counts frames" },
     out: { hook: "postrouting", priority: 400, purpose: "Counts frames" },
   } },
-  sourceGuard: { name: "weft-guard", where: ["host", "overlay"], isBridge: true, when: "the source guard", chains: {
+  sourceGuard: { name: "weft-guard", where: ["host", "overlay"], isBridge: true, when: "with the source guard", chains: {
     prerouting: { hook: "prerouting", priority: -300, purpose: "Passes only a container's own addresses" },
     input: { hook: "input", priority: -300, purpose: "Keeps router advertisements and tagged frames from the host" },
   } },
-  policyBridge: { name: "weft-policy", where: ["host", "overlay"], isBridge: true, when: "network policy, with the chains of `weft-guard`", chains: {
+  policyBridge: { name: "weft-policy", where: ["host", "overlay"], isBridge: true, when: "with network policy, beside copies of the chains of `weft-guard`", chains: {
     sending: { hook: "prerouting", priority: -290, purpose: "Passes only sources that the rules know" },
     receiving: { hook: "forward", priority: -300, purpose: "Passes only destinations that the rules know" },
   } },
-  policyIngress: { name: "weft-policy", where: ["overlay"], isBridge: true, when: "network policy, on `ingress`", chains: {
+  policyIngress: { name: "weft-policy", where: ["overlay"], isBridge: true, when: "with network policy, on `ingress`", chains: {
     forward: { hook: "forward", priority: -299, purpose: "Limits a task to the nodes that evaluate its clients" },
   } },
-  arp: { name: "weft-arp", where: ["overlay"], isBridge: true, when: "multicast", chains: {
+  arp: { name: "weft-arp", where: ["overlay"], isBridge: true, when: "with multicast", chains: {
     prerouting: { hook: "prerouting", priority: -400, purpose: "Restores ARP from other hosts" },
     postrouting: { hook: "postrouting", priority: 0, purpose: "Carries ARP past the VXLAN device" },
   } },
-  dns: { name: "weft-dns", where: ["container"], when: "user-defined networks", chains: {
+  dns: { name: "weft-dns", where: ["container"], when: "with user-defined networks", chains: {
     output: { hook: "output", priority: raw, purpose: "Redirects 127.0.0.11:53 to weftd" },
   } },
-  services: { name: "weft-services", where: ["container", "gateway", "peer"], when: "a network has services", chains: {
+  services: { name: "weft-services", where: ["container", "gateway", "peer"], when: "if a network has services", chains: {
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat + 1, purpose: "Balances virtual IPs for forwarded packets" },
     untracked: { hook: "output", priority: raw + 1, purpose: "Exempts loopback from tracking" },
     output: { type: "nat", hook: "output", priority: dstnat, purpose: "Balances virtual IPs" },
   } },
   // A task's own rules run between `routed` and the chains at `afterOthers`, so they never see a return address.
-  meshTask: { name: "weft-mesh", where: ["container"], when: "the task has ports in the mesh", chains: {
+  meshTask: { name: "weft-mesh", where: ["container"], when: "if the task has ports in the mesh", chains: {
+    zoning: { hook: "prerouting", priority: raw + 5, purpose: "Tracks each entry node's connections in a zone of their own" },
     arrive: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Translates the published port to the task's" },
     entered: { hook: "prerouting", priority: afterOthers, purpose: "Marks a connection with its entry node" },
     input: { hook: "input", priority: mangle, purpose: "Closes other ports on `ingress`" },
+    admitted: { hook: "input", priority: afterOthers, purpose: "Remembers UDP and SCTP clients" },
     answer: { hook: "output", priority: raw + 2, purpose: "Gives UDP replies the address that was called" },
     output: { hook: "output", priority: filter, purpose: "Refuses the task's own connections on `ingress`" },
     back: { type: "route", hook: "output", priority: afterOthers, purpose: "Routes replies to the entry node" },

@@ -10,14 +10,21 @@ const RTM_GETRULE = 34;
 const FRA = {
   DST: 1,
   SRC: 2,
+  IIFNAME: 3,
   PRIORITY: 6,
   FWMARK: 10,
+  SUPPRESS_PREFIXLEN: 14,
   TABLE: 15,
+  FWMASK: 16,
+  OIFNAME: 17,
+  L3MDEV: 19,
+  UID_RANGE: 20,
   IP_PROTO: 22,
   SPORT_RANGE: 23,
   DPORT_RANGE: 24,
 } as const;
 const FR_ACT_TO_TBL = 1;
+const FIB_RULE_INVERT = 2;
 const AF_INET = 2;
 const AF_INET6 = 10;
 
@@ -30,9 +37,9 @@ export function deleteRule(rule: Rule): MessageBuilder {
   return ruleMessage(RTM_DELRULE, 0, rule);
 }
 
-/** Requests all rules of IPv4. */
+/** Requests the rules of all families. */
 export function dumpRules(): MessageBuilder {
-  return new MessageBuilder(RTM_GETRULE, flags.request | flags.dump).raw(Uint8Array.of(AF_INET, ...new Uint8Array(11)));
+  return new MessageBuilder(RTM_GETRULE, flags.request | flags.dump).raw(new Uint8Array(12));
 }
 
 /** struct fib_rule_hdr: family, dst and src prefix, tos, table, two reserved, action (u8 each), flags (u32). */
@@ -66,7 +73,7 @@ function ruleMessage(type: number, extraFlags: number, rule: Rule): MessageBuild
   return message.u32(FRA.TABLE, table);
 }
 
-/** Decodes a rule of IPv4, with the fields that ours have. @throws {DecodeError} */
+/** Decodes a rule, with the fields that ours have. @throws {DecodeError} */
 export function decodeRule(message: NetlinkMessage): Rule {
   const { fixed, attributes } = splitPayload(message, "fib_rule_hdr", 12);
   const [mark, from, to] = [FRA.FWMARK, FRA.SPORT_RANGE, FRA.DPORT_RANGE].map((type) => attributes.u32(type));
@@ -74,6 +81,7 @@ export function decodeRule(message: NetlinkMessage): Rule {
   const destination = attributes.sized(FRA.DST, 4, 16);
   const protocol = attributes.u8(FRA.IP_PROTO);
   return {
+    ...(fixed.getUint8(0) === AF_INET6 && { family: 6 }),
     ...(protocol !== undefined && { protocol }),
     ...(mark !== undefined && { mark }),
     ...(source !== undefined && { source: { address: ipFromBytes(source), prefix: fixed.getUint8(2) } }),
@@ -83,4 +91,30 @@ export function decodeRule(message: NetlinkMessage): Rule {
     table: attributes.u32(FRA.TABLE) ?? fixed.getUint8(4),
     priority: attributes.u32(FRA.PRIORITY) ?? 0,
   };
+}
+
+/** Whether the rule sends all that the host's programs send from some addresses, to all or some others, to a table. */
+export function isSourceRule(message: NetlinkMessage): boolean {
+  const { fixed, attributes } = splitPayload(message, "fib_rule_hdr", 12);
+  const narrowing = [
+    FRA.FWMASK,
+    FRA.OIFNAME,
+    FRA.L3MDEV,
+    FRA.UID_RANGE,
+    FRA.IP_PROTO,
+    FRA.SPORT_RANGE,
+    FRA.DPORT_RANGE,
+  ];
+  const [family, sourcePrefix, tos, action] = [0, 2, 3, 7].map((offset) => fixed.getUint8(offset));
+  const unset = 0xffffffff;
+  return (
+    (family === AF_INET || family === AF_INET6) &&
+    sourcePrefix !== 0 &&
+    tos === 0 &&
+    action === FR_ACT_TO_TBL &&
+    (fixed.getUint32(8, true) & FIB_RULE_INVERT) === 0 &&
+    (attributes.string(FRA.IIFNAME) ?? "lo") === "lo" &&
+    (attributes.u32(FRA.SUPPRESS_PREFIXLEN) ?? unset) === unset &&
+    narrowing.every((type) => attributes.bytes(type) === undefined)
+  );
 }

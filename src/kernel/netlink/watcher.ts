@@ -10,6 +10,8 @@ import { netlinkAddress, type Protocol, protocols } from "./socket.ts";
 
 /** linux/rtnetlink.h: addresses and routes, RTMGRP_IPV4_IFADDR, _IPV4_ROUTE, _IPV6_IFADDR and _IPV6_ROUTE. */
 const addressGroups = 0x10 | 0x40 | 0x100 | 0x400;
+/** RTNLGRP_IPV4_RULE and RTNLGRP_IPV6_RULE, as bits. */
+export const ruleGroups = (1 << 7) | (1 << 18);
 const RTMGRP_LINK = 1;
 /** Addresses of this scope and above lead no further than the link. */
 const RT_SCOPE_LINK = 253;
@@ -23,6 +25,11 @@ const receiveBytes = 16 * 1024;
 export function watchAddressChanges(listener: () => void): Disposable {
   const source = { step: "watch addresses", protocol: "route", groups: addressGroups } as const;
   return watchGroups(source, (datagram) => decodeMessages(datagram).some(isForOthers), listener);
+}
+
+/** Like `watchAddressChanges`, for routing rules. */
+export function watchRuleChanges(listener: () => void): Disposable {
+  return watchGroups({ step: "watch rules", protocol: "route", groups: ruleGroups }, () => true, listener);
 }
 
 /** Like `watchAddressChanges`, for some links. struct ifinfomsg: 4 i32 link index. */

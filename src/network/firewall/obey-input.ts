@@ -25,8 +25,10 @@ export function obeyInputObjects(families: readonly IpFamily[]): readonly Kernel
       ns: "host",
       link: { type: "veth", name: entryLink, mtuBytes: 65535, peer: { ns: "host", name: exitLink, mac: exitLinkMac } },
     },
-    // Copied packets have the client's address as source, which is reached through another interface.
-    { kind: "sysctl", ns: "host", key: `net.ipv4.conf.${exitLink}.rp_filter`, value: "0" },
+    // Copied packets have the client's address as source, which is reached through another interface. The loose check
+    // overrides a strict one for all interfaces, but fails on an interface without an address.
+    { kind: "address", ns: "host", link: exitLink, address: parseCidr("169.254.77.2/32") },
+    { kind: "sysctl", ns: "host", key: `net.ipv4.conf.${exitLink}.rp_filter`, value: "2" },
     {
       kind: "route",
       ns: "host",

@@ -164,9 +164,10 @@ const task = testEndpoint(testNetwork("ingress", { ingress: true }, "10.0.0.0/24
 test("a task leads the published port to its own, and lets in one that is the same", () => {
   const described = meshTaskOf(task, "/ns/t");
   assert.ok(described !== undefined);
-  assert.deepEqual(elements(taskObjects(described), "redirects"), ["tcp . 8080 : 10.0.0.5 . 80"]);
-  assert.deepEqual(elements(taskObjects(described), "unchanged"), []);
-  const same = taskObjects({ ...described, ports: [http, { ...http, publishedPort: 80 }] });
+  const tracking = { hasZones: true, open: [] };
+  assert.deepEqual(elements(taskObjects(described, tracking), "redirects"), ["tcp . 8080 : 10.0.0.5 . 80"]);
+  assert.deepEqual(elements(taskObjects(described, tracking), "unchanged"), []);
+  const same = taskObjects({ ...described, ports: [http, { ...http, publishedPort: 80 }] }, tracking);
   assert.deepEqual(elements(same, "redirects"), ["tcp . 8080 : 10.0.0.5 . 80", "tcp . 80 : 10.0.0.5 . 80"]);
   assert.deepEqual(elements(same, "unchanged"), ["tcp . 80"]);
   assert.equal(meshTaskOf({ ...task, request: testRequest("ingress") }, "/ns/t"), undefined);
@@ -182,7 +183,7 @@ interface World {
 
 /** A kernel that refuses changes of a unit, as often as `refusals` says. */
 function refusing(kernel: FakeKernel, refusals: Map<string, number>): Kernel {
-  const methods = ["links", "sweepPeers", "flushConntrack"] as const;
+  const methods = ["links", "sweepPeers", "flushConntrack", "tableError", "trackedConnections"] as const;
   const passed = Object.fromEntries(methods.map((name) => [name, kernel[name].bind(kernel)]));
   const reconcile: Kernel["reconcile"] = async (unit, objects, until) => {
     const left = refusals.get(unit) ?? 0;

@@ -9,12 +9,15 @@ import {
   nftLines,
   nftTables,
   routingTables,
+  type TrackedConnection,
 } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { Endpoint, ServicePort } from "../model.ts";
 import { meshElements, meshTableName } from "./desired.ts";
 import { meshIpv6, meshNeighbour, returnIpv6 } from "./ipv6.ts";
+import { callerRules, rememberCaller } from "./task-callers.ts";
+import { migrationRule, zoneRules } from "./task-zones.ts";
 
 /** A task's interface on the ingress network. */
 export interface MeshTask {
@@ -37,12 +40,19 @@ export function meshTaskOf(endpoint: Endpoint, path: string): MeshTask | undefin
 const localTable = 255;
 const everywhere = parseCidr("::/0");
 
+/** The state of connection tracking in a task's namespace. */
+export interface Tracking {
+  readonly hasZones: boolean;
+  /** The clients' connections that began before this process. */
+  readonly open: readonly TrackedConnection[];
+}
+
 /** The objects in a task's namespace that do not depend on other nodes. */
-export function taskObjects(task: MeshTask): readonly KernelObject[] {
+export function taskObjects(task: MeshTask, tracking: Tracking): readonly KernelObject[] {
   const { link, ipv6 } = task;
   const ns: Netns = { path: task.path };
   const objects: readonly KernelObject[] = [
-    ...tableObjects(task),
+    ...tableObjects(task, tracking),
     // The check of the source address is loose, because a client's address is reached through another interface than it
     // came from.
     { kind: "sysctl", ns, key: `net.ipv4.conf.${link}.rp_filter`, value: "2" },
@@ -50,7 +60,7 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
   if (ipv6 === undefined) return objects;
   return [
     ...objects,
-    ...tableObjects({ ...task, address: ipv6 }),
+    ...tableObjects({ ...task, address: ipv6 }, tracking),
     { kind: "sysctl", ns, key: `net.ipv6.conf.${link}.accept_ra`, value: "0" },
     // A response needs some route before it gets its mark, and most tasks have no default route for IPv6.
     { kind: "route", ns, route: { destination: everywhere, link, table: routingTables.meshIpv6.id } },
@@ -69,28 +79,27 @@ export function taskObjects(task: MeshTask): readonly KernelObject[] {
  *
  * A routing rule cannot do that, because `ip rule add` puts a VPN's rules in front of all others. So a response has the
  * node's return address as its destination while it is routed, which the local table knows, and the client's again
- * afterwards. It gets the mark too, so that wg-quick does not overwrite the connection's with its own.
- *
- * Answers over UDP and SCTP would use whatever source address leads to the client, which connection tracking would not
- * recognise. So callers are remembered, and answered from the called address.
+ * afterwards. It gets a mark too, so that wg-quick does not overwrite the connection's with its own. That mark leaves out
+ * the node, whose bits Tailscale would take for its own.
  *
  * A port that is translated to itself leaves no mark on a connection, so such ports have their own set.
  *
  * The task's own IPv6 connections to the outside find the route that is there for answers. They are refused at once, so
  * that programs go on to IPv4.
  */
-function tableObjects({ path, link, address, ports }: MeshTask): readonly KernelObject[] {
+function tableObjects({ path, link, address, ports }: MeshTask, { hasZones, open }: Tracking): readonly KernelObject[] {
   const family = familyOf(address);
   const { ip, address: type } = nftKeywords(family);
   const refusal = family === 6 && `oifname "${link}" ct state new meta l4proto tcp reject with tcp reset`;
   const isMarked = hasMark("ct", marks.entry);
-  const toEntry = `${isMarked} ct direction reply meta mark set ct mark ${ip} daddr set ct mark map @learntReturns`;
+  const toEntry = `${isMarked} ct direction reply meta mark set ${hex(marks.entry.value)} ${ip} daddr set ct mark map @learntReturns`;
   const body = nftLines([
     `map redirects { type inet_proto . inet_service : ${type} . inet_service; }`,
     "set unchanged { type inet_proto . inet_service; }",
     "map learntEntries { type ether_addr : mark; }",
     `map learntReturns { type mark : ${type}; }`,
-    `set callers { type ${type} . inet_proto . inet_service . inet_service; size 65535; flags dynamic,timeout; timeout 3m; }`,
+    ...(hasZones ? zoneRules(family, link) : []),
+    ...callerRules(address, open),
     baseChain(nftTables.meshTask, "entered", [
       `iifname "${link}" ct direction original ct mark 0 ct mark set ether saddr map @learntEntries`,
       toEntry,
@@ -100,16 +109,13 @@ function tableObjects({ path, link, address, ports }: MeshTask): readonly Kernel
     ]),
     baseChain(nftTables.meshTask, "input", [
       `iifname != "${link}" accept`,
-      `meta l4proto { udp, sctp } ${isMarked} update @callers { ${ip} saddr . meta l4proto . th sport . th dport }`,
       "ct state established,related accept",
       "ct status dnat accept",
       `${ip} daddr ${address} meta l4proto . th dport @unchanged accept`,
       "meta l4proto { tcp, udp, sctp } drop",
     ]),
-    baseChain(nftTables.meshTask, "answer", [
-      `meta l4proto { udp, sctp } ${ip} saddr != ${address} ${ip} daddr . meta l4proto . th dport . th sport @callers ${ip} saddr set ${address}`,
-    ]),
-    baseChain(nftTables.meshTask, "back", [toEntry]),
+    baseChain(nftTables.meshTask, "admitted", [hasZones && migrationRule, rememberCaller]),
+    baseChain(nftTables.meshTask, "back", [rememberCaller, toEntry]),
     baseChain(nftTables.meshTask, "routed", [`${isMarked} ct direction reply ${ip} daddr set ct original ${ip} saddr`]),
     baseChain(nftTables.meshTask, "output", [
       refusal,

@@ -6,7 +6,8 @@ import { KeyedLoop } from "../../base/reconcile.ts";
 import type { Kernel } from "../../kernel/mod.ts";
 import type { Endpoint } from "../model.ts";
 import type { PeerTable } from "../swarm.ts";
-import { entryObjects, type MeshTask, meshTaskOf, taskObjects } from "./task-desired.ts";
+import { entryObjects, type MeshTask, meshTaskOf } from "./task-desired.ts";
+import { TaskTables } from "./task-tables.ts";
 
 interface Entries {
   /** The ingress addresses of our nodes, by endpoint id. */
@@ -41,10 +42,12 @@ export class MeshTasks implements AsyncDisposable {
   readonly #networks = new Map<string, Entries>();
   /** By endpoint id. */
   readonly #tasks = new Map<string, Task>();
+  readonly #tables: TaskTables;
   readonly #loop: KeyedLoop<string>;
 
   constructor(deps: MeshTasksDeps) {
     this.#deps = deps;
+    this.#tables = new TaskTables(deps);
     this.#loop = new KeyedLoop({
       clock: deps.clock,
       apply: (id, signal) => this.#programEntries(id, signal),
@@ -60,7 +63,7 @@ export class MeshTasks implements AsyncDisposable {
     if (task === undefined) return;
     const { networkId } = endpoint;
     const entries = this.#entriesOf(networkId);
-    await this.#deps.kernel.reconcile(unitOf(endpoint.id), taskObjects(task), signal);
+    await this.#tables.ensure(unitOf(endpoint.id), task, signal);
     crashPoint("mesh.task");
     const programmed = this.#tasks.get(endpoint.id)?.programmed ?? new Map();
     const entered: Task = { task, networkId, programmed };
@@ -77,7 +80,7 @@ export class MeshTasks implements AsyncDisposable {
     this.#loop.forget(endpointId);
     for (const entry of found?.programmed.keys() ?? [])
       await this.#deps.kernel.reconcile(unitOf(endpointId, entry), [], signal);
-    await this.#deps.kernel.reconcile(unitOf(endpointId), [], signal);
+    await this.#tables.remove(unitOf(endpointId), signal);
   }
 
   /** Sets this node's own address on an ingress network. */

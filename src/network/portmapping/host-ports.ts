@@ -2,10 +2,12 @@
 
 import { closeSync } from "node:fs";
 import { Hub } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { enterGroup, leaveGroup } from "../../base/groups.ts";
 import { familyOf, formatHostPort, type IpAddress, type IpFamily, isLoopback, isUnspecified } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
+import { rateLimitedWarn } from "../../base/rate-limited-warn.ts";
 import { isBusy, isNotFound, type Kernel, KernelError } from "../../kernel/mod.ts";
 import type { PortBinding, PortPublish } from "../model.ts";
 import {
@@ -67,17 +69,20 @@ export class HostPorts implements Disposable {
   readonly #byHolder = new Map<string, Set<Held>>();
   /** Held ports by protocol and number, so that a range of a thousand ports need not be compared with all others. */
   readonly #byPort = new Map<string, Set<Held>>();
-  readonly #clients = new RelayedClients();
+  readonly #warn: Log["warn"];
+  readonly #clients = new RelayedClients(() => this.#warn("too many relayed TCP clients, closing the most idle ones"));
   #next: number;
 
   constructor(options: {
     readonly kernel: Kernel;
+    readonly clock: Clock;
     readonly log: Log;
     readonly hasIpv6: boolean;
     readonly ephemeral: PortRange;
   }) {
     this.#kernel = options.kernel;
     this.#log = options.log;
+    this.#warn = rateLimitedWarn(options.log, options.clock);
     this.#hasIpv6 = options.hasIpv6;
     this.#ephemeral = options.ephemeral;
     this.#next = options.ephemeral.first;
@@ -237,7 +242,15 @@ export class HostPorts implements Disposable {
       if (protocol === "sctp" || host === undefined || isKernels) continue;
       const start = protocol === "tcp" ? startRelay : startUdpRelay;
       const to = { host, port: binding.containerPort };
-      const end = start({ descriptor, family: familyOf(hostAddress), to, clients: this.#clients, log: this.#log });
+      const onFull = () => this.#warn("too many relayed UDP clients, forgetting the most idle ones", { to });
+      const end = start({
+        descriptor,
+        family: familyOf(hostAddress),
+        to,
+        clients: this.#clients,
+        log: this.#log,
+        onFull,
+      });
       held.server = { kind: "relay", end };
     }
   }

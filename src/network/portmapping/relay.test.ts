@@ -42,7 +42,7 @@ test("ten thousand silent connections to one port: those that send stay, and new
   const ports = JSON.parse(
     await new Promise<string>((resolve) => child.stdout.once("data", (chunk) => resolve(String(chunk)))),
   ) as readonly number[];
-  const clients = new RelayedClients();
+  const clients = new RelayedClients(() => {});
   using relays = new DisposableStack();
   const [crowded = 0, calm = 0] = await Promise.all(
     ports.map(async (port) => {

@@ -19,6 +19,11 @@ interface Port {
 export class RelayedClients {
   readonly #ports = new Map<object, Port>();
   #size = 0;
+  readonly #onFull: () => void;
+
+  constructor(onFull: () => void) {
+    this.#onFull = onFull;
+  }
 
   get size(): number {
     return this.#size;
@@ -55,6 +60,7 @@ export class RelayedClients {
     if (client === undefined) return;
     this.remove(port, client);
     client.destroy();
+    this.#onFull();
   }
 }
 

@@ -24,6 +24,8 @@ export function startUdpRelay(options: {
   readonly family: IpFamily;
   readonly to: { readonly host: string; readonly port: number };
   readonly log: Log;
+  /** Called when a client is forgotten for a new one. */
+  readonly onFull?: () => void;
 }): Relay {
   const { to, log } = options;
   const server = createSocket(`udp${options.family}`);
@@ -38,7 +40,10 @@ export function startUdpRelay(options: {
   };
   const enter = (key: string, from: RemoteInfo): Client => {
     const [oldest] = clients.keys();
-    if (clients.size >= maxClients && oldest !== undefined) forget(oldest);
+    if (clients.size >= maxClients && oldest !== undefined) {
+      forget(oldest);
+      options.onFull?.();
+    }
     const socket = createSocket(to.host.includes(":") ? "udp6" : "udp4");
     socket.unref();
     // The container answers ECONNREFUSED while nobody listens there. The client may ask again.

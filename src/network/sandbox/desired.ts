@@ -3,6 +3,7 @@ import { baseChain, type KernelObject, linkOfSysctl, type Netns, nftTables } fro
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { hasMulticast, multicastRoutes } from "../drivers/overlay/mod.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
+import { liberalTracking } from "../firewall/tcp-tracking.ts";
 import type { SandboxRequest } from "../model.ts";
 import { type Attached, defaultRoute, gatewayEndpoint } from "./gateway.ts";
 import { isIpv6Off } from "./ipv6-off.ts";
@@ -44,7 +45,11 @@ export function sandboxObjects(
     return link === undefined || hasLink(link);
   };
   const requested = Object.entries(request.sysctls).filter(([key]) => key.startsWith("net.") && isInForce(key));
-  const settings = new Map([[ipv6OfNewLinks, isIpv6Off(request, "all") ? "1" : "0"], ...requested]);
+  const settings = new Map([
+    [ipv6OfNewLinks, isIpv6Off(request, "all") ? "1" : "0"],
+    [liberalTracking.key, liberalTracking.value],
+    ...requested,
+  ]);
   for (const [key, value] of settings) objects.push({ kind: "sysctl", ns, key, value });
   for (const family of [4, 6] as const) {
     const by = gatewayEndpoint(attached, family);

@@ -14,6 +14,7 @@ import {
 import type { KernelObject, Netns } from "../../../kernel/mod.ts";
 import { floodMac } from "../../../kernel/mod.ts";
 import { type GuardedPort, hasSourceGuard } from "../../firewall/source-guard.ts";
+import { liberalTrackingIn } from "../../firewall/tcp-tracking.ts";
 import type { Endpoint, IpamPool, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
 import { vethName } from "../bridge/desired.ts";
@@ -66,7 +67,7 @@ export function networkObjects(network: Network, host: OverlayHost): readonly Ke
   const ns = overlayNamespace(network, host.netnsDirectory);
   const { mtuBytes } = parseOverlayOptions(network.spec.options);
   const subnets = subnetsOf(network);
-  const objects: KernelObject[] = [{ kind: "netns", path: ns.path }];
+  const objects: KernelObject[] = [{ kind: "netns", path: ns.path }, liberalTrackingIn(ns)];
   // Only network policy filters at the bridge. Passing netfilter would cost a tenth of the throughput.
   objects.push(...unfilteredBridges(ns));
   if (subnets.length > 1) objects.push({ kind: "sysctl", ns, key: "net.ipv4.ip_forward", value: "1" });

@@ -55,7 +55,13 @@ interface Line extends Disposable {
 export async function dial(
   world: MeshWorld,
   from: Netns,
-  to: { readonly ip: string; readonly port: number; readonly timeoutMs?: number; readonly source?: string },
+  to: {
+    readonly ip: string;
+    readonly port: number;
+    readonly timeoutMs?: number;
+    readonly source?: string;
+    readonly sourcePort?: number;
+  },
 ): Promise<Line> {
   const fd = world.kernel.openUnbound(from, to.ip.includes(":") ? "tcp6" : "tcp4");
   const socket = new Socket({ fd });
@@ -77,7 +83,12 @@ export async function dial(
       socket.on("data", onData).on("error", onError).on("close", onClose);
     });
   const greeting = next();
-  socket.connect({ port: to.port, host: to.ip, ...(to.source !== undefined && { localAddress: to.source }) });
+  socket.connect({
+    port: to.port,
+    host: to.ip,
+    localPort: to.sourcePort,
+    ...(to.source !== undefined && { localAddress: to.source }),
+  });
   try {
     const [task = "", client = ""] = (await greeting).trim().split(" ");
     return {

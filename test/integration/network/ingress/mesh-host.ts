@@ -7,7 +7,7 @@ import { messageOf } from "../../../../src/base/errors.ts";
 import { parseCidr, parseIp } from "../../../../src/base/ip.ts";
 import { openLog } from "../../../../src/base/log.ts";
 import { systemRandom } from "../../../../src/base/random.ts";
-import { openKernel } from "../../../../src/kernel/mod.ts";
+import { kernelOperations, openKernel } from "../../../../src/kernel/mod.ts";
 import {
   defaultNetworksConfig,
   type FirewallReport,
@@ -19,6 +19,7 @@ import {
   type SandboxRequest,
   type SwarmNetwork,
   type SwarmNetworks,
+  type TableUsage,
 } from "../../../../src/network/mod.ts";
 import { testSpec } from "../../../../src/network/testing.ts";
 import { aesSeal, openSqliteStore } from "../../../../src/store/mod.ts";
@@ -37,7 +38,7 @@ export type ToHost = { readonly id: number } & (
   | { readonly kind: "recovered"; readonly sandboxes: readonly string[] }
   | { readonly kind: "unreachable"; readonly nodes: readonly string[] }
   | { readonly kind: "record"; readonly record: Record }
-  | { readonly kind: "synced" | "firewall" }
+  | { readonly kind: "synced" | "firewall" | "usage" }
   | { readonly kind: "bridge"; readonly subnet: string; readonly options: { readonly [key: string]: string } }
 );
 export type FromHost =
@@ -47,6 +48,9 @@ export type FromHost =
       readonly error?: string;
       readonly path?: string;
       readonly report?: FirewallReport;
+      readonly usage?: readonly TableUsage[];
+      /** The netlink requests so far. */
+      readonly requests?: number;
     }
   | { readonly kind: "record"; readonly record: Record };
 
@@ -168,6 +172,8 @@ async function perform(message: ToHost): Promise<Omit<FromHost & { kind: "done" 
       isSynced = true;
       for (const wait of [...waits]) wait();
       return {};
+    case "usage":
+      return { usage: await room.examiner.tableUsage(), requests: kernelOperations().netlinkRequests };
     case "firewall":
       return { report: await room.networks.firewall(signal) };
     case "bridge": {

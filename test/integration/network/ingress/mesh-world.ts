@@ -10,7 +10,7 @@ import { testNetwork, testRequest } from "../../../../src/network/testing.ts";
 import { shell } from "../../../support/network-world.ts";
 import type { FromHost, Record, ToHost } from "./mesh-host.ts";
 
-const script = fileURLToPath(new URL("mesh-host.ts", import.meta.url));
+const currentScript = fileURLToPath(new URL("mesh-host.ts", import.meta.url));
 type Ask = ToHost extends infer M ? (M extends unknown ? Omit<M, "id"> : never) : never;
 type Done = FromHost & { kind: "done" };
 
@@ -74,7 +74,7 @@ export class Host {
     this.#config = config;
   }
 
-  async start(): Promise<void> {
+  async start(script = currentScript): Promise<void> {
     const ready = this.#wait(0);
     const args = [process.execPath, script, this.directory, this.address, JSON.stringify(this.#config)];
     const child = spawn("nsenter", [`--net=/run/netns/${this.name}`, "--", ...args], {
@@ -253,6 +253,32 @@ export class MeshWorld implements AsyncDisposable {
       filesDirectory: `${host.directory}/${id}`,
     };
     return { host, request, ns: { path: "" }, address };
+  }
+
+  /** Runs a container on the default bridge, whose port 80 the host publishes. */
+  async container(host: Host, hostPort: number): Promise<Task> {
+    const described = this.describe(host, { name: "plain", ports: [] });
+    const publish = [
+      { protocol: "tcp", containerPort: 80, hostAddress: undefined, hostPortFirst: hostPort, hostPortLast: hostPort },
+    ] as const;
+    const request = { ...described.request, endpoints: [testRequest("bridge")], publish };
+    const { path = "" } = await host.ask({ kind: "open", request });
+    return { ...described, request, ns: { path } };
+  }
+
+  /** Kills a node's process and starts another, which may be of another release, with the tasks that still run. */
+  async restart(
+    host: Host,
+    { tasks, script }: { readonly tasks: readonly Task[]; readonly script?: string },
+  ): Promise<void> {
+    await host.stop();
+    await host.start(script);
+    await this.setIngress([host]);
+    for (const { request } of tasks) await host.ask({ kind: "open", request });
+    await host.ask({ kind: "recovered", sandboxes: tasks.map(({ request }) => request.sandboxId) });
+    await this.tellAll(host);
+    await host.ask({ kind: "synced" });
+    await this.settled();
   }
 
   async close(task: Task): Promise<void> {

@@ -1,0 +1,67 @@
+// Tests that clients of the routing mesh keep their connections while nodes are upgraded from Weft 0.2 and restarted.
+import assert from "node:assert/strict";
+import { mkdtempDisposableSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { home } from "../../../../src/base/installation.ts";
+import { inOwnMachine, shell } from "../../../support/network-world.ts";
+import { openUdp, query, receive, serveUdp } from "./datagram-clients.ts";
+import { bigBytes, dial, runBoth, web } from "./mesh-clients.ts";
+import { MeshWorld } from "./mesh-world.ts";
+
+const release = "23c88544";
+const hostScript = "test/integration/network/ingress/mesh-host.ts";
+const timeoutMs = 120_000;
+
+inOwnMachine(import.meta.filename, () => {
+  test("connections from before an upgrade go on, beside new ones from the same source ports", async () => {
+    await using stack = new AsyncDisposableStack();
+    const { path: old } = stack.use(mkdtempDisposableSync(join(tmpdir(), "weft-release-")));
+    shell(
+      `git -C ${home} archive ${release} package.json src ${hostScript} | tar -x -C ${old}; ln -s ${home}/node_modules ${old}`,
+    );
+    const world = stack.use(await MeshWorld.open(2));
+    const [own, other] = [world.host(1), world.host(2)];
+    for (const host of world.hosts) await world.restart(host, { tasks: [], script: join(old, hostScript) });
+    const task = await runBoth(world, own, { ...web, directIpv6: true });
+    const connect = async (ip: string, sourcePort = 0, from = world.outside) =>
+      stack.use(await dial(world, from, { ip, port: 8080, sourcePort, timeoutMs }));
+
+    const first = [await connect(other.address, 20_000), await connect(other.ipv6, 20_000)];
+    // The task sees the node's address for these.
+    const lines = [...first, await connect(other.address, 0, other.ns), await connect(other.ipv6, 0, other.ns)];
+    const flows = [];
+    for (const [family, ip] of [
+      [4, other.address],
+      [6, other.ipv6],
+    ] as const) {
+      const server = stack.use(await serveUdp(world, task.ns, family));
+      const socket = stack.use(await openUdp(world, world.outside, { family }));
+      flows.push({ server, socket, ip, seen: await query(socket, ip) });
+    }
+
+    for (const [round, host] of [own, other, own].entries()) {
+      let isRestarting = true;
+      const restart = world.restart(host, { tasks: host === own ? [task] : [] }).finally(() => {
+        isRestarting = false;
+      });
+      // Connections begin at every moment of the restart.
+      while (isRestarting) {
+        using line = await dial(world, world.outside, { ip: other.address, port: 8080, timeoutMs });
+        for (let i = 0; i < 50; i++) assert.equal(await line.say("busy"), "busy");
+      }
+      await restart;
+      if (round === 0) lines.push(await connect(own.address, 20_000), await connect(own.ipv6, 20_000));
+      for (const [i, line] of lines.entries()) assert.equal(await line.say(`${i}`), `${i}`);
+      for (const { server, socket, ip, seen } of flows) {
+        server.send("pushed", seen.port, seen.client);
+        assert.deepEqual(await receive(socket), { text: "pushed", from: ip });
+        assert.deepEqual(await query(socket, ip), seen);
+      }
+    }
+    for (const client of [world.outsideAddress, world.outsideIpv6])
+      other.sh(`ip route add ${client} dev eth0 mtu lock 1280`);
+    for (const line of first) assert.equal(await line.drain("big"), bigBytes);
+  });
+});
