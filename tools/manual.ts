@@ -1,5 +1,6 @@
-// Keeps the manual up to date. Run as a program, it writes docs/commands.md from the help texts. `./weft test check`
-// compares the two, and follows the links between pages.
+// Keeps the manual up to date. Run as a program, it writes the pages that are made from sources. `./weft test check`
+// compares them, and follows the links between pages.
+
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
@@ -7,9 +8,10 @@ import { fileURLToPath } from "node:url";
 import { helpOf } from "../src/cli/command.ts";
 import { commands } from "../src/cli/commands.ts";
 import { helpText } from "../src/daemon/help.ts";
+import { dataPlanePage } from "./data-plane-page.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
-const page = "docs/commands.md";
+const generated = Object.entries({ "docs/commands.md": commandsPage, "docs/data-plane.md": dataPlanePage });
 
 /** All commands with their help texts, as Markdown. */
 function commandsPage(): string {
@@ -37,11 +39,11 @@ ${daemon}
 `;
 }
 
-/** Finds out whether the page of commands is old, and which links lead nowhere. */
+/** Finds out which generated pages are old, and which links lead nowhere. */
 export function findManualProblems(files: readonly string[]): readonly string[] {
-  const isOld = readFileSync(join(home, page), "utf8") !== commandsPage();
+  const old = generated.filter(([page, make]) => readFileSync(join(home, page), "utf8") !== make());
   const links = files.filter((path) => path.endsWith(".md") && existsSync(join(home, path))).flatMap(brokenLinks);
-  return isOld ? [`${page} is older than the help texts: run 'node tools/manual.ts'`, ...links] : links;
+  return [...old.map(([page]) => `${page} is older than its sources: run 'node tools/manual.ts'`), ...links];
 }
 
 function brokenLinks(path: string): readonly string[] {
@@ -65,4 +67,4 @@ function anchorsIn(path: string): readonly string[] {
   );
 }
 
-if (import.meta.main) writeFileSync(join(home, page), commandsPage());
+if (import.meta.main) for (const [page, make] of generated) writeFileSync(join(home, page), make());

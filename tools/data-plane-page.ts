@@ -1,0 +1,120 @@
+// Makes docs/data-plane.md from the allocations of marks, routing tables and chains.
+import {
+  type Allocation,
+  type BaseChain,
+  flowLogGroup,
+  type Hook,
+  type Mark,
+  marks,
+  type NamespaceKind,
+  nftTables,
+  priorities,
+  routingTables,
+  type TableLayout,
+} from "../src/kernel/data-plane/allocations.ts";
+import { hex } from "../src/kernel/data-plane/rules.ts";
+
+const headings: Readonly<Record<NamespaceKind, string>> = {
+  host: "The host",
+  mesh: "The mesh's sandbox",
+  overlay: "An overlay network",
+  container: "A container",
+  gateway: "An egress gateway",
+  peer: "A WireGuard peer's sandbox",
+};
+const hooks: readonly Hook[] = ["prerouting", "input", "forward", "output", "postrouting"];
+
+function table(columns: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
+  const line = (cells: readonly (string | number)[]) => `| ${cells.join(" | ")} |`;
+  return [line(columns), `|${"---|".repeat(columns.length)}`, ...rows.map(line)].join("\n");
+}
+
+function code(mark: number | undefined): string {
+  return mark ? `\`${hex(mark)}\`` : "";
+}
+
+function described({ where, purpose }: Allocation): readonly string[] {
+  return [where.join(", "), purpose];
+}
+
+/** The priority at which the kernel runs the chain. That of a `nat` chain only orders it among the others. */
+function runsAt({ type, hook, priority }: BaseChain): number {
+  if (type !== "nat") return priority;
+  return hook === "prerouting" || hook === "output" ? priorities.dstnat : priorities.srcnat;
+}
+
+function chainsIn(kind: string): string {
+  const chains = Object.values<TableLayout>(nftTables)
+    .flatMap((layout) => Object.entries(layout.chains).map(([chain, rest]) => ({ ...layout, ...rest, chain })))
+    .filter(({ where }) => where.some((one) => one === kind))
+    .sort(
+      (a, b) =>
+        Number(b.isBridge ?? false) - Number(a.isBridge ?? false) ||
+        hooks.indexOf(a.hook) - hooks.indexOf(b.hook) ||
+        runsAt(a) - runsAt(b) ||
+        a.priority - b.priority,
+    );
+  return table(
+    ["hook", "priority", "table and chain", "exists", "purpose"],
+    chains.map(({ isBridge, hook, priority, type, name, chain, when, purpose }) => [
+      isBridge ? `bridge ${hook}` : hook,
+      type === undefined ? priority : `${priority} (${type})`,
+      `\`${name.replace(/-$/, "-…")} ${chain}\``,
+      when,
+      purpose,
+    ]),
+  );
+}
+
+export function dataPlanePage(): string {
+  const markRows = Object.values<Mark>(marks).map((mark) => [
+    ...[mark.value, mark.mask, mark.data].map(code),
+    mark.on,
+    ...described(mark),
+  ]);
+  const routingRows = Object.values(routingTables).map(({ id, firstRule, ruleCount, ...rest }) => [
+    id,
+    ruleCount === 1 ? firstRule : `${firstRule} to ${firstRule + ruleCount - 1}`,
+    ...described(rest),
+  ]);
+  return `# The data plane
+
+What Weft claims in the kernel, and the order in which a packet meets it. Use this page to fit your own firewall or VPN
+beside Weft. It is made from \`src/kernel/data-plane/allocations.ts\`. [Network limits](network-limits.md) has the sizes
+of tables.
+
+## Marks
+
+A mark is present if the bits under its mask have its value. Some marks carry a number in further bits.
+
+${table(["value", "mask", "number", "on", "namespace", "meaning"], markRows)}
+
+The flow log uses NFLOG group ${flowLogGroup}. In a task with ports in the routing mesh, each node has a zone of connection
+tracking. Weft uses no zones on the host.
+
+## Routing tables and rules
+
+${table(["table", "rule priorities", "namespace", "purpose"], routingRows)}
+
+Your own rules of the form \`from ADDRESS\` get [copies with the same priority](networks.md#hosts-with-several-interfaces).
+
+## A packet's path
+
+| packet | namespaces, in order |
+|---|---|
+| from a container to the outside | container, host |
+| to a container's published port | host, container |
+| to a container or virtual IP on another host | container, overlay, host (as VXLAN), other host, overlay, container |
+| through the routing mesh | host, mesh, overlay \`ingress\`, host (as VXLAN), the task's host, overlay, container |
+
+In each namespace a packet passes \`prerouting\`, and then either \`input\` or \`forward\` and \`postrouting\`. One that starts
+there passes \`output\` and \`postrouting\`. Connection tracking runs at priority ${priorities.conntrack}. Chains of type \`nat\` see only a
+connection's first packet.
+
+While weftd runs, the host's tables that protect something have a copy, \`NAME-copy\`, which \`nft flush ruleset\` leaves.
+Its chains have the same priorities.
+
+${Object.entries(headings)
+  .map(([kind, heading]) => `### ${heading}\n\n${chainsIn(kind)}\n`)
+  .join("\n")}`;
+}
