@@ -1,6 +1,6 @@
 import type { KeyedMutex } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
-import { invariant } from "../base/errors.ts";
+import { EngineError, invariant } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
 import type { HostOptions } from "../swarm/host-options.ts";
 import { translatingRpc } from "../swarm/rpc-errors.ts";
@@ -12,12 +12,15 @@ import { relockFor } from "./control/manager-lock.ts";
 import { fieldsOf, type LeaderStub } from "./quorum/leader-transport.ts";
 import type { RunningManager } from "./running-manager.ts";
 
-interface AdministrationOptions extends Pick<HostOptions, "store" | "random"> {
+interface AdministrationOptions extends Pick<HostOptions, "store" | "random" | "clock"> {
   /** @throws {EngineError} if this node cannot be asked, with the reason. */
   readonly managing: () => RunningManager;
   /** The lock for changes of the manager's lock and of the membership. */
   readonly changing: KeyedMutex;
 }
+
+/** How long the removal of a node waits for its demotion to take effect. */
+const demotionTimeoutMs = 20_000;
 
 /** Swarm-wide administration, except membership. */
 export class Administration
@@ -167,10 +170,27 @@ export class Administration
 
   async removeNode(...change: Parameters<Swarm["removeNode"]>): Promise<void> {
     const [id, force] = change;
+    await this.#untilDemoted(id);
     await this.#onLeader<unknown>(
       (leader) => leader.removeNode({ id, force }),
       ({ control }) => control.removeNode(...change),
     );
+  }
+
+  /** `docker node demote` returns before the leader has taken the manager's vote, and `docker node rm` follows at once. */
+  async #untilDemoted(id: string): Promise<void> {
+    const { objects } = this.#managing().manager;
+    const isSettled = () => {
+      const node = objects.get("node", id);
+      return node?.role !== NodeRole.MANAGER || node.spec?.desiredRole === NodeRole.MANAGER;
+    };
+    if (isSettled()) return;
+    await objects.changes.until(isSettled, this.#options.clock.timeout(demotionTimeoutMs)).catch((cause: unknown) => {
+      const help = "check with 'docker node ls' that the other managers are reachable, and try again";
+      throw new EngineError("unavailable", `cannot remove node ${id}: it is demoted but still has its vote; ${help}`, {
+        cause,
+      });
+    });
   }
 
   #managing(): RunningManager {

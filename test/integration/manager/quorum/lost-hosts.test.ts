@@ -164,9 +164,7 @@ test("a swarm of three managers loses hosts", async (t) => {
         // This command is from the error message.
         await lab.ok(cut, "swarm", "leave", "--force");
         await lab.ok(led, "node", "demote", `host${cut}`);
-        await eventually("it may be removed", 60_000, async () => {
-          return (await lab.docker(led, "node", "rm", "--force", `host${cut}`)).code === 0;
-        });
+        await lab.ok(led, "node", "rm", "--force", `host${cut}`);
         const token = await lab.ok(led, "swarm", "join-token", "-q", "manager");
         await lab.ok(cut, "swarm", "join", "--token", token, at(led));
         await eventually("all three vote", 60_000, async () => (await votersOf(lab.host(led))) === 3);
