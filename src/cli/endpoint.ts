@@ -7,10 +7,8 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { hostPaths, permittedSocket } from "../host/mod.ts";
 import { contextIn, currentContext, type DaemonAddress, type Environment } from "./context.ts";
-
-/** The sockets of `./weft up` and of dockerd. */
-const sockets = ["/run/weft/docker.sock", "/var/run/docker.sock"];
 
 /** The address of a daemon, and how to connect to it. */
 export interface Endpoint {
@@ -27,9 +25,10 @@ export interface Endpoint {
 export function endpointOf(environment: Environment): Endpoint {
   const address = addressInVariables(environment) ?? contextIn(environment);
   if (address !== undefined) return endpointAt(address);
-  const local = sockets.find((path) => existsSync(path));
+  const own = permittedSocket() ?? hostPaths.socket;
+  const local = [own, "/var/run/docker.sock"].find((path) => existsSync(path));
   const current = local === undefined ? currentContext(environment) : undefined;
-  return current === undefined ? socketAt(local ?? (sockets[0] as string)) : endpointAt(current);
+  return current === undefined ? socketAt(local ?? own) : endpointAt(current);
 }
 
 function addressInVariables(environment: Environment): DaemonAddress | undefined {

@@ -9,13 +9,16 @@ import {
   isSocketFree,
   linkDataRoot,
   needsClaim,
+  permittedSocket,
 } from "./docker-names.ts";
 import { isDockerInstalled } from "./docker-package.ts";
 import { readEnvironment } from "./environment.ts";
+import { runningContainers } from "./leftovers.ts";
 import { hostPaths, type Print } from "./model.ts";
 import { refuseOtherEngines } from "./other-engines.ts";
 import {
   commandOf,
+  isAlive,
   isAnswering,
   run,
   signalQuietly,
@@ -32,7 +35,9 @@ import {
   startService,
   startUnits,
   stopService,
+  systemctl,
   tryStopAlone,
+  withStopSignal,
 } from "./systemd.ts";
 import { tearDown } from "./teardown.ts";
 
@@ -118,6 +123,8 @@ export async function hostRestart(print: Print): Promise<void> {
   const pid = weftdIn(hostPaths.pidFile);
   if (pid === undefined)
     throw new EngineError("not-found", "cannot restart weftd: it is not running; start it with 'weft up'");
+  if (process.getuid?.() !== 0) throw new EngineError("forbidden", "cannot restart weftd: only root can; use sudo");
+  const before = runningContainers(hostPaths);
   if (isService()) {
     await restartUnderSystemd(pid);
   } else {
@@ -126,7 +133,10 @@ export async function hostRestart(print: Print): Promise<void> {
     await untilEnded(pid);
     await startHere([launcher, ...command.slice(command.findIndex((word) => isWeftd([word])) + 1)]);
   }
-  print("weftd has restarted; containers kept running");
+  const ended = before.filter((container) => !isAlive(container.pid)).map(({ id }) => id.slice(0, 12));
+  if (before.length === 0) print("weftd has restarted");
+  else if (ended.length === 0) print("weftd has restarted; containers kept running");
+  else print(`weftd has restarted; ${ended.length} of ${before.length} containers ended meanwhile: ${ended.join(" ")}`);
 }
 
 /** This signal ends weftd without stopping containers (daemon/main.ts). */
@@ -135,17 +145,21 @@ const keepContainers = "SIGUSR2";
 /** Stops and starts the unit. A restart by systemd would also restart the units that require Docker. */
 async function restartUnderSystemd(pid: number): Promise<void> {
   const dependents = await listDependents([serviceUnit]);
-  // weftd must not end before systemd has the job, which would otherwise stop its successor with all containers.
-  // systemd lets it continue when it sends its own signal.
-  process.kill(pid, "SIGSTOP");
-  try {
-    process.kill(pid, keepContainers);
-    await tryStopAlone([serviceUnit]);
-  } finally {
-    signalQuietly(pid, "SIGCONT");
-  }
-  await untilEnded(pid);
-  await startUnderSystemd();
+  // weftd must get no SIGTERM as well. Any of its threads may take a signal, so two are handled in either order.
+  await withStopSignal(keepContainers, async () => {
+    // Restarts on request must not use up the unit's start limit.
+    await systemctl("reset-failed", serviceUnit);
+    while (!(await tryStopAlone([serviceUnit])) && isAlive(pid));
+    // systemd does not know a weftd that was started by hand.
+    if (weftdIn(hostPaths.pidFile) === pid) signalQuietly(pid, keepContainers);
+    await untilEnded(pid);
+    if (await needsClaim()) {
+      await claimDockerNames();
+      // A client's connection may have started the next weftd already, without Docker's socket.
+      await tryStopAlone([serviceUnit]);
+    }
+    await startUnderSystemd();
+  });
   await startUnits(dependents);
 }
 
@@ -185,9 +199,17 @@ export async function hostStatus(print: Print): Promise<"answers" | "silent" | "
     print("weftd is not running on this host; start it with 'weft up'");
     return "stopped";
   }
-  const isUp = await isAnswering(hostPaths.socket);
+  const socket = permittedSocket();
+  if (socket === undefined) {
+    const help = "use sudo, or join the socket's group";
+    throw new EngineError(
+      "forbidden",
+      `weftd runs as process ${pid}, but you may not use ${hostPaths.socket}: ${help}`,
+    );
+  }
+  const isUp = await isAnswering(socket);
   const does = isUp ? "answers" : "does not answer";
-  print(`weftd runs as process ${pid}, ${does} on ${hostPaths.socket}, log ${whereLogIs()}`);
+  print(`weftd runs as process ${pid}, ${does} on ${socket}, log ${whereLogIs()}`);
   return isUp ? "answers" : "silent";
 }
 

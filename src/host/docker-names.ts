@@ -3,7 +3,7 @@ import { existsSync, lstatSync, mkdirSync, renameSync, rmSync, symlinkSync, writ
 import { dirname, join } from "node:path";
 import { findHostGroup } from "../base/host-group.ts";
 import { disablePurgeScript, isDockerInstalled, restorePurgeScript } from "./docker-package.ts";
-import { isPresent, linkTarget, removeIfEmpty } from "./files.ts";
+import { isDenied, isPresent, linkTarget, removeIfEmpty } from "./files.ts";
 import { hostPaths } from "./model.ts";
 import { isAnswering, run } from "./process.ts";
 import { dockerSocketUnit, serviceUnit, systemctl } from "./systemd.ts";
@@ -29,6 +29,12 @@ const groupRecord = join(hostPaths.dataRoot, "made-group-docker");
 
 export function hasDockerNames(): boolean {
   return linkTarget(join(aliasDirectory, aliases[0].name))?.endsWith(`/${serviceUnit}`) === true;
+}
+
+/** A socket of this host's weftd that this user is not denied. One is for the group `weft`, the other for `docker`. */
+export function permittedSocket(): string | undefined {
+  if (!isDenied(hostPaths.socket)) return hostPaths.socket;
+  return hasDockerNames() && !isDenied(dockerSocket) ? dockerSocket : undefined;
 }
 
 /** Whether Weft should have Docker's names and lacks them. Beside another engine it gets them only by a take-over. */

@@ -1,8 +1,18 @@
-import { lstatSync, readlinkSync, rmdirSync } from "node:fs";
+import { accessSync, constants, lstatSync, readlinkSync, rmdirSync } from "node:fs";
 
 /** Whether something has this path, be it a symbolic link whose target is missing. */
 export function isPresent(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+}
+
+/** Whether this user lacks the right to write to a file, which a connection to a socket needs. */
+export function isDenied(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "EACCES";
+  }
 }
 
 /** The target of a symbolic link; undefined for anything else. */

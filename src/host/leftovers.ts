@@ -1,11 +1,12 @@
 // Finds and ends what a weftd has left running. A process counts as ours by weftd's records and by its cgroup, never
 // because its command line mentions one of our paths.
 import { globSync, readFileSync, rmSync } from "node:fs";
-import { basename, dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import * as z from "zod";
 import { cgroupParentOf, processesInCgroups } from "../base/cgroup.ts";
+import { readOrUndefined } from "../base/read-text.ts";
 import { recordedHolder } from "../kernel/mod.ts";
-import { allProcesses, killWhile, type ProcessInfo } from "./process.ts";
+import { allProcesses, isAlive, killWhile, type ProcessInfo } from "./process.ts";
 
 interface Daemon {
   readonly execRoot: string;
@@ -29,10 +30,22 @@ export async function findLeftovers(daemon: Daemon, ids = containerIds(daemon)):
   ].filter((pid) => pid !== process.pid);
 }
 
-/** The containers for which weftd's containerd has a task. */
-function containerIds({ execRoot }: Daemon): ReadonlySet<string> {
-  const bundles = globSync("containerd/io.containerd.runtime.v2.task/*/*", { cwd: execRoot });
-  return new Set(bundles.map((path) => basename(path)));
+/** The directories of the containers for which weftd's containerd has a task. */
+function bundles({ execRoot }: Daemon): readonly string[] {
+  return globSync("containerd/io.containerd.runtime.v2.task/*/*", { cwd: execRoot }).map((path) =>
+    join(execRoot, path),
+  );
+}
+
+function containerIds(daemon: Daemon): ReadonlySet<string> {
+  return new Set(bundles(daemon).map((path) => basename(path)));
+}
+
+/** The containers of weftd's own containerd with their first processes. weftd need not answer. */
+export function runningContainers(daemon: Daemon): readonly { readonly id: string; readonly pid: number }[] {
+  return bundles(daemon)
+    .map((path) => ({ id: basename(path), pid: Number(readOrUndefined(join(path, "init.pid"))) }))
+    .filter(({ pid }) => pid > 0 && isAlive(pid));
 }
 
 /** A container's cgroup is named `ID`, or `docker-ID.scope` with systemd, whatever its parent is. */

@@ -3,7 +3,7 @@
  * take-over use its functions for processes and mounts. The daemon never imports this module.
  */
 export { hostDown, hostRestart, hostStatus, hostUp, requirePrograms } from "./daemon.ts";
-export { dockerRoot, releaseDockerNames, takeOverDropIn, unlinkDataRoot } from "./docker-names.ts";
+export { dockerRoot, permittedSocket, releaseDockerNames, takeOverDropIn, unlinkDataRoot } from "./docker-names.ts";
 export { disablePurgeScript, isDockerInstalled, purgeScript, restorePurgeScript } from "./docker-package.ts";
 export { parseEnvironment, readEnvironment, type Variables, writeEnvironment } from "./environment.ts";
 export { isPresent, linkTarget } from "./files.ts";

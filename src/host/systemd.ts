@@ -1,10 +1,11 @@
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, rmSync } from "node:fs";
+import { constants } from "node:os";
 import { dirname } from "node:path";
 import { writeFileAtomic } from "../base/atomic-file.ts";
-import { messageOf } from "../base/errors.ts";
+import { EngineError, messageOf } from "../base/errors.ts";
 import { isCheckout } from "../base/installation.ts";
 import { removeIfEmpty } from "./files.ts";
-import { run } from "./process.ts";
+import { isAlive, run } from "./process.ts";
 
 export const serviceUnit = "weftd.service";
 /** The unit for Docker's socket. A condition in it keeps it inactive while Weft does not have Docker's names. */
@@ -26,10 +27,12 @@ export function systemctl(...words: readonly string[]): Promise<string> {
 
 /** Starts weftd now and at each boot. */
 export async function startService(): Promise<void> {
+  await restoreStopSignal();
   await systemctl("enable", "--now", ...weftUnits);
 }
 
 export async function stopService({ keepsDependents }: { readonly keepsDependents: boolean }): Promise<void> {
+  await restoreStopSignal();
   if (keepsDependents) await stopAlone(weftUnits);
   else await systemctl("stop", ...weftUnits);
 }
@@ -63,6 +66,31 @@ export async function tryStopAlone(names: readonly string[]): Promise<boolean> {
 export async function blockStart(names: readonly string[], isBlocked: boolean): Promise<void> {
   const paths = names.map((name) => `/run/systemd/system/${name}.d/weft-blocked.conf`);
   await setDropIns(paths, isBlocked ? "[Unit]\nConditionPathExists=!/\n" : undefined);
+}
+
+/** Each process has its own file, so that one does not remove what another relies on. The name sorts last. */
+const stopSignalDropIn = (pid: number | "*") => `/run/systemd/system/${serviceUnit}.d/zzz-stop-signal-${pid}.conf`;
+
+/** Runs `act` while systemd stops weftd with this signal in place of SIGTERM. */
+export async function withStopSignal(signal: NodeJS.Signals, act: () => Promise<void>): Promise<void> {
+  const paths = [stopSignalDropIn(process.pid)];
+  try {
+    await setDropIns(paths, `[Service]\nKillSignal=${signal}\nKillMode=process\n`);
+    const [found] = await showProperty("KillSignal", [serviceUnit]);
+    if (Number(found) !== constants.signals[signal]) {
+      const help = "remove KillSignal from the drop-ins that 'systemctl cat weftd' shows";
+      throw new EngineError("conflict", `systemd would stop weftd with signal ${found}, expected ${signal}: ${help}`);
+    }
+    await act();
+  } finally {
+    await setDropIns(paths, undefined);
+  }
+}
+
+/** Undoes `withStopSignal` for processes that were killed in it. */
+async function restoreStopSignal(): Promise<void> {
+  const abandoned = globSync(stopSignalDropIn("*")).filter((path) => !isAlive(Number(/(\d+)\.conf$/.exec(path)?.[1])));
+  if (abandoned.length > 0) await setDropIns(abandoned, undefined);
 }
 
 /** The active services that need one of these units, or start after it. */

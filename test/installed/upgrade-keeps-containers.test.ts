@@ -1,0 +1,44 @@
+// An upgrade stops the old weftd by a signal, and a race there shows only in some of the tries. So the package's script
+// stops each release twenty times: a drop-in makes the successor the old program again, until the last round.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BootedHosts } from "../support/booted-host.ts";
+import { currentPackage, importToolbox, install, releasedPackage, releases } from "./weft-package.ts";
+
+const rounds = 20;
+const docker = "docker --context weft";
+const dropIn = "/etc/systemd/system/weftd.service.d/old.conf";
+const containers = `${docker} inspect -f '{{.State.Pid}} {{.State.StartedAt}}' plain once; ${docker} exec once ls /data`;
+const mainPid = "$(systemctl show -P MainPID weftd)";
+
+for (const release of releases) {
+  test(`twenty upgrades from ${release} stop no container`, async () => {
+    await using hosts = await BootedHosts.open(`upgrade-${release}`);
+    const [released, current] = [await releasedPackage(release), await currentPackage()];
+    const host = await hosts.boot("one", "trixie");
+    await install(host, released, "--no-install-recommends");
+    await importToolbox(host, docker);
+    await host.ok(`${docker} run -d --name plain toolbox; ${docker} run -d --rm --name once -v /data toolbox
+      ${docker} exec once touch /data/rows; cp -al /usr/lib/weft /opt/old`);
+    const start = await host.ok("grep ^ExecStart= /usr/lib/systemd/system/weftd.service");
+    host.write(dropIn, `[Service]\nExecStart=\n${start.replace("/usr/bin", "/opt/old/tools/package")}\n`);
+    const before = await host.ok(containers);
+    // This client connects again at once, which makes systemd start weftd before the script does.
+    await host.ok(`systemd-run --unit client sh -c 'while :; do ${docker} events; done'`);
+
+    for (let round = 1; round <= rounds; round++) {
+      if (round === rounds / 2) await host.ok("systemctl stop client");
+      if (round === rounds) await host.ok(`rm ${dropIn}`);
+      const pid = await host.ok(`echo ${mainPid}`);
+      const output = await (round === 1
+        ? install(host, current, "--no-install-recommends")
+        : host.ok("/var/lib/dpkg/info/weft.postinst configure 2>&1"));
+      assert.match(output, /containers kept running/);
+      assert.equal(await host.ok(containers), before, `round ${round}`);
+      const program = await host.ok(`test ! -e /proc/${pid}; readlink /proc/${mainPid}/exe`);
+      assert.ok(program.startsWith(round === rounds ? "/usr/lib/weft/" : "/opt/old/"), program);
+    }
+    assert.doesNotMatch(await host.ok("journalctl -u weftd"), /SIGTERM/);
+    assert.equal(await host.ok("docker ps -q | wc -l; systemctl show -P KillSignal weftd"), "2\n15");
+  });
+}
