@@ -45,6 +45,8 @@ function buildCommon(root: string): void {
   }
   cpSync(join(here, "systemd/weft-generator"), join(root, "usr/lib/systemd/system-generators/weft-generator"));
   cpSync(join(here, "debian/dpkg.cfg"), join(root, "etc/dpkg/dpkg.cfg.d/weft"));
+  cpSync(join(here, "needrestart/weft.conf"), join(root, "etc/needrestart/conf.d/weft.conf"));
+  cpSync(join(here, "needrestart/weftd.service"), join(root, "etc/needrestart/restart.d/weftd.service"));
   mkdirSync(join(root, "etc/docker"));
   cpSync(join(here, "systemd/weft.default"), join(root, "etc/default/weft"));
   cpSync(join(home, "LICENSE"), join(root, "usr/share/doc/weft/copyright"));
