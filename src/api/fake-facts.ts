@@ -19,8 +19,6 @@ export const fakeHost: HostFacts = {
   containerdVersion: "1.6.20",
   containerdCommit: "1.6.20-1",
   containerdAddress: "/run/weft/containerd.sock",
-  runcVersion: "1.1.5",
-  runcCommit: "1.1.5-1",
   snapshotter: "overlayfs",
   storageStatus: [["driver-type", "io.containerd.snapshotter.v1"]],
 };

@@ -60,6 +60,7 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
     plugins: { activate: noPlugins, call: noPlugins },
     events: new EventLog(),
     host: fakeHost,
+    runc: async () => ({ version: "1.1.5", source: "1.1.5-1" }),
     settings: () => ({ ...fakeSettings, ...settings }),
     clock: systemClock,
     log: silentLog,

@@ -30,6 +30,8 @@ export interface ApiModules {
   readonly plugins: Pick<Plugins, "activate" | "call">;
   readonly events: EventLog;
   readonly host: HostFacts;
+  /** The runc that is installed now; undefined if there is none. */
+  readonly runc: () => Promise<{ readonly version: string; readonly source: string } | undefined>;
   /** This is read at every use, because SIGHUP can change the settings. */
   readonly settings: () => ApiSettings;
   readonly clock: Clock;
@@ -60,8 +62,6 @@ export interface HostFacts {
   readonly containerdVersion: string;
   readonly containerdCommit: string;
   readonly containerdAddress: string;
-  readonly runcVersion: string;
-  readonly runcCommit: string;
   /** containerd's snapshotter, shown as the storage driver. */
   readonly snapshotter: string;
   readonly storageStatus: readonly (readonly [string, string])[];

@@ -1,4 +1,4 @@
-import { accessSync, constants } from "node:fs";
+import { accessSync, constants, readlinkSync } from "node:fs";
 
 /** Finds the path of a program in PATH, as starting it would. */
 export function findProgram(
@@ -15,5 +15,15 @@ export function mayExecute(path: string): boolean {
     return true;
   } catch {
     return false;
+  }
+}
+
+/** The path of a process's program if that file was replaced or removed since it started, as by a package upgrade. */
+export function replacedProgram(pid: number): string | undefined {
+  try {
+    return /^(.+) \(deleted\)$/.exec(readlinkSync(`/proc/${pid}/exe`))?.[1];
+  } catch {
+    // The process has ended.
+    return undefined;
   }
 }

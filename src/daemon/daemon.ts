@@ -108,6 +108,7 @@ function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, o
     doctor,
     events,
     host,
+    runc: async () => (await modules.runtime.runtimes("runc"))[0],
     clock,
     recentLines,
     edge: modules.edge,

@@ -14,9 +14,7 @@ export async function gatherHostFacts(options: {
   readonly runtimes: () => Promise<readonly Runtime[]>;
 }): Promise<HostFacts> {
   const [system, runtimes, weftVersion] = await Promise.all([operatingSystem(), options.runtimes(), packageVersion()]);
-  // `docker version` must also work without runc. A container that is started then reports what is missing.
-  const find = (wanted: Runtime["name"]) => runtimes.find(({ name }) => name === wanted);
-  const [runc, containerd] = [find("runc"), find("containerd")];
+  const containerd = runtimes.find(({ name }) => name === "containerd");
   return {
     id: options.id,
     hostname: hostname(),
@@ -35,8 +33,6 @@ export async function gatherHostFacts(options: {
     containerdVersion: containerd?.version ?? "",
     containerdCommit: containerd?.source ?? "",
     containerdAddress: options.containerdAddress,
-    runcVersion: runc?.version ?? "",
-    runcCommit: runc?.source ?? "",
     snapshotter: "overlayfs",
     storageStatus: [["driver-type", "io.containerd.snapshotter.v1"]],
   };

@@ -189,6 +189,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
       containers,
       log: log("doctor"),
       runtimes: containerd.runtimes,
+      crun: () => config().runtime.crun,
       examiner: network.examiner,
       gossip: () => swarm.gossip(),
       missingFiles: (until) => findMissingFiles({ containerd: containerd.client, containers, images, volumes }, until),

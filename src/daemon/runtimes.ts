@@ -15,7 +15,7 @@ const responseTimeoutMs = 2000;
 export function runtimesOf(
   client: Pick<Containerd, "version">,
   containerdPid: () => number | undefined,
-): () => Promise<readonly Runtime[]> {
+): (only?: Runtime["name"]) => Promise<readonly Runtime[]> {
   let known: { readonly file: string; readonly runtimes: Promise<readonly Runtime[]> } | undefined;
   const runc = async () => {
     const path = findProgram("runc");
@@ -30,7 +30,10 @@ export function runtimesOf(
     const { version, revision } = await client.version.version({}, { timeoutMs: responseTimeoutMs });
     return [{ name: "containerd", version: version.replace(/^v/, ""), source: revision, pid: containerdPid() }];
   };
-  return async () => (await Promise.all([runc(), containerd()].map((reported) => reported.catch(() => [])))).flat();
+  return async (only) => {
+    const queries = only === undefined ? [runc, containerd] : [{ runc, containerd }[only]];
+    return (await Promise.all(queries.map((query) => query().catch(() => [])))).flat();
+  };
 }
 
 async function queryRunc(path: string): Promise<readonly Runtime[]> {

@@ -46,6 +46,8 @@ export const causes = {
   WEFT318: "layers of images or files of containers are gone",
   WEFT320: "the host is short of CPU",
   WEFT321: "the disk of the data root is slow",
+  WEFT330: "a program was upgraded, and its old version still runs",
+  WEFT331: "a program that weftd needs was removed",
   WEFT340: "a task has more UDP clients than the routing mesh can remember",
   WEFT341: "translation finds no free source port",
   WEFT401: "two hosts' clocks differ",

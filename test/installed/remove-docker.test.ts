@@ -13,6 +13,7 @@ async function checkRemoval(host: BootedHost, remove: () => Promise<unknown>): P
   const before = await host.ok(processes);
   await remove();
   assert.equal(await host.ok(processes), before);
+  await host.ok("docker run --rm --init toolbox true");
   await host.reboot();
   await checkWorkload(host, "Weft");
   await host.ok("docker save toolbox | docker load");

@@ -33,7 +33,9 @@ function ping(_call: Call, modules: ApiModules): Reply {
   };
 }
 
-function version(_call: Call, { host, settings }: ApiModules): Reply {
+async function version(_call: Call, modules: ApiModules): Promise<Reply> {
+  const { host, settings } = modules;
+  const runc = await modules.runc();
   const engine = {
     Version: dockerVersion,
     ApiVersion: formatVersion(currentVersion),
@@ -56,18 +58,19 @@ function version(_call: Call, { host, settings }: ApiModules): Reply {
       },
       { Name: "Weft", Version: host.weftVersion, Details: { GitCommit: host.gitCommit } },
       { Name: "containerd", Version: host.containerdVersion, Details: { GitCommit: host.containerdCommit } },
-      { Name: "runc", Version: host.runcVersion, Details: { GitCommit: host.runcCommit } },
+      { Name: "runc", Version: runc?.version ?? "", Details: { GitCommit: runc?.source ?? "" } },
     ],
     ...engine,
   });
 }
 
 async function info(_call: Call, modules: ApiModules): Promise<Reply> {
-  const [images, networks] = await Promise.all([modules.images.list(), modules.networks.list()]);
+  const [images, networks, runc] = await Promise.all([modules.images.list(), modules.networks.list(), modules.runc()]);
   const swarm = modules.swarm.info();
   return json(
     infoJson({
       host: modules.host,
+      runcCommit: runc?.source ?? "",
       settings: modules.settings(),
       containers: modules.containers.list(),
       crunFailure: modules.containers.crunFailure(),

@@ -10,6 +10,7 @@ import { rfc3339 } from "./time.ts";
 
 interface InfoFacts {
   readonly host: HostFacts;
+  readonly runcCommit: string;
   readonly settings: ApiSettings;
   readonly containers: readonly ContainerRecord[];
   /** crun's error, if runc had to start the last container. */
@@ -104,7 +105,7 @@ export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
     Isolation: "",
     InitBinary: settings.initPath,
     ContainerdCommit: { ID: host.containerdCommit, Expected: host.containerdCommit },
-    RuncCommit: { ID: host.runcCommit, Expected: host.runcCommit },
+    RuncCommit: { ID: facts.runcCommit, Expected: facts.runcCommit },
     InitCommit: { ID: "N/A", Expected: "N/A" },
     SecurityOptions: [
       ...(host.hasAppArmor ? ["name=apparmor"] : []),

@@ -113,6 +113,7 @@ const healthy: HostReadings = {
   missingFiles: complete,
   workloads: { nowMs: 0, nodes: [], services: [], tasks: [], containers: [] },
   peers: [],
+  programs: { missing: [], replaced: [] },
   runtimes: [
     { name: "runc", version: "1.1.5+ds1", source: "1.1.5+ds1-1+deb12u1" },
     { name: "containerd", version: "1.6.20~ds1", source: "1.6.20~ds1-1+deb12u3", pid: 7 },

@@ -9,6 +9,7 @@ import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
 import { peerCheck } from "./peers.ts";
+import { programCheck } from "./programs.ts";
 import type { Fill, HostReadings } from "./readings.ts";
 import { serviceVolumesCheck } from "./service-volumes.ts";
 import { findOldEncryption, findSwarmProblems } from "./swarm.ts";
@@ -140,6 +141,7 @@ export const hostChecks: readonly HostCheck[] = [
   ),
   missingFilesCheck,
   serviceVolumesCheck,
+  programCheck,
   vulnerabilityCheck,
   {
     name: "volumes",

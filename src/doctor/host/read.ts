@@ -10,6 +10,7 @@ import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { LoadReader } from "./load.ts";
 import { findPortHolder } from "./port-holder.ts";
+import { readPrograms } from "./programs.ts";
 import type { Counters, Fill, HostReadings, ReadNetwork, Runtime, SwarmReadings, TakenPort } from "./readings.ts";
 
 export interface ReadOptions {
@@ -27,6 +28,8 @@ export interface ReadOptions {
   readonly dnsServers: () => readonly IpAddress[];
   /** Called at each check, so it must be cheap. */
   readonly runtimes: () => Promise<readonly Runtime[]>;
+  /** The path of crun, if it runs containers. */
+  readonly crun: () => string | undefined;
   /** Undefined outside a swarm. */
   readonly gossip: () => Pick<Gossip, "members" | "problems"> | undefined;
 }
@@ -53,6 +56,7 @@ export async function readHost(
     readCounters(links.flatMap(({ name, isOurs }) => (isOurs ? [] : [name]))),
   ]);
   const tables = await options.examiner.tableUsage();
+  const runtimes = await options.runtimes();
   return {
     node: options.node,
     swarm,
@@ -75,7 +79,8 @@ export async function readHost(
     load: await options.load.read(),
     forgetsAfterS: numberIn(await read("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established")),
     counters,
-    runtimes: await options.runtimes(),
+    runtimes,
+    programs: readPrograms(runtimes.find(({ name }) => name === "containerd")?.pid, options.crun()),
     tries: undefined,
     serviceVolumes: options.swarm.info().controlAvailable ? await options.swarm.control().volumes() : undefined,
     volumeRemarks: options.containers

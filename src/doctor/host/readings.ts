@@ -45,6 +45,7 @@ export interface HostReadings {
   readonly counters: Counters;
   /** The versions of runc and containerd, as far as they could be asked. */
   readonly runtimes: readonly Runtime[];
+  readonly programs: ProgramReadings;
   /** Messages about volumes that exist with other options than their containers request. */
   readonly volumeRemarks: readonly { readonly of: string; readonly remark: string }[];
   readonly edge?: EdgeReport | undefined;
@@ -65,6 +66,12 @@ export interface WorkloadReadings {
   readonly services: readonly ServiceFacts[];
   readonly tasks: readonly TaskFacts[];
   readonly containers: readonly ContainerFacts[];
+}
+
+export interface ProgramReadings {
+  /** The names of programs that weftd uses and does not find. */
+  readonly missing: readonly string[];
+  readonly replaced: readonly { readonly path: string; readonly pid: number }[];
 }
 
 /** The answers to packets that the doctor has sent. */

@@ -41,6 +41,6 @@ test("the remedy is the command for the package that it came with", () => {
   assert.equal(remedy({ name: "runc", version: "1.1.5+ds1", source: "1.1.5+ds1-1" }), `${upgrade} runc`);
   assert.equal(
     remedy({ name: "containerd", version: "1.7.20", source: "8fc6bcff", pid: 7 }),
-    `${upgrade} containerd.io; then kill 7, and weftd starts the new version; containers keep running`,
+    `${upgrade} containerd.io; then weft restart; containers keep running`,
   );
 });

@@ -62,8 +62,7 @@ export function findVulnerabilities(runtime: Runtime): readonly Cause[] {
   const { name, version, source, pid } = runtime;
   const found = holes.filter((hole) => hole.of === name && hasHole(runtime, hole));
   if (found.length === 0) return [];
-  const restarted =
-    pid === undefined ? "systemctl restart containerd" : `kill ${pid}, and weftd starts the new version`;
+  const restarted = pid === undefined ? "systemctl restart containerd" : "weft restart";
   const restart = name === "runc" ? "" : `; then ${restarted}; containers keep running`;
   return [
     cause("WEFT315", "warning", {

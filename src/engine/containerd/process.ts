@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import {
   closeSync,
   existsSync,
@@ -13,10 +13,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { promisify } from "node:util";
 import type { Clock, Instant } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { atUsualPriority } from "../../base/priority.ts";
+import { replacedProgram } from "../../base/programs.ts";
 import { Scope } from "../../base/scope.ts";
 import { openContainerd } from "./client.ts";
 import { containerdConfig } from "./config.ts";
@@ -59,7 +61,8 @@ const watchPeriodMs = 500;
 const database = "io.containerd.metadata.v1.bolt/meta.db";
 
 /**
- * Uses the containerd that an earlier weftd left running, or starts one. Restarts it if it dies.
+ * Uses the containerd that an earlier weftd left running, unless its program was upgraded, or starts one. Restarts it
+ * if it dies.
  *
  * @throws {EngineError} `unavailable` if it cannot be started, `conflict` if one of another data root still runs; the
  * message says why.
@@ -69,6 +72,7 @@ export async function startContainerd(
   signal: AbortSignal,
 ): Promise<ContainerdProcess> {
   const supervisor = new Supervisor(options);
+  await supervisor.endOutdated(signal);
   await supervisor.ensure(signal);
   supervisor.watch();
   return supervisor;
@@ -100,6 +104,24 @@ class Supervisor implements ContainerdProcess {
 
   get pid(): number {
     return this.#pid;
+  }
+
+  /** Ends a containerd whose program was upgraded. This is only done before weftd has work that it would interrupt. */
+  async endOutdated(signal: AbortSignal): Promise<void> {
+    const { binary = "containerd", root, log } = this.#options;
+    const pid = this.#runningPid();
+    if (pid === undefined || replacedProgram(pid) === undefined) return;
+    refuseOtherRoot(pid, this.#configPath, root);
+    try {
+      await promisify(execFile)(binary, ["--version"], { signal, timeout: readyTimeoutMs });
+    } catch (error) {
+      log.warn("the installed containerd does not run; keeping the old process", { pid, reason: messageOf(error) });
+      return;
+    }
+    log.info("containerd was upgraded; starting the installed one", { pid });
+    this.#pid = pid;
+    if (isAlive(pid)) await this.#end("SIGTERM");
+    endWaitingShim(this.#options);
   }
 
   /** Keeps our containerd if it answers. Replaces it, once, if it hangs or cannot be reached. */
@@ -135,8 +157,13 @@ class Supervisor implements ContainerdProcess {
 
   watch(): void {
     this.#scope.keep("containerd-watch", async (signal) => {
+      let reportedPid: number | undefined;
       while (!signal.aborted) {
         await this.#options.clock.sleep(watchPeriodMs, signal);
+        if (reportedPid !== this.#pid && replacedProgram(this.#pid) !== undefined) {
+          reportedPid = this.#pid;
+          this.#options.log.warn("containerd's program was replaced or removed; see 'weft doctor'", { pid: this.#pid });
+        }
         if (isAlive(this.#pid)) continue;
         this.#options.log.error("containerd has died; starting it again", { pid: this.#pid });
         try {

@@ -261,7 +261,7 @@ function stepContextOf(
     volumes,
     snapshotter,
     host: observeHost,
-    initPath: runtime.initPath ?? initPaths.find((path) => existsSync(path)),
+    initPath: () => runtime.initPath ?? initPaths.find((path) => existsSync(path)),
     cgroupParent: runtime.cgroupParent ?? defaultParentOf(runtime.cgroupDriver, options.execRoot),
     scratchDirectory: join(options.execRoot, "files"),
     subpathDirectory: join(options.execRoot, "subpaths"),

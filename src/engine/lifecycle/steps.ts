@@ -46,7 +46,8 @@ export interface StepContext extends HoldContext {
   readonly fifos: FifoPool;
   readonly log: Log;
   readonly host: () => HostFacts;
-  readonly initPath: string | undefined;
+  /** Called at each start, because packages come and go while weftd runs. */
+  readonly initPath: () => string | undefined;
   readonly cgroupParent: string;
   readonly runtime: RuntimeSettings;
   /** An empty directory where helpers mount files. These mounts are invisible to other processes. */
@@ -255,7 +256,7 @@ export class StepRunner {
       host: this.#context.host(),
       user: userOf(record, rootfs),
       ...this.#namespacesOf(container, outcome.netnsPath),
-      initPath: this.#context.initPath,
+      initPath: this.#context.initPath(),
       cgroupParent: this.#context.cgroupParent,
       cgroupDriver,
       devices: record.spec.host.devices.flatMap(lookUpDevices),

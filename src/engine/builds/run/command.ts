@@ -7,6 +7,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { EngineError } from "../../../base/errors.ts";
 import { newHexId } from "../../../base/ids.ts";
 import { parseJsonObject } from "../../../base/json.ts";
+import { mayExecute } from "../../../base/programs.ts";
 import type { Random } from "../../../base/random.ts";
 import { makeNode } from "../../../kernel/files/mod.ts";
 import { encodeSpec } from "../../runtime-spec/encode.ts";
@@ -90,7 +91,8 @@ export async function runCommand(
   for (const name of outputs) makeNode(join(place, name), constants.S_IFIFO | 0o600, 0);
   const readers = outputs.map((name) => openReader(join(place, name)));
   const args = ["--root", join(place, "runtime"), "--log", join(place, "log"), "--log-format", "json"];
-  const runtime = [deps.runtime.crun() ?? "runc", ...args, "run", "--bundle", place, id];
+  const crun = deps.runtime.crun();
+  const runtime = [crun !== undefined && mayExecute(crun) ? crun : "runc", ...args, "run", "--bundle", place, id];
   const [program = "", ...rest] = [...apart, "sh", "-ec", script, ...runtime];
   const child = spawn(program, rest, {
     cwd: place,
