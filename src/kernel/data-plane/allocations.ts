@@ -166,6 +166,9 @@ export const nftTables = {
     sending: { hook: "prerouting", priority: -290, purpose: "Passes only sources that the rules know" },
     receiving: { hook: "forward", priority: -300, purpose: "Passes only destinations that the rules know" },
   } },
+  policyMulticast: { name: "weft-multicast", where: ["host", "overlay"], isBridge: true, when: "with network policy", chains: {
+    forward: { hook: "forward", priority: -301, purpose: "Names the receiver of each copy of a multicast or broadcast packet" },
+  } },
   policyIngress: { name: "weft-policy", where: ["overlay"], isBridge: true, when: "with network policy, on `ingress`", chains: {
     forward: { hook: "forward", priority: -299, purpose: "Limits a task to the nodes that evaluate its clients" },
   } },

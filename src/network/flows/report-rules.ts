@@ -73,7 +73,7 @@ function inBothDirections(statement: (direction: "original" | "reply") => string
   ];
 }
 
-function reportChains({ verdict, side, name }: Outcome, index: number): readonly string[] {
+function reportChains({ verdict, side, name, isMulticast }: Outcome, index: number): readonly string[] {
   const logged = (weight: number, direction: "original" | "reply" = "original") =>
     log({ kind: "connection", verdict, side, weight, direction });
   const chains = [
@@ -87,11 +87,16 @@ function reportChains({ verdict, side, name }: Outcome, index: number): readonly
     ),
   ];
   const further = `${isNew} goto ${name}_sampled`;
+  // Only the first copy finds the connection new, and protocols without ports, such as VRRP, have no place in the sets.
+  const portless =
+    isMulticast === true &&
+    `meta l4proto != { tcp, udp, sctp } numgen random mod 4 == 0 limit rate 10/second goto ${name}_open`;
   // Clients can have any number of addresses, so they get no place in the sets.
   if (side === "clients") return [...chains, chain(name, [further, `limit rate 2/second goto ${name}_open`])];
   const byFamily = families.map(({ set, header }) => {
     const sender = `ct original ${header} saddr`;
-    const key = `meta priority . ${sender} . ct original ${header} daddr . meta l4proto . ct original proto-dst`;
+    const receiver = `${isMulticast === true ? "" : "ct original "}${header} daddr`;
+    const key = `meta priority . ${sender} . ${receiver} . meta l4proto . ct original proto-dst`;
     const hasPorts = "meta l4proto { tcp, udp, sctp }";
     const withinLimit = `update @report_senders${set} { ${sender} limit rate 20/second burst 500 packets }`;
     return {
@@ -103,7 +108,7 @@ function reportChains({ verdict, side, name }: Outcome, index: number): readonly
     ...chains,
     chain(`${name}_first`, [`${isNew} ${logged(1)} return`, `goto ${name}_open`]),
     chain(`${name}_unseen`, [...byFamily.map(({ note }) => note), "goto report_overflow"]),
-    chain(name, [`meta priority set ${index + 1}`, ...byFamily.map(({ test }) => test), further]),
+    chain(name, [`meta priority set ${index + 1}`, ...byFamily.map(({ test }) => test), further, portless]),
   ];
 }
 
@@ -111,11 +116,14 @@ interface Outcome {
   readonly verdict: FlowVerdict;
   readonly side: FlowSide;
   readonly name: string;
+  /** Set for the copies of a packet to a group. They share one connection, and each has its receiver's address. */
+  readonly isMulticast?: true;
 }
 
-const outcomes: readonly Outcome[] = flowVerdicts.flatMap((verdict) =>
-  flowSides.map((side) => ({ verdict, side, name: `report_${verdict}_${side}` })),
-);
+const outcomes: readonly Outcome[] = flowVerdicts.flatMap((verdict): readonly Outcome[] => [
+  ...flowSides.map((side) => ({ verdict, side, name: `report_${verdict}_${side}` })),
+  { verdict, side: "from", name: `report_${verdict}_multicast`, isMulticast: true },
+]);
 
 /**
  * Sets and chains for the body of an `inet` table, whose rules jump to `report_VERDICT_SIDE` with every packet. These

@@ -11,8 +11,7 @@ const discovery = "ip6 hoplimit 255 icmpv6 type { nd-neighbor-solicit, nd-neighb
 
 /**
  * Beside a source guard without exemptions, this leaves a container with rules only the addresses that the rules know.
- * Otherwise it could use its link-local address, and be reached there, by broadcast, or at its address on another
- * network.
+ * Otherwise it could use its link-local address, and be reached there or at its address on another network.
  */
 export function bridgeTable(ns: Netns): NftTable {
   const body = nftLines([

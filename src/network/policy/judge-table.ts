@@ -22,6 +22,8 @@ export const policyTableName = nftTables.policy.name;
 export type TableKind = "host" | "overlay";
 /** The tuple of connection tracking that leads from the client to the server. */
 type Tuple = "original" | "reply";
+/** `multicast` is the side `from` for one receiver of a packet to a group. */
+type Check = Side | "multicast";
 
 const families = [4, 6] as const;
 const tuples = ["original", "reply"] as const;
@@ -47,13 +49,14 @@ function body(kind: TableKind): string {
   return [
     ...sets(kind),
     ...tuples.map(portsChain),
-    ...usedSides.flatMap((side) => verdictChains(kind, side)),
+    ...[...usedSides, "multicast" as const].flatMap((side) => verdictChains(kind, side)),
     ...families.flatMap((family) => [
       ...tuples.flatMap((tuple) => [
         sideChain(kind, { side: "to", family, tuple }),
         sideChain(kind, { side: "from", family, tuple }),
         connectionChain(kind, family, tuple),
       ]),
+      ...multicastChains(kind, family),
       ...(kind === "host" ? hostChains(family) : []),
     ]),
     chain("stateless", [
@@ -64,6 +67,10 @@ function body(kind: TableKind): string {
         return [`${ip} saddr @enforced${family} drop`, `${ip} daddr @enforced${family} drop`];
       }),
     ]),
+    chain(
+      "multicast",
+      families.map((family) => `${nftKeywords(family).ip} daddr @subjects${family} goto multicast${family}`),
+    ),
     pickUpChain(kind),
     chain("reversed", [
       // Otherwise a made-up segment could prepare the way for a new connection in the forbidden direction.
@@ -72,6 +79,7 @@ function body(kind: TableKind): string {
     ]),
     baseChain(nftTables.policy, "forward", [
       ...hookRules("forward"),
+      "meta pkttype { broadcast, multicast } ct direction original jump multicast",
       "ct state new tcp flags & syn == 0 jump pickUp",
       `${hasMark("ct", marks.reversed)} goto reversed`,
       ...byFamily((family) => `goto original${family}`),
@@ -168,25 +176,28 @@ function portsChain(tuple: Tuple): string {
 }
 
 /** `deny` expects the subject's number in the register. */
-function verdictChains(kind: TableKind, side: Side): readonly string[] {
+function verdictChains(kind: TableKind, side: Check): readonly string[] {
   const clear = `meta priority set none${kind === "overlay" ? " meta mark set 0" : ""}`;
+  const reject = [
+    // The record of the other end may be on its way. A retransmission then passes, whereas a reset would be final.
+    kind === "overlay" && "meta mark 0 drop",
+    clear,
+    "meta l4proto tcp reject with tcp reset",
+    "reject with icmpx admin-prohibited",
+  ];
   return [
     chain(`allow_${side}`, [`jump report_allowed_${side}`, clear]),
     chain(`audit_${side}`, [`jump report_audited_${side}`, clear]),
     chain(`deny_${side}`, [
       `meta priority @audited goto audit_${side}`,
       `jump report_refused_${side}`,
-      // The record of the other end may be on its way. A retransmission then passes, whereas a reset would be final.
-      ...(kind === "overlay" ? ["meta mark 0 drop"] : []),
-      clear,
-      "meta l4proto tcp reject with tcp reset",
-      "reject with icmpx admin-prohibited",
+      ...(side === "multicast" ? ["drop"] : reject),
     ]),
   ];
 }
 
 interface Lookup {
-  readonly side: Side;
+  readonly side: Check;
   readonly tuple: Tuple;
   /** The statement that puts the subject's number into the register. */
   readonly subject: string;
@@ -206,14 +217,19 @@ function lookupRules({ side, tuple, subject, steps }: Lookup): readonly string[]
   ];
 }
 
-function subjectLookup(side: "to" | "from", family: IpFamily, tuple: Tuple): string {
+function subjectLookup(side: Exclude<Check, "clients">, family: IpFamily, tuple: Tuple): string {
   const { ip } = nftKeywords(family);
+  if (side === "multicast") return `meta priority set ${ip} daddr map @from${family}`;
   return `meta priority set ct ${tuple} ${ip} ${side === "to" ? "saddr" : "daddr"} map @${side}${family}`;
 }
 
 function sideChain(
   kind: TableKind,
-  { side, family, tuple }: { readonly side: "to" | "from"; readonly family: IpFamily; readonly tuple: Tuple },
+  {
+    side,
+    family,
+    tuple,
+  }: { readonly side: Exclude<Check, "clients">; readonly family: IpFamily; readonly tuple: Tuple },
 ): string {
   const peer = `ct ${tuple} ${nftKeywords(family).ip} ${side === "to" ? "daddr" : "saddr"}`;
   const steps: Lookup["steps"] = [
@@ -228,6 +244,18 @@ function sideChain(
     `meta priority @anyPort goto allow_${side}`,
     ...lookupRules({ side, tuple, subject: subjectLookup(side, family, tuple), steps }),
   ]);
+}
+
+/** Judges a copy to which multicast.ts has given its receiver's address, and restores the group's. */
+function multicastChains(kind: TableKind, family: IpFamily): readonly string[] {
+  const { ip } = nftKeywords(family);
+  return [
+    sideChain(kind, { side: "multicast", family, tuple: "original" }),
+    chain(`multicast${family}`, [
+      `${subjectLookup("multicast", family, "original")} jump multicast_original${family}`,
+      `${ip} daddr set ct reply ${ip} saddr`,
+    ]),
+  ];
 }
 
 /** Both ends of a connection can be subjects of this table. */

@@ -8,9 +8,10 @@ import type { Workload } from "../owner.ts";
 import { ingressSandboxId } from "../scope.ts";
 import { bridgeElements, bridgeTable, ingressElements, ingressTable } from "./bridge-table.ts";
 import { identityKeys } from "./identity.ts";
-import { judgeTable, policyTableName } from "./judge-table.ts";
+import { judgeTable } from "./judge-table.ts";
 import { acceptedPolicy } from "./labels.ts";
 import { isImplicit, isLimited, type LocalMember, type Members, ownerOf } from "./members.ts";
+import { multicastElements, multicastTable } from "./multicast.ts";
 import { judgeElement } from "./port-lists.ts";
 import { type PortProtocol, sides } from "./rules.ts";
 import { Subject, type SubjectRules, type Surroundings } from "./subject.ts";
@@ -77,6 +78,7 @@ export class NamespacePlanner {
     const ns = this.#ns;
     const draft: Draft = { state, parts: new Map(), subjects: new Map(), identityNumbers: new Map() };
     const guards: Parts = new Map();
+    const receivers: Parts = new Map();
     const filters: KernelObject[] = [];
     const networkIds = new Set<string>();
     for (const planned of state.networks) {
@@ -92,7 +94,13 @@ export class NamespacePlanner {
       if (judged.length === 0) continue;
       this.#addNetwork(draft, planned, judged);
       // Containers cannot reach each other on docker_gwbridge in any case.
-      if (!isImplicit(network)) filters.push(...bridges.map((link) => ({ kind: "bridge-filter", ns, link }) as const));
+      if (isImplicit(network)) continue;
+      const subnets = network.pools.map(({ subnet }) => subnet);
+      receivers.set(
+        network.id,
+        judged.flatMap(({ member }) => multicastElements(member, subnets)),
+      );
+      filters.push(...bridges.map((link) => ({ kind: "bridge-filter", ns, link }) as const));
     }
     this.#addPublished(draft);
     const isJudging = draft.subjects.size > 0;
@@ -101,13 +109,14 @@ export class NamespacePlanner {
     const objects = [
       ...filters,
       ...(guards.size > 0 ? this.#table(bridgeTable(ns), guards) : []),
+      ...(receivers.size > 0 ? this.#table(multicastTable, receivers) : []),
       ...(isJudging ? this.#table(judgeTable(ns === "host" ? "host" : "overlay"), draft.parts) : []),
     ];
     return { objects, isJudging, networkIds };
   }
 
   #table(table: NftTable, parts: Parts): readonly KernelObject[] {
-    const group = { family: table.family, table: policyTableName, name: "all", parts };
+    const group = { family: table.family, table: table.name, name: "all", parts };
     return [
       { kind: "nft-table", ns: this.#ns, table },
       { kind: "nft-elements", ns: this.#ns, group },
