@@ -220,7 +220,7 @@ function nftSteps(
     const { ns, group } = object;
     groupsOf(ns).removed.push(group);
     const gone = draft(ns).removeTables.some(({ family, name }) => family === group.family && name === group.table);
-    if (!gone) groupsOf(ns).removeElements.push(...[...group.parts.values()].flat());
+    if (!gone) for (const element of [...group.parts.values()].flat()) groupsOf(ns).removeElements.push(element);
   }
   for (const object of removed) {
     if (object.kind !== "nft-element") continue;
@@ -239,8 +239,9 @@ function nftSteps(
       const change = changeOf(had?.kind === "nft-elements" ? had.group : undefined, object.group);
       const groups = groupsOf(object.ns);
       groups.ensured.push(object.group);
-      groups.removeElements.push(...change.removed);
-      groups.ensureElements.push(...change.ensured);
+      // A group can have more elements than a call can have arguments.
+      for (const element of change.removed) groups.removeElements.push(element);
+      for (const element of change.ensured) groups.ensureElements.push(element);
     }
   }
   return [...drafts.values()]

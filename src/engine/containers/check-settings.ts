@@ -1,6 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
 import { tryParseIp } from "../../base/ip.ts";
-import { checkConfiningLabels, hasPolicy, policyLabelsIn, readPolicy } from "../../network/mod.ts";
+import { checkConfiningLabels, checkPolicySize, hasPolicy, policyLabelsIn, readPolicy } from "../../network/mod.ts";
 import type { HealthSpec } from "../health/model.ts";
 import { checkWorkingDirectory } from "../lifecycle/merge.ts";
 import { checkRestartPolicy } from "../lifecycle/restart.ts";
@@ -111,6 +111,7 @@ function checkConfinement(host: HostSpec): void {
 }
 
 function checkPolicyLabels({ labels, networkMode, task }: ContainerSpec): void {
+  if (task === undefined) checkPolicySize(labels);
   readPolicy(labels);
   const [label] = Object.keys(policyLabelsIn(labels));
   if (task !== undefined && label !== undefined && task.hasPolicy !== true && hasPolicy(labels)) {

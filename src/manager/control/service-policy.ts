@@ -1,5 +1,5 @@
 import { messageOf } from "../../base/errors.ts";
-import { checkPlacement, hasPolicy, isPolicyLabel, readPolicy } from "../../network/mod.ts";
+import { checkPlacement, checkPolicySize, hasPolicy, isPolicyLabel, readPolicy } from "../../network/mod.ts";
 import { driverOf } from "../../swarm/state/network-facts.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { networksOf, policyProblemOf } from "../../swarm/state/policy.ts";
@@ -19,6 +19,7 @@ export function checkServicePolicy(view: View, spec: ServiceSpec, before: Servic
   const labels = spec.annotations?.labels ?? {};
   const networks = networksOf(view, spec);
   try {
+    checkPolicySize(labels, before?.spec?.annotations?.labels);
     readPolicy(labels);
     checkPlacement({
       labels,

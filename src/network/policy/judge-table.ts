@@ -5,7 +5,7 @@
  * element cuts the connections that it allowed. Two kinds of numbers are looked up, into `meta priority`:
  *
  *   the subject's address                                  -> its number, for one side   (to, from, clients, clientsAt)
- *   that number and the other end's identity or address    -> a list of ports            (members, exact, ranges, hostRanges)
+ *   that number and the other end's identity or address    -> a list of ports            (members, exact, listed, ranges, hostRanges)
  *
  * A task's start therefore adds a few elements, however many rules there are. Identities need a second register, the
  * packet's mark, which is only free in an overlay's namespace. On the host, members are exact addresses.
@@ -148,6 +148,7 @@ function sets(kind: TableKind): readonly string[] {
         `map to${family} { type ${address} : classid; }`,
         `map from${family} { type ${address} : classid; }`,
         `map exact${family} { type classid . ${address} : classid; }`,
+        `map listed${family} { type classid . ${address} : classid; }`,
         `map ranges${family} { type classid . ${address} : classid; flags interval; }`,
         `map hostRanges${family} { type classid . ${address} : classid; flags interval; }`,
         ...(kind === "host"
@@ -237,6 +238,7 @@ function sideChain(
       ? [[`meta mark set ${peer} map @identities${family}`, "meta mark map @members"] as const]
       : []),
     ["", `${peer} map @exact${family}`],
+    ["", `${peer} map @listed${family}`],
     [`${peer} @hosts${family}`, `${peer} map @hostRanges${family}`],
     [`${peer} != @hosts${family}`, `${peer} map @ranges${family}`],
   ];
@@ -284,7 +286,12 @@ function hostChains(family: IpFamily): readonly string[] {
   const caller = subjectLookup("to", family, "original");
   const clientChains = (name: string, subject: string) => {
     const lookup = (map: string) =>
-      lookupRules({ side: "clients", tuple: "original", subject, steps: [["", `${client} map @${map}${family}`]] });
+      lookupRules({
+        side: "clients",
+        tuple: "original",
+        subject,
+        steps: ["listed", map].map((one) => ["", `${client} map @${one}${family}`]),
+      });
     return [
       chain(`${name}_host`, lookup("hostRanges")),
       chain(name, [
@@ -297,7 +304,7 @@ function hostChains(family: IpFamily): readonly string[] {
       ]),
     ];
   };
-  const steps = ["exact", "hostRanges"].map((map) => ["", `${server} map @${map}${family}`] as const);
+  const steps = ["exact", "listed", "hostRanges"].map((map) => ["", `${server} map @${map}${family}`] as const);
   return [
     chain(`to_host${family}`, [
       "meta priority @anyPort goto allow_to",

@@ -1,7 +1,8 @@
 import { EngineError } from "../../base/errors.ts";
 import { parseGoBool } from "../../base/go-values.ts";
 import { nearestName } from "../../base/nearest-name.ts";
-import { parseRules, type Rule, type Side, sides } from "./rules.ts";
+import { getOwn } from "../../base/records.ts";
+import { hasMoreEntries, parseRules, type Rule, type Side, sides } from "./rules.ts";
 
 export type Labels = Readonly<Record<string, string>>;
 
@@ -66,10 +67,31 @@ export function readPolicy(labels: Labels): Policy {
 function rulesIn(labels: Labels, side: Side): readonly Rule[] | undefined {
   const text = labels[policyLabels[side]];
   try {
-    return text === undefined ? undefined : parseRules(side, text);
+    if (text === undefined) return undefined;
+    return hasMoreEntries(text, maxEntries.stored) ? [] : parseRules(side, text);
   } catch (error) {
     if (error instanceof SyntaxError) throw refusal(policyLabels[side], error.message);
     throw error;
+  }
+}
+
+/**
+ * The most entries of one label. Earlier releases had no limit, and could load about 40,000 addresses. A longer list that
+ * they have stored allows nothing.
+ */
+const maxEntries = { new: 10_000, stored: 40_000 } as const;
+
+/**
+ * Call it before `readPolicy`, which takes long for long lists.
+ * @param stored the labels that were accepted earlier.
+ * @throws {EngineError} `invalid` if a list is too long.
+ */
+export function checkPolicySize(labels: Labels, stored: Labels = {}): void {
+  for (const label of sides.map((side) => policyLabels[side])) {
+    const text = getOwn(labels, label) ?? "";
+    if (hasMoreEntries(text, text === getOwn(stored, label) ? maxEntries.stored : maxEntries.new)) {
+      throw refusal(label, `it has more than ${maxEntries.new} entries. Combine addresses and ports into ranges`);
+    }
   }
 }
 
@@ -114,6 +136,7 @@ export function checkNetworkPolicy(spec: {
 }): void {
   const option = Object.keys(spec.options).find(isPolicyLabel);
   if (option !== undefined) throw new EngineError("invalid", `invalid option ${option}: set it as a label`);
+  checkPolicySize(spec.labels);
   readPolicy(spec.labels);
   for (const label of Object.keys(policyLabelsIn(spec.labels))) {
     if (!networkNames.includes(label)) throw refusal(label, `a network can only have ${networkNames.join(" and ")}`);

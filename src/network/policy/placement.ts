@@ -1,6 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
 import type { Network } from "../model.ts";
-import { acceptedPolicy, canEnforceOn, hasPolicy, type Labels, policyLabels } from "./labels.ts";
+import { acceptedPolicy, canEnforceOn, checkPolicySize, hasPolicy, type Labels, policyLabels } from "./labels.ts";
 
 /** The facts that decide whether rules can be enforced for a container or for a service's tasks. */
 export interface Placement {
@@ -23,6 +23,7 @@ export function needsPolicy(workload: {
 export function checkPlacement(placement: Placement): void {
   if (!needsPolicy(placement)) return;
   const { labels, networks, hasResolver } = placement;
+  checkPolicySize(labels, labels);
   const other = networks.find(({ driver }) => driver !== "null" && !canEnforceOn(driver));
   if (other !== undefined) {
     const found = `network ${other.name} has the driver ${other.driver}`;

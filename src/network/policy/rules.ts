@@ -33,6 +33,7 @@ export interface Rule {
 const peerPrefix = "peer.";
 export const peerWords = ["any", "internet", "private", "host"] as const;
 const prefixes = ["service", "container", "stack", "label", "peer"] as const;
+const entryPattern = /[^\s,]+/g;
 const namePattern = /^[a-zA-Z0-9][\w.-]*$/;
 const dnsPattern = /^([a-z0-9_][a-z0-9_-]{0,62}\.)*[a-z][a-z0-9-]{0,62}$/;
 
@@ -52,7 +53,7 @@ const misplaced: Readonly<Record<Side, { readonly kinds: readonly Peer["kind"][]
 
 /** Parses a label's value. `none` is the empty list. @throws {SyntaxError} with the entry and what is wrong with it. */
 export function parseRules(side: Side, text: string): readonly Rule[] {
-  const entries = text.split(/[\s,]+/).filter((entry) => entry !== "");
+  const entries = text.match(entryPattern) ?? [];
   if (entries.length === 0) throw new SyntaxError('the list is empty: write "none" to allow nothing');
   if (entries.length === 1 && entries[0] === "none") return [];
   return entries.map((entry) => {
@@ -67,6 +68,11 @@ export function parseRules(side: Side, text: string): readonly Rule[] {
       throw new SyntaxError(`${JSON.stringify(entry)}: ${error.message}`, { cause: error });
     }
   });
+}
+
+/** Whether a label's value has more than `count` entries. It reads no further. */
+export function hasMoreEntries(text: string, count: number): boolean {
+  return text.matchAll(entryPattern).drop(count).next().done !== true;
 }
 
 /** Parses one entry. @throws {SyntaxError} */

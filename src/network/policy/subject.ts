@@ -1,11 +1,12 @@
 import { valueFor } from "../../base/groups.ts";
-import { type Cidr, familyOf, type IpAddress } from "../../base/ip.ts";
+import { bitsOf, type Cidr, contains, familyOf, type IpAddress } from "../../base/ip.ts";
 import type { NftElement } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
 import { type AddressClass, classOf, privateRanges, specialRanges } from "./address-classes.ts";
 import { splitAddresses } from "./address-ranges.ts";
 import { type KeyExists, peerKeys } from "./identity.ts";
 import type { Mode } from "./labels.ts";
+import { indexByName } from "./name-index.ts";
 import { judgeElement, portListElements } from "./port-lists.ts";
 import { formatRule, type Peer, type Ports } from "./rules.ts";
 import { opensAddress, type RuleList } from "./verdict.ts";
@@ -31,7 +32,6 @@ export interface Surroundings {
 
 /** All rules of a list that name the same peer. */
 interface PeerRules {
-  readonly id: number;
   readonly peer: Peer;
   readonly stack: string | undefined;
   readonly ports: (Ports | undefined)[];
@@ -49,19 +49,34 @@ export class Subject {
   readonly #nextNumber: () => number;
   readonly #inside: readonly PeerRules[];
   readonly #outside: readonly PeerRules[];
-  /** The lists of ports, by the ids of the rules that they unite. */
+  /** The lists of ports, by the numbers of the sets of ports that they unite. */
   readonly #portLists = new Map<string, { readonly number: number; readonly elements: readonly NftElement[] }>();
+  /** Rules with equal ports have the same number. */
+  readonly #portSets = new Map<PeerRules, number>();
+  /** The rules that name members, and those that cover a DNS name. The latter is undefined if no rule has one. */
+  readonly #naming: readonly PeerRules[];
+  readonly #covering: ((name: string) => readonly PeerRules[]) | undefined;
   readonly #fixed: readonly NftElement[];
 
   constructor({ mode, inside, outside, subnets }: SubjectRules, nextNumber: () => number) {
     this.number = nextNumber();
     this.#nextNumber = nextNumber;
     const isOpen = inside.length === 0 && outside.length === 0;
-    this.#inside = isOpen ? [] : byPeer(inside, 0);
-    this.#outside = isOpen || outside === inside ? this.#inside : byPeer(outside, this.#inside.length);
+    this.#inside = isOpen ? [] : byPeer(inside);
+    this.#outside = isOpen || outside === inside ? this.#inside : byPeer(outside);
+    const numbers = new Map<string, number>();
+    for (const rules of new Set([...this.#inside, ...this.#outside])) {
+      this.#portSets.set(
+        rules,
+        valueFor(numbers, JSON.stringify(rules.ports), () => numbers.size),
+      );
+    }
+    this.#naming = this.#inside.filter(({ peer }) => peer.kind !== "cidr" && peer.kind !== "dns");
+    const domains = this.#outside.filter(({ peer }) => peer.kind === "dns");
+    this.#covering = domains.length === 0 ? undefined : indexByName(domains);
     this.#fixed = isOpen
       ? [judgeElement("anyPort", this.number)]
-      : [...(mode === "audit" ? [judgeElement("audited", this.number)] : []), ...this.#rangeElements(subnets)];
+      : [...(mode === "audit" ? [judgeElement("audited", this.number)] : []), ...this.#addressElements(subnets)];
   }
 
   /** The subject's elements, in named parts. A part that has not changed is the same object. */
@@ -79,21 +94,43 @@ export class Subject {
 
   #namedPeers({ members, exists, names, isHost }: Surroundings): ReadonlyMap<number | IpAddress, PeerRules[]> {
     const found = new Map<number | IpAddress, PeerRules[]>();
-    for (const rules of this.#inside) {
+    for (const rules of this.#naming) {
       const named = peerKeys(rules.peer, rules.stack, exists).flatMap((key) => members.get(key) ?? []);
       for (const member of new Set(named)) valueFor(found, member, () => []).push(rules);
     }
-    const domains = this.#outside.filter(({ peer }) => peer.kind === "dns");
-    for (const [address, known] of domains.length === 0 ? [] : names) {
-      const addressClass = classOf(address, isHost);
-      const opening = domains.filter(({ peer }) => known.some((name) => opensAddress(peer, name, addressClass)));
+    const covering = this.#covering;
+    if (covering === undefined) return found;
+    for (const [address, known] of names) {
+      const opening = known.flatMap((name) =>
+        covering(name).filter(({ peer }) => opensAddress(peer, name, classOf(address, isHost))),
+      );
       if (opening.length > 0) valueFor(found, address, () => []).push(...opening);
     }
     return found;
   }
 
-  #rangeElements(subnets: readonly Cidr[]): readonly NftElement[] {
-    const all = [...new Set([...this.#inside, ...this.#outside])];
+  /** Single outside addresses go into a hash map, because the time to load intervals grows with their square. */
+  #addressElements(subnets: readonly Cidr[]): readonly NftElement[] {
+    const listed = new Map<IpAddress, PeerRules[]>();
+    const others = new Set([...this.#inside, ...this.#outside]);
+    for (const rules of this.#outside) {
+      if (rules.peer.kind !== "cidr") continue;
+      const { address, prefix } = rules.peer.cidr;
+      if (prefix < bitsOf(familyOf(address)) || subnets.some((subnet) => contains(subnet, address))) continue;
+      valueFor(listed, address, () => []).push(rules);
+      others.delete(rules);
+    }
+    return [
+      ...listed
+        .entries()
+        .map(([address, rules]) =>
+          judgeElement(`listed${familyOf(address)}`, joined(this.number, address), this.#portList(rules)),
+        ),
+      ...this.#rangeElements([...others], subnets),
+    ];
+  }
+
+  #rangeElements(all: readonly PeerRules[], subnets: readonly Cidr[]): readonly NftElement[] {
     const items: { readonly cidr: Cidr; readonly rules?: PeerRules; readonly isSubnet?: true }[] = [
       ...all.flatMap((rules) => (rules.peer.kind === "cidr" ? [{ cidr: rules.peer.cidr, rules }] : [])),
       ...subnets.map((cidr) => ({ cidr, isSubnet: true as const })),
@@ -107,7 +144,8 @@ export class Subject {
         const merged: { readonly first: IpAddress; last: IpAddress; readonly list: number | undefined }[] = [];
         for (const { first, last, within } of ranges) {
           const isMember = set === "ranges" && within.some(({ isSubnet }) => isSubnet);
-          const word: AddressClass | undefined = isMember ? undefined : classOf(first, () => set === "hostRanges");
+          const word: AddressClass | undefined =
+            isMember || words.length === 0 ? undefined : classOf(first, () => set === "hostRanges");
           const matching = [
             ...words.filter(({ peer }) => peer.kind === "any" || peer.kind === word),
             ...within.flatMap(({ rules }) => rules ?? []),
@@ -126,7 +164,7 @@ export class Subject {
   }
 
   #portList(united: readonly PeerRules[]): number {
-    const key = united.map(({ id }) => id).join();
+    const key = [...new Set(united.map((rules) => this.#portSets.get(rules)))].join();
     return valueFor(this.#portLists, key, () => {
       const number = this.#nextNumber();
       const ports = united.flatMap((rules) => rules.ports);
@@ -135,11 +173,11 @@ export class Subject {
   }
 }
 
-function byPeer(lists: readonly RuleList[], firstId: number): readonly PeerRules[] {
+function byPeer(lists: readonly RuleList[]): readonly PeerRules[] {
   const groups = new Map<string, PeerRules>();
   for (const { stack, rules } of lists.length === 0 ? allowAll : lists) {
     for (const { peer, ports } of rules) {
-      const make = (): PeerRules => ({ id: firstId + groups.size, peer, stack, ports: [] });
+      const make = (): PeerRules => ({ peer, stack, ports: [] });
       valueFor(groups, `${stack ?? ""} ${formatRule({ peer })}`, make).ports.push(ports);
     }
   }

@@ -74,6 +74,18 @@ test("the edges of the network under a policy", { timeout: 600_000 }, async (t) 
       }
     });
 
+    await t.test("a list beyond the limit is refused", async () => {
+      const label = `weft.allow.from=${"app,".repeat(10_001)}`;
+      for (const command of [
+        webService("long", ...onManager, "--label", label),
+        ["service", "update", "--label-add", label, "db"],
+        ["create", "--label", label, "unused"],
+        ["network", "create", "--label", label, "long"],
+      ]) {
+        assert.match((await lab.docker(1, ...command)).stderr, /more than 10000 entries/);
+      }
+    });
+
     await t.test("large packets reach a port with rules between hosts with a small MTU", async () => {
       await lab.ok(1, ...webService("store", ...onManager, "--label", "weft.allow.from=app:80"));
       await lab.ok(1, ...webService("app", "--network", "back", "--constraint", "node.role==worker"));

@@ -253,6 +253,27 @@ inOwnMachine(import.meta.filename, () => {
     assert.ok(many < few * 1.05, `${many} bytes of nftables commands, against ${few}`);
   });
 
+  test("long lists that an earlier release stored are enforced, or close their side if it could not load them", async () => {
+    await using world = await openPolicyWorld();
+    await world.network("bridge", "net", 1);
+    using _servers = await serve(world.kernel, world.outside, { ports: [80], addresses: Object.values(outside) });
+    const list = (length: number) => {
+      const others = Array.from({ length }, (_, index) => `198.18.${index >> 8}.${index & 255}:80`);
+      return { "weft.allow.to": [outside.public, ...others].join() };
+    };
+    await world.setServices({ api: list(20_000) });
+    const api = await world.task("api", "net");
+    assert.deepEqual(
+      [await calls(world, api, outside.public), await calls(world, api, outside.private)],
+      [true, false],
+    );
+    await world.setServices({ api: list(60_000) });
+    await world.restart();
+    await world.open(api.request);
+    assert.equal(await calls(world, api, outside.public), false);
+    await assert.rejects(world.task("api", "net"), /weft.allow.to: it has more than 10000 entries/);
+  });
+
   test("the rules hold during a flush of nftables, and while no weftd runs", async () => {
     await using world = await openPolicyWorld({ keeps: true });
     await world.network("bridge", "net", 1);
