@@ -173,6 +173,10 @@ class InMemoryKernel implements FakeKernel {
     this.#world.securityProblem = problem;
   }
 
+  tableMismatch(_ns: Netns, _tables: readonly NftTable[]): string | undefined {
+    return undefined;
+  }
+
   tableError(_table: NftTable): string | undefined {
     return undefined;
   }

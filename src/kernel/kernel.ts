@@ -45,6 +45,8 @@ export interface Kernel {
 
   /** Why this kernel refuses a table, in nft's words; undefined if it would load it. Changes nothing. */
   tableError(table: NftTable): string | undefined;
+  /** Reads whether these tables are loaded, and no outdated copy of a guard beside them. If not, says so for users. */
+  tableMismatch(ns: Netns, tables: readonly NftTable[]): string | undefined;
   /**
    * The counters of one of our tables: named ones by name, those of set and map elements as `SET KEY` with decimal
    * numbers (`stopped 4097`). An element without a counter has zero. Empty if there is no such table.

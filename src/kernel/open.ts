@@ -8,7 +8,7 @@ import { type ConntrackMatch, flushConnections } from "./conntrack/flush.ts";
 import { observeConnections, observeUsage } from "./conntrack/observe.ts";
 import { isFeatureDisabled } from "./disabled-features.ts";
 import { openSelfHealing, type SelfHealingReconciler } from "./drift/open.ts";
-import { LowDescriptors } from "./ffi/descriptors.ts";
+import { LowDescriptors, preventInheritance } from "./ffi/descriptors.ts";
 import { inNamespace, ownNamespaceFd } from "./ffi/namespace.ts";
 import {
   type ConntrackUsage,
@@ -35,6 +35,10 @@ import { lowDescriptorsNeeded, NftContexts } from "./nftables/contexts.ts";
 import { type CounterValue, countersOf } from "./nftables/counters.ts";
 import { ensureDnsChains } from "./nftables/dns-chains.ts";
 import { type ForeignChains, openForeignChains } from "./nftables/foreign.ts";
+import { isCopy } from "./nftables/guard-copies.ts";
+import { removeOrphanedCopies } from "./nftables/orphaned-copies.ts";
+import { tableComment, tableId } from "./nftables/script.ts";
+import { commentOf, ownedTables } from "./nftables/tables.ts";
 import { observeLinks, observePeers, observeRoutes } from "./observe.ts";
 import { Reconciler } from "./reconciler.ts";
 import { observeSecurityAssociations } from "./security/observe.ts";
@@ -67,7 +71,9 @@ export async function openKernel(
   // here, before the main thread enters another one.
   await readFile("/proc/self/stat");
   ownNamespaceFd();
-  return new LinuxKernel(options, LowDescriptors.reserve(lowDescriptorsNeeded));
+  const kernel = new LinuxKernel(options, LowDescriptors.reserve(lowDescriptorsNeeded));
+  if (options.keeps === true) await kernel.removeOrphanedCopies();
+  return kernel;
 }
 
 /** Also gives access to other firewalls' chains. */
@@ -82,6 +88,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
   readonly #low: LowDescriptors;
   readonly #nft: NftContexts;
   readonly #units: Reconciler;
+  readonly #inheritance = preventInheritance();
 
   readonly #kept: SelfHealingReconciler | undefined;
 
@@ -139,6 +146,18 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
       check: (script) => this.#checkNft(ns, script),
       family,
     });
+  }
+
+  removeOrphanedCopies(): Promise<void> {
+    return removeOrphanedCopies(() => this.#namespaces.get("host").netfilter(), this.#log);
+  }
+
+  tableMismatch(ns: Netns, tables: readonly NftTable[]): string | undefined {
+    const socket = this.#namespaces.get(ns).netfilter();
+    const missing = tables.find((table) => commentOf(socket, table) !== tableComment(table));
+    if (missing !== undefined) return `the nftables table ${tableId(missing)} is missing or was replaced`;
+    const stale = ownedTables(socket).find(({ name, port }) => isCopy(name) && !this.#nft.isOwnPort(port));
+    return stale && `another process keeps old rules in the nftables table ${tableId(stale)}. End it, or reboot`;
   }
 
   tableError({ family, name, body }: NftTable): string | undefined {
@@ -235,6 +254,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#inheritance[Symbol.dispose]();
     await this.#kept?.[Symbol.asyncDispose]();
     await this.#nft[Symbol.asyncDispose]();
     this.#low[Symbol.dispose]();

@@ -1,8 +1,9 @@
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { closeSync, openSync } from "node:fs";
 import { InvariantError } from "../../base/errors.ts";
 import { KernelError } from "../kernel.ts";
 import { errno } from "./errno.ts";
-import { closeFd, closeFdAside, duplicateFd } from "./libc.ts";
+import { closeFd, closeFdAside, duplicateFd, setAllCloseOnExec, setCloseOnExec } from "./libc.ts";
 
 /** select(2) only supports descriptors below this. glibc aborts the process for others. */
 export const selectLimit = 1024;
@@ -20,6 +21,16 @@ export function raiseDescriptor(fd: number): number {
   if (raised === undefined) return fd;
   closeFd(fd);
   return raised;
+}
+
+/**
+ * Until the result is disposed, children get only the descriptors in their `stdio`. Node passes on whatever a native
+ * library has opened without close-on-exec, and a child that outlives this process would keep it open. Node publishes on
+ * this channel before each start of a child, except those that it waits for synchronously.
+ */
+export function preventInheritance(): Disposable {
+  subscribe("child_process", setAllCloseOnExec);
+  return { [Symbol.dispose]: () => void unsubscribe("child_process", setAllCloseOnExec) };
 }
 
 /** Threads of the pool that may be busy with closing. */
@@ -75,7 +86,10 @@ export class LowDescriptors implements Disposable {
       const fd = this.#vacate();
       if (fd === undefined) break;
       const opened = what.open();
-      if (what.isIts(fd)) return { opened, fd };
+      if (what.isIts(fd)) {
+        setCloseOnExec(fd);
+        return { opened, fd };
+      }
       what.close(opened);
       this.#refill(fd);
     }

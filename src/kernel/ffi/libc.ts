@@ -9,6 +9,8 @@ const prototypes = {
   write: "intptr_t write(int fd, const uint8_t *buffer, size_t size)",
   close: "int close(int fd)",
   fcntl: "int fcntl(int fd, int command, int argument)",
+  // Variadic in C; on x86-64 and arm64 its arguments travel like those of any other function.
+  syscall: "long syscall(long number, long a, long b, long c)",
   syncfs: "int syncfs(int fd)",
   fallocate: "int fallocate(int fd, int mode, int64_t offset, int64_t length)",
   inotify_init1: "int inotify_init1(int flags)",
@@ -125,6 +127,18 @@ const F_DUPFD_CLOEXEC = 1030;
 export function duplicateFd(fd: number, atLeast: number): number | undefined {
   const copy = call("fcntl", fd, F_DUPFD_CLOEXEC, atLeast);
   return copy < 0 ? undefined : copy;
+}
+
+const [F_SETFD, FD_CLOEXEC] = [2, 1];
+const [SYS_close_range, CLOSE_RANGE_CLOEXEC] = [436, 4];
+
+export function setCloseOnExec(fd: number): void {
+  call("fcntl", fd, F_SETFD, FD_CLOEXEC);
+}
+
+/** The same for all descriptors but the standard streams. Does nothing before Linux 5.11. */
+export function setAllCloseOnExec(): void {
+  call("syscall", SYS_close_range, 3, 0xffffffff, CLOSE_RANGE_CLOEXEC);
 }
 
 export const CLONE_NEWNET = 0x40000000;

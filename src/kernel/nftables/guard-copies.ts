@@ -9,7 +9,7 @@ import { elementId, tableId, tableIdOf, transaction } from "./script.ts";
 const suffix = "-copy";
 
 /** Whether a table is one of these copies. Only their owner may change them. */
-export const isCopy = (name: string) => name.endsWith(suffix);
+export const isCopy = (name: string) => name.startsWith("weft") && name.endsWith(suffix);
 
 interface Copy {
   readonly table: NftTable;
@@ -79,6 +79,9 @@ export class GuardCopies implements AsyncDisposable {
     } catch (error) {
       if (!(error instanceof KernelError)) throw error;
       this.#copies.clear();
+      // Closing the socket deletes the copies, which would otherwise keep their old rules.
+      await this.#context?.[Symbol.asyncDispose]();
+      this.#context = undefined;
       // Linux before 5.12 has no owners, and another daemon in the namespace may have the name. The tables themselves
       // exist.
       if (!this.#isLogged)

@@ -10,6 +10,8 @@ type TableName = Pick<NftTable, "family" | "name">;
 
 /** linux/netfilter/nf_tables.h */
 const NFT_MSG_GETTABLE = (10 << 8) | 1;
+const NFT_MSG_DELTABLE = (10 << 8) | 2;
+const NFNL_SUBSYS_NFTABLES = 10;
 const NFT_MSG_GETCHAIN = (10 << 8) | 4;
 const NFT_MSG_GETRULE = (10 << 8) | 7;
 const NFTA_TABLE = { NAME: 1, USERDATA: 6, OWNER: 7 } as const;
@@ -29,6 +31,26 @@ export function commentOf(socket: NetlinkSocket, table: TableName): string | und
 /** Whether the table exists and belongs to a process (`flags owner`). */
 export function hasOwner(socket: NetlinkSocket, table: TableName): boolean {
   return find(socket, table)?.has(NFTA_TABLE.OWNER) === true;
+}
+
+/** The tables that belong to a socket, each with that socket's netlink port. */
+export function ownedTables(socket: NetlinkSocket): readonly (TableName & { readonly port: number })[] {
+  return (["inet", "ip", "ip6", "bridge"] as const).flatMap((family) =>
+    socket
+      .dump("list tables", () => request(NFT_MSG_GETTABLE, { family, name: "" }, flags.dump))
+      .flatMap((message) => {
+        const { attributes } = splitPayload(message, "nfgenmsg", 4);
+        const [name, owner] = [attributes.string(NFTA_TABLE.NAME), attributes.sized(NFTA_TABLE.OWNER, 4)];
+        return name === undefined || owner === undefined
+          ? []
+          : { family, name, port: Buffer.from(owner).readUInt32BE() };
+      }),
+  );
+}
+
+export function deleteTable(socket: NetlinkSocket, table: TableName): void {
+  const message = request(NFT_MSG_DELTABLE, table, flags.acknowledge);
+  socket.batch(`delete table ${table.family} ${table.name}`, NFNL_SUBSYS_NFTABLES, [message]);
 }
 
 export function hasChain(socket: NetlinkSocket, table: TableName, chain: string): boolean {

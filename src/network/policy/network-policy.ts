@@ -30,7 +30,10 @@ import { type BridgeModule, findPolicyProblem } from "./support.ts";
 import { matchesName, mayLookUp } from "./verdict.ts";
 
 export interface NetworkPolicyDependencies {
-  readonly kernel: Pick<Kernel, "reconcile" | "tableError" | "watchPacketLog" | "links" | "watchAddresses">;
+  readonly kernel: Pick<
+    Kernel,
+    "reconcile" | "tableError" | "tableMismatch" | "watchPacketLog" | "links" | "watchAddresses"
+  >;
   readonly catalogue: KnownRecords;
   /** The bridge of a network of this host. */
   readonly bridgeOf: (network: Network) => Omit<PlannedNetwork, "network">;
@@ -265,9 +268,9 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     await Promise.all(keys.map((key) => this.#loop.ready(key)));
   }
 
-  /** Resolves when every change so far is in the kernel. @throws the error of a namespace that has refused one. */
+  /** Resolves when every change so far is in the kernel. @throws if the kernel has refused one, or lacks the rules. */
   async inForce(): Promise<void> {
-    await Promise.all([...this.#namespaces.keys()].map((key) => this.#loop.ready(key)));
+    await Promise.all([...this.#namespaces.keys()].map((key) => this.#verify(key)));
   }
 
   /** The kernel keeps everything, so the rules hold without weftd. */
@@ -285,6 +288,19 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     const policy = member && this.#members.policyOf(member);
     const workload = member && this.#members.workloadOf(member.endpoint.owner);
     return policy && workload && { policy, identity: workload.identity };
+  }
+
+  async #verify(key: string): Promise<void> {
+    await this.#loop.ready(key);
+    const { ns, plan } = this.#namespaces.get(key) ?? {};
+    const tables = plan?.objects.flatMap((object) => (object.kind === "nft-table" ? object.table : [])) ?? [];
+    if (ns === undefined || (ns !== "host" && tables.length === 0)) return;
+    const mismatch = () => this.#deps.kernel.tableMismatch(ns, tables);
+    if (mismatch() === undefined) return;
+    // The plan may be a later one that is still being applied.
+    await this.#loop.ready(key);
+    const reason = mismatch();
+    if (reason !== undefined) throw new EngineError("unavailable", this.problem ?? reason);
   }
 
   #isPresent(ownerId: string): boolean {
