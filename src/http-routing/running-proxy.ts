@@ -2,7 +2,6 @@ import { existsSync } from "node:fs";
 import { anySignal, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
-import { formatCidr } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import { KeyedLoop } from "../base/reconcile.ts";
 import type {
@@ -150,7 +149,7 @@ export class RunningProxy implements AsyncDisposable {
     this.#table ??= routeTable(
       routes.services(),
       (service) => (service.cluster ?? "") === cluster && (readsTraefik || service.isTraefik !== true),
-      () => [...policy.hostAddresses(), ...policy.overlaySubnets().map(formatCidr)].sort((a, b) => a.localeCompare(b)),
+      () => policy.clientSources(this.#container.id),
     );
     const table = this.#table;
     const wanted = networksOf(table);
@@ -253,7 +252,7 @@ function isOn({ spec }: ContainerRecord, networkId: string): boolean {
 export interface HttpProxyOptions {
   readonly containers: ContainerList & ContainerNetworking;
   readonly networks: Pick<NodeNetworks, "follow">;
-  readonly policy: Pick<HostPolicy, "hostAddresses" | "watchHostAddresses" | "overlaySubnets">;
+  readonly policy: Pick<HostPolicy, "watchHostAddresses" | "clientSources">;
   readonly routes: ReceivedRoutes;
   readonly clock: Clock;
   readonly log: Log;

@@ -1,4 +1,6 @@
 import { createHash } from "node:crypto";
+import { overlaps, parseCidr, tryParseCidr } from "../base/ip.ts";
+import type { ClientSources } from "../network/mod.ts";
 import { automaticNames } from "./automatic-names.ts";
 import { anyHost, type Entry, type EntryOptions, isForPlain, type RoutedService, routesOf } from "./model.ts";
 import { redirectTable } from "./redirect-table.ts";
@@ -20,8 +22,8 @@ export interface Backend {
   readonly stripped: string;
   /** The name of the cookie that keeps a client on its task, if there is one. */
   readonly cookie: string;
-  /** Set if services limit their clients. A client must be in each list. `hosts` are the ranges that `host` stands for. */
-  readonly clients?: { readonly lists: readonly (readonly string[])[]; readonly hosts: readonly string[] };
+  /** Set if services limit their clients. A client must be in each list. */
+  readonly clients?: ClientSources & { readonly lists: readonly (readonly string[])[] };
 }
 
 export interface RouteTable {
@@ -44,23 +46,22 @@ export interface RouteTable {
 interface Member {
   readonly service: RoutedService;
   readonly entry: Entry;
-  readonly hosts: () => readonly string[];
+  readonly sources: () => ClientSources;
 }
 
 /**
  * Decides which services answer which routes. Services with the same host and path share the requests, and the options
  * of the oldest one count. Pure.
  * @param isOurs whether these proxies serve the service.
- * @param hosts returns the ranges from which nodes and containers call a proxy.
  */
 export function routeTable(
   all: Iterable<RoutedService>,
   isOurs = (_: RoutedService) => true,
-  hosts = (): readonly string[] => [],
+  sources = (): ClientSources => ({ hosts: [], hidden: [] }),
 ): RouteTable {
   const known = [...all].sort(byAge);
   const services = known.filter(isOurs);
-  const members = services.flatMap((service) => service.entries.map((entry): Member => ({ service, entry, hosts })));
+  const members = services.flatMap((service) => service.entries.map((entry): Member => ({ service, entry, sources })));
   const isPassed = ({ entry }: Member) => entry.options.passesTls === true;
   const backends = new Map<string, Backend>();
   const ended = members.filter((member) => !isPassed(member));
@@ -133,13 +134,23 @@ function backendOf(members: readonly Member[]): Backend {
   }));
   const stripped = options.stripsPath === true ? path : "/";
   const lists = members.flatMap(({ entry }) => (entry.clients === undefined ? [] : [entry.clients]));
-  const hasWords = lists.flat().some((peer) => /^[a-z]+$/.test(peer));
-  const clients = lists.length === 0 ? undefined : { lists, hosts: hasWords ? (members[0]?.hosts() ?? []) : [] };
+  const clients =
+    lists.length === 0 ? undefined : members[0] && { lists, ...sourcesFor(lists.flat(), members[0].sources()) };
   const key = createHash("sha256")
     .update(JSON.stringify([targets, options, stripped, ...(clients === undefined ? [] : [clients])]))
     .digest("hex")
     .slice(0, 16);
   return { key, targets, options, stripped, cookie: "weft_route", ...(clients !== undefined && { clients }) };
+}
+
+/** Leaves out the hosts where they decide nothing, because each change of a backend starts a new HAProxy. */
+function sourcesFor(peers: readonly string[], sources: ClientSources): ClientSources {
+  const hidden = sources.hidden.map(parseCidr);
+  const needsHosts = peers.some((peer) => {
+    const range = tryParseCidr(peer) ?? tryParseCidr(`${peer}/32`);
+    return range === undefined || hidden.some((subnet) => overlaps(subnet, range));
+  });
+  return needsHosts ? sources : { ...sources, hosts: [] };
 }
 
 function byAge(a: RoutedService, b: RoutedService): number {

@@ -23,6 +23,7 @@ export { removeForwardRule, withdrawForwardRule } from "./firewall/foreign-firew
 export { restoreForwarding } from "./firewall/forwarding.ts";
 export { flowSides, flowVerdicts } from "./flows/report-rules.ts";
 export type { FlowEnd, FlowEvent } from "./flows/reporter.ts";
+export { relaySources } from "./ingress/proxy-relay.ts";
 export type { Claim, NetworkInspector } from "./inspector.ts";
 export { assignPools } from "./ipam/addresses.ts";
 export { globalDefaultPools, ipam, poolUsage } from "./ipam/mod.ts";

@@ -200,7 +200,7 @@ export interface SandboxRequest {
   /** The container's labels without those of its image, for network policy. */
   readonly labels?: Readonly<Record<string, string>>;
   /** Set for a service's task. `hasRules` says whether the service had a policy when the task was created. */
-  readonly service?: { readonly id: string; readonly hasRules: boolean };
+  readonly service?: { readonly id: string; readonly hasRules: boolean; readonly isHttpProxy?: true };
   /** The directory for `hosts`, `hostname` and `resolv.conf`. */
   readonly filesDirectory: string;
 }

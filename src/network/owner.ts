@@ -25,7 +25,7 @@ export interface Workload {
  * `hasRules` keeps the task closed on a node that has not received them.
  */
 export type Owner =
-  | { readonly kind: "service"; readonly id: string; readonly hasRules: boolean }
+  | { readonly kind: "service"; readonly id: string; readonly hasRules: boolean; readonly isHttpProxy?: true }
   | ({ readonly kind: "container" } & Workload);
 
 const labelsSchema = z.record(z.string(), z.string());
@@ -44,6 +44,11 @@ const workloadFields = {
 export const workloadSchema = z.object(workloadFields);
 
 export const ownerSchema: z.ZodType<Owner> = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("service"), id: z.string(), hasRules: z.boolean() }),
+  z.object({
+    kind: z.literal("service"),
+    id: z.string(),
+    hasRules: z.boolean(),
+    isHttpProxy: z.literal(true).exactOptional(),
+  }),
   z.object({ kind: z.literal("container"), ...workloadFields }),
 ]);

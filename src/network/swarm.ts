@@ -58,7 +58,11 @@ export interface OverlayPeer {
   /** Whose endpoint it is, for network policy. Other engines and earlier releases do not say. */
   readonly owner?: Owner;
   /** Set for an entry, from the release with network policy on. */
-  readonly host?: { readonly addresses: readonly IpAddress[]; readonly judgesClients: boolean };
+  readonly host?: {
+    readonly addresses: readonly IpAddress[];
+    readonly judgesClients: boolean;
+    readonly sendsProxyHeader: boolean;
+  };
 }
 
 /** A name of a remote endpoint on a swarm network, from gossip. */
@@ -85,6 +89,8 @@ export interface RemoteName extends Balancing {
   readonly settingsVersion?: number;
   /** Whether the host that runs the task is a Weft node. */
   readonly isWeft: boolean;
+  /** Whether the task expects a PROXY protocol header from the relays of IPv6 clients. */
+  readonly readsProxyHeader?: true;
   /** Only set on ingress: the task's other networks, where a client's address may belong to another container. */
   readonly near?: readonly Cidr[];
   /**

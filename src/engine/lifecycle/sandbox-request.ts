@@ -37,7 +37,13 @@ export function sandboxRequest(
     filesDirectory: container.dataDirectory,
     controlsNetwork: record.networkControlled === true || mayControlNetwork(spec),
     labels: userLabelsOf(record),
-    ...(spec.task !== undefined && { service: { id: spec.task.serviceId, hasRules: spec.task.hasPolicy === true } }),
+    ...(spec.task !== undefined && {
+      service: {
+        id: spec.task.serviceId,
+        hasRules: spec.task.hasPolicy === true,
+        ...(spec.task.isHttpProxy && { isHttpProxy: true }),
+      },
+    }),
   };
 }
 

@@ -1,5 +1,5 @@
 import type { Backend } from "../table.ts";
-import { clientRules } from "./client-rules.ts";
+import { clientRules, relayedClientRule } from "./client-rules.ts";
 import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
 import { forwardedRules } from "./forwarded.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
@@ -180,6 +180,7 @@ function passingFrontend({ directory, innerSocket, settings, crowdLimits: connec
   return `frontend tls
   mode tcp
   bind fd@${firstDescriptor + 1}
+  ${relayedClientRule}
   ${connectionLimitRules(settings, connectionLimits)}
   log stdout format raw local0 info
   ${logFormat(directory, ['"host":"%{+E}[var(txn.host)]"', '"ms":%Tt'])}
@@ -217,6 +218,7 @@ function frontend(layout: Layout): string {
   return `frontend http
   bind fd@${firstDescriptor}
   bind ${secure} ssl crt-list ${directory}/${files.certificates} strict-sni alpn h2,http/1.1
+  ${relayedClientRule}
   ${connectionLimitRules(settings, layout.crowdLimits)}
   capture request header host len 253
   log stdout format raw local0 info

@@ -9,6 +9,7 @@ import { nearestOf } from "../services/service-table.ts";
 import { affinitySlots, assignByHash, assignSlots, slotCounts } from "../services/slots.ts";
 import { meshIpv6, meshNeighbour, meshPrefix, takesIpv6 } from "./ipv6.ts";
 import { ipv6Uplink, uplinkObjects } from "./ipv6-uplink.ts";
+import { relaySource, relaySources } from "./proxy-relay.ts";
 
 /** The mesh's sandbox on this node. */
 export interface MeshSandbox {
@@ -71,6 +72,7 @@ function sandboxTable({ ingress, uplink, mtuBytes }: MeshSandbox): string {
     baseChain(nftTables.mesh, "forward", [
       `tcp flags & (syn | rst) == syn tcp option maxseg size set ${mtuBytes - headerBytes}`,
       "ct state established,related accept",
+      family === 4 && `ip saddr ${formatCidr(relaySources)} drop`,
       `iifname "${uplink.link}" oifname "${ingress.link}" ct status dnat accept`,
     ]),
     baseChain(nftTables.mesh, "postrouting", [
@@ -108,6 +110,7 @@ export function sandboxObjects(
   const { link, address } = sandbox.ingress;
   const objects: readonly KernelObject[] = [
     ...tableObjects(sandbox, near),
+    { kind: "address", ns, link, address: { address: relaySource(address), prefix: 32 } },
     { kind: "sysctl", ns, key: "net.ipv4.ip_forward", value: "1" },
     // weftd's group may send echo requests, because `weft doctor` tries the way to other nodes from here.
     { kind: "sysctl", ns, key: "net.ipv4.ping_group_range", value: "0 0" },

@@ -4,6 +4,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { type Cidr, familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
+import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { PortBinding } from "../model.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
@@ -14,11 +15,13 @@ import { balancePort, ipv6Coverage, type MeshPort, type MeshSandbox, portKey } f
 import { type EntryDeps, MeshEntry } from "./entry.ts";
 import { MeshFlows } from "./flows.ts";
 import { PortOwners } from "./port-owners.ts";
+import { connectToProxy } from "./proxy-relay.ts";
 
 export interface MeshDeps extends EntryDeps {
   readonly services: ServiceTable;
   readonly peerTable: PeerTable;
   readonly inherited: InheritedState;
+  readonly catalogue?: Pick<Catalogue, "networks">;
   readonly hostPorts: HostPorts;
   readonly clock: Clock;
   /** Must limit a port's clients before it opens. */
@@ -266,7 +269,12 @@ export class RoutingMesh implements AsyncDisposable {
     await kernel.reconcile(unitOf(key), objects, signal);
     crashPoint("mesh.publish");
     if (!hasIpv6) await entry.releaseIpv6(key, signal);
-    if (relays) hostPorts.startRelays(holder, sandbox.uplink.address, undefined);
+    if (relays) {
+      hostPorts.startRelays(holder, sandbox.uplink.address, undefined, (client) => {
+        const published = opened.published.get(key);
+        return published && connectToProxy(client, { ...published, kernel, sandbox, catalogue: this.#deps.catalogue });
+      });
+    }
     hostPorts.refuseOthers(holder);
     const isLedAnew = before === undefined || (before.ipv6 === "direct") !== (ipv6 === "direct");
     if (port.protocol !== "udp") return;

@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import { withSignal } from "../../base/async.ts";
-import type { Cidr, IpAddress } from "../../base/ip.ts";
+import type { IpAddress } from "../../base/ip.ts";
 import type { Endpoint } from "../model.ts";
 import type { Workload } from "../owner.ts";
-import { connectsHosts } from "../scope.ts";
 import type { ServiceSettings } from "../service-settings.ts";
+import { type ClientSources, clientSources } from "./client-sources.ts";
 import { type KeyExists, networkPolicyLabels, type ServiceWorkload } from "./identity.ts";
 import type { Labels } from "./labels.ts";
 import { addressesOf, isImplicit, type KnownRecords } from "./members.ts";
@@ -25,8 +25,7 @@ export interface HostPolicy {
   /** The addresses of this host and of the swarm's other nodes. */
   hostAddresses(): ReadonlySet<IpAddress>;
   watchHostAddresses(listener: () => void): Disposable;
-  /** The subnets of the overlays on this host. */
-  overlaySubnets(): readonly Cidr[];
+  clientSources(proxyContainerId: string): ClientSources;
   /** Resolves when the overlays with these ids have these policy labels. `inForce` then waits for the kernel. */
   settleNetworks(rules: Readonly<Record<string, Labels>>, signal: AbortSignal): Promise<void>;
   /**
@@ -80,11 +79,8 @@ export function hostPolicy(components: {
         return [{ identity: workload.identity, labels: workload.labels, networks, containerId, containerName }];
       }),
     exists: policy.members.exists,
-    overlaySubnets: () =>
-      catalogue
-        .networks()
-        .filter(connectsHosts)
-        .flatMap(({ pools }) => pools.map(({ subnet }) => subnet)),
+    clientSources: (id) =>
+      clientSources(id, { networks: catalogue.networks(), members: policy.members, hosts: policy.hostAddresses() }),
     settleNetworks: (rules, signal) => components.shared.rules.settle(rules, signal),
     hostAddresses: policy.hostAddresses,
     watchHostAddresses: (listener) => policy.hostsChanged.listen(listener),

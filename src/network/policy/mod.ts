@@ -4,6 +4,7 @@
  */
 
 export { type AddressClass, classOf, privateRanges, specialRanges } from "./address-classes.ts";
+export type { ClientSources } from "./client-sources.ts";
 export { type HostPolicy, type Participant, policyDigest } from "./host-policy.ts";
 export * from "./identity.ts";
 export * from "./labels.ts";

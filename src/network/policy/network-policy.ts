@@ -64,7 +64,7 @@ const hostKey = "host";
  * it. Everything comes from stored records, so the first plan after a restart is already the whole one.
  */
 export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
-  /** Emitted when `hostAddresses` may have changed. */
+  /** Emitted when `hostAddresses` or a proxy's `clientSources` may have changed. */
   readonly hostsChanged = new Hub<void>();
   readonly #deps: NetworkPolicyDependencies;
   readonly #members: Members;
@@ -102,7 +102,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     await this.#loop.settle();
   }
 
-  get members(): Pick<Members, "workloadOf" | "exists"> {
+  get members(): Pick<Members, "workloadOf" | "on" | "exists"> {
     return this.#members;
   }
 
@@ -134,6 +134,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   async enter(endpoints: readonly Endpoint[]): Promise<void> {
     const members = endpoints.map(localMember);
     for (const member of members) this.#members.set(member);
+    if (endpoints.some(({ owner }) => owner?.kind === "service" && owner.isHttpProxy)) this.hostsChanged.emit();
     await this.#ready(members.flatMap((member) => this.#concerned(member)));
   }
 
@@ -191,7 +192,13 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
 
   describe(network: Network, { owner, sandboxId }: Endpoint): Pick<OverlayPeer, "owner" | "host"> {
     if (sandboxId === ingressSandboxId) {
-      return { host: { addresses: this.#ownAddresses.get(), judgesClients: this.problem === undefined } };
+      return {
+        host: {
+          addresses: this.#ownAddresses.get(),
+          judgesClients: this.problem === undefined,
+          sendsProxyHeader: true,
+        },
+      };
     }
     const labels = this.#members.workloadOf(owner)?.labels ?? {};
     return owner === undefined ? {} : { owner: announcedOwner(owner, labels, network.spec.labels) };

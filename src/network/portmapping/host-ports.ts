@@ -20,7 +20,7 @@ import {
   type PortRange,
   reusableBindings,
 } from "./plan.ts";
-import { startRejecter, startRelay } from "./relay.ts";
+import { type Connector, startRejecter, startRelay } from "./relay.ts";
 import { RelayedClients } from "./relayed-clients.ts";
 import { startUdpRelay } from "./udp-relay.ts";
 
@@ -231,7 +231,7 @@ export class HostPorts implements Disposable {
    * address's family, and everything that is sent to [::1]. The kernel translates all other packets before they come to
    * these sockets.
    */
-  startRelays(holder: string, ipv4: IpAddress | undefined, ipv6: IpAddress | undefined): void {
+  startRelays(holder: string, ipv4: IpAddress | undefined, ipv6: IpAddress | undefined, connector?: Connector): void {
     for (const held of this.#of(holder)) {
       const { binding, descriptor } = held;
       if (held.server !== undefined || descriptor === undefined) continue;
@@ -250,6 +250,7 @@ export class HostPorts implements Disposable {
         clients: this.#clients,
         log: this.#log,
         onFull,
+        connector,
       });
       held.server = { kind: "relay", end };
     }

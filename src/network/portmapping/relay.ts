@@ -4,6 +4,9 @@ import type { RelayedClients } from "./relayed-clients.ts";
 
 export interface Relay extends Disposable {}
 
+/** Opens the connection for a client; undefined leaves that to the relay. If it throws, the client is dropped. */
+export type Connector = (client: Socket) => Socket | undefined;
+
 /**
  * Copies TCP connections from a listening socket to a container. This is only used for [::1] and for IPv6 clients of a
  * container with only IPv4, which no kernel NAT can serve. Disposing it closes the socket and its connections.
@@ -11,13 +14,21 @@ export interface Relay extends Disposable {}
 export function startRelay(options: {
   readonly descriptor: number;
   readonly to: { readonly host: string; readonly port: number };
+  readonly connector?: Connector | undefined;
   readonly clients: RelayedClients;
   readonly log: Log;
 }): Relay {
   const { clients } = options;
   const open = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (client) => {
-    const target = connect({ ...options.to, allowHalfOpen: true });
+    let target: Socket;
+    try {
+      target = options.connector?.(client) ?? connect({ ...options.to, allowHalfOpen: true });
+    } catch (error) {
+      options.log.debug("cannot relay a connection", { to: options.to, error });
+      client.destroy();
+      return;
+    }
     for (const [socket, other] of [
       [client, target],
       [target, client],

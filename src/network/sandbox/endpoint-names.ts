@@ -112,6 +112,7 @@ function taskRecord(endpoint: Endpoint, task: TaskEndpoint, address: IpAddress):
     ingressPorts: task.ingressPorts,
     ...(task.ports !== undefined && { ports: task.ports }),
     isWeft: true,
+    ...(endpoint.owner?.kind === "service" && endpoint.owner.isHttpProxy && { readsProxyHeader: true }),
     ...balancingOf(task),
     ...(task.settingsVersion !== undefined && { settingsVersion: task.settingsVersion }),
     owner: undefined,

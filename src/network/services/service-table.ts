@@ -21,6 +21,8 @@ export interface Backend {
   readonly isUnreachable: boolean;
   /** Whether the host that runs the task is a Weft node. */
   readonly isWeft: boolean;
+  /** Whether the task expects a PROXY protocol header from the relays of IPv6 clients. */
+  readonly readsProxyHeader?: true;
   /** The published ports; only set on ingress. During an update tasks can have different ports. */
   readonly ingressPorts: readonly ServicePort[];
   /** The subnets of the task's other networks; only set on ingress. */
@@ -201,6 +203,7 @@ export class ServiceTable {
         ...(this.#isPreferred(record) && { isPreferred: true }),
         isUnreachable: isLost(record),
         isWeft: record.isWeft,
+        ...(record.readsProxyHeader && { readsProxyHeader: true }),
         ingressPorts: record.ingressPorts,
         near: record.near ?? [],
       })),

@@ -415,6 +415,7 @@ export function encodeName(name: RemoteName): Uint8Array {
       weft: name.isWeft ? weftRecordVersion : 0,
       weftSourceAffinity: name.sourceAffinity,
       weftMasquerade: name.masquerade,
+      weftReadsProxyHeader: name.readsProxyHeader === true,
       weftPorts: (name.ports ?? []).map(encodePort),
       weftSettingsVersion: BigInt(name.settingsVersion ?? 0),
       weftNear: nearIn(4).map(formatCidr),
@@ -459,6 +460,7 @@ export function decodeName(endpointId: string, record: EndpointRecord, owner?: I
     isWeft: record.weft > 0,
     sourceAffinity: record.weftSourceAffinity,
     masquerade: record.weftMasquerade,
+    ...(record.weftReadsProxyHeader && { readsProxyHeader: true }),
     ...(record.weftSettingsVersion > 0n && { settingsVersion: Number(record.weftSettingsVersion) }),
     owner,
   };

@@ -11,7 +11,7 @@ type Encoded = Omit<MessageInitShape<typeof PeerRecordSchema>, "$typeName" | "$u
 const maxHostAddresses = 64;
 
 export function encodePolicyFields({ owner, host }: PolicyFields): Encoded {
-  if (host !== undefined) return { weftHost: { addresses: [...host.addresses], judgesClients: host.judgesClients } };
+  if (host !== undefined) return { weftHost: { ...host, addresses: [...host.addresses] } };
   if (owner === undefined) return {};
   if (owner.kind === "service") return { weftServiceId: owner.id, weftHasRules: owner.hasRules };
   const { name, stack = "", service = "", labels } = owner.identity;
@@ -22,7 +22,7 @@ export function decodePolicyFields(endpointId: string, record: PeerRecord): Poli
   const { weftHost } = record;
   if (weftHost !== undefined) {
     const addresses = weftHost.addresses.slice(0, maxHostAddresses).flatMap((text) => tryParseIp(text) ?? []);
-    return { host: { addresses, judgesClients: weftHost.judgesClients } };
+    return { host: { addresses, judgesClients: weftHost.judgesClients, sendsProxyHeader: weftHost.sendsProxyHeader } };
   }
   const owner = decodeOwner(endpointId, record);
   return owner === undefined ? {} : { owner };
