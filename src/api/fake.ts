@@ -47,6 +47,7 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
     flows: { query: async () => ({ flows: [], missingNodes: [] }), follow: async () => {} },
     policy: {
       status: async () => [],
+      statusAfter: async () => [],
       check: inMemoryOnly,
       setMode: inMemoryOnly,
       suggest: inMemoryOnly,

@@ -11,6 +11,7 @@ import {
   policyLabels,
   type Target,
 } from "../network/mod.ts";
+import { affectsVerdicts } from "./affects-verdicts.ts";
 import {
   type LockReport,
   labelNetwork,
@@ -61,6 +62,11 @@ export class PolicyControl {
   /** Resolves when all nodes enforce the present rules, or some seconds have passed. Only for managers. */
   status(signal: AbortSignal): Promise<readonly NodeStatus[]> {
     return confirmOnNodes(this.#options, signal);
+  }
+
+  /** The same after a service's update; empty if that changes no verdict. */
+  async statusAfter({ before, after }: ServiceChange, signal: AbortSignal): Promise<readonly NodeStatus[]> {
+    return before !== undefined && (await affectsVerdicts(this.#options, before, after)) ? this.status(signal) : [];
   }
 
   /** Sends nothing. @throws {EngineError} `not-found` */

@@ -1,9 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { isDeepStrictEqual } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
-import { policyLabelsIn } from "../../network/mod.ts";
 import type { ServiceChange } from "../../policy/mod.ts";
 import { edgeLabelWarnings, labelWarnings, serviceVolumeWarnings } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
@@ -93,15 +91,13 @@ async function update(call: Call, modules: ApiModules): Promise<Reply> {
   });
 }
 
-/** If an update has changed rules, waits until they are in force. Returns a warning for each node where they are not. */
+/** If an update changes verdicts, waits until it is in force. Returns a warning for each node where it is not. */
 async function awaitPolicy(
-  { before, after }: { readonly before: Service; readonly after: Service },
+  change: ServiceChange,
   { policy }: ApiModules,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const [old, next] = [before, after].map(({ spec }) => policyLabelsIn(spec?.annotations?.labels ?? {}));
-  if (isDeepStrictEqual(old, next)) return [];
-  const behind = (await policy.status(signal)).filter(({ state }) => state === "behind");
+  const behind = (await policy.statusAfter(change, signal)).filter(({ state }) => state === "behind");
   return behind.map(({ node, reason }) => `node ${node} does not enforce the new rules yet: ${reason}`);
 }
 

@@ -1,6 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { serviceLabels } from "../../swarm/service-labels.ts";
+import { egressOf, supportsEdge } from "../../swarm/state/edge-labels.ts";
+import type { View } from "../../swarm/state/objects.ts";
+import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
@@ -35,6 +39,27 @@ export function planNode(node: Node | undefined, tasks: readonly Task[], nowMs: 
   const message = "task rejected by constraint enforcer";
   const err = "assigned node no longer meets constraints";
   return rejected.map((task) => withStatus(task, { state: TaskState.REJECTED, message, err }, nowMs));
+}
+
+/**
+ * Ends the tasks that a node cannot protect, as after its return to an earlier release. Unlike a constraint, this also
+ * holds for global services and on paused nodes.
+ */
+export function planUnprotected(view: View, nodeId: string, nowMs: number): readonly Task[] {
+  const node = view.get("node", nodeId);
+  if (node?.description === undefined || isDown(node)) return [];
+  const problem = policyProblemOf(node);
+  return view.tasksOf("node", nodeId).flatMap((task) => {
+    const serviceAnnotations = view.get("service", task.serviceId)?.spec?.annotations;
+    if (serviceAnnotations === undefined || !isSettled(task)) return [];
+    const rejected = (err: string) =>
+      withStatus(task, { state: TaskState.REJECTED, message: "task rejected", err }, nowMs);
+    if (problem !== undefined && taskNeedsPolicy(view, { ...task, serviceAnnotations })) {
+      return rejected(`assigned node cannot enforce network policy: ${problem}`);
+    }
+    const leaks = !supportsEdge(node) && egressOf(serviceAnnotations.labels) !== undefined;
+    return leaks ? rejected(`assigned node does not support ${serviceLabels.egress}`) : [];
+  });
 }
 
 function isSettled(task: Task): boolean {

@@ -11,7 +11,7 @@ import { stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { RebalanceReport } from "../../swarm/swarm.ts";
 import type { Cluster, Node, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
-import { planNode } from "./enforcer.ts";
+import { planNode, planUnprotected } from "./enforcer.ts";
 import { planGlobal, planGlobalJob } from "./global.ts";
 import { isRemovable, planHistory } from "./history.ts";
 import { planReplicatedJob } from "./jobs.ts";
@@ -236,6 +236,7 @@ export class Orchestrator implements Disposable {
     const tasks = draft.tasksOf("node", id);
     this.looked += tasks.length + 1;
     for (const task of planNode(draft.get("node", id), tasks, this.#nowMs())) draft.put("task", task);
+    for (const task of planUnprotected(draft, id, this.#nowMs())) draft.put("task", task);
   }
 
   /** An error in one service must not affect others. It is looked at again later. */

@@ -24,8 +24,8 @@ export const serviceWorkloadSchema: z.ZodType<ServiceWorkload> = workloadSchema.
   ),
 });
 
-/** More digests, or longer names of stacks and services, would not fit into a gossip record. */
-const [maxAnnouncedLabels, maxAnnouncedLength] = [48, 128];
+/** These limit a gossip record to about 11 kB. One that is too large for a packet travels over TCP. */
+const [maxAnnouncedLabels, maxAnnouncedLength] = [1024, 128];
 
 /** An owner as other nodes learn it. Of its rules they only need to know whether there are any in force. */
 export function announcedOwner(owner: Owner, labels: Labels, networkLabels: Labels): Owner {

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import type { Flow, FlowsReport } from "../../../src/api/mod.ts";
 import { weftdIn } from "../../../src/base/weftd-process.ts";
 import { startHost } from "../../../src/lab/mod.ts";
+import { labelDigest } from "../../../src/network/mod.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { weft as weftProgram } from "../../support/doctor.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
@@ -80,6 +81,18 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
         await lab.ok(1, "rename", "tool", "former");
         await eventually("the renamed container does not", 20_000, async () => !(await gets(1, "former", "http://db")));
         await lab.ok(1, "rm", "-f", "former");
+      });
+
+      await t.test("a rule can name any of a container's many labels on another host", async () => {
+        const values = Array.from({ length: 300 }, (_, index) => `${index}`);
+        // Records have the digests in sorted order.
+        const last = values.reduce((a, b) => (labelDigest(`k${a}`, "v") > labelDigest(`k${b}`, "v") ? a : b));
+        const flags = values.map((value) => `--label=k${value}=v`);
+        await lab.ok(1, "run", "-d", "--name", "labelled", "--network", "net", ...flags, "toolbox", "sleep", "9999");
+        await setLabel("db", `weft.allow.from=api:80,label:k${last}=v:80`);
+        await eventually("the container reaches db", 20_000, () => gets(1, "labelled", "http://db"));
+        await lab.ok(1, "rm", "-f", "labelled");
+        await setLabel("db", "weft.allow.from=api:80,container:tool:80");
       });
 
       await t.test("a forged address does not leave the caller's host", async () => {
@@ -284,12 +297,17 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
 
       await t.test("the rules hold while weftd is dead, and a change says which node lacks it", async () => {
         const target = await addressOn("net");
+        await setLabel("api", "tier=front");
+        await setLabel("db", "weft.allow.from=api:80,label:tier=front:81");
         const pid = weftdIn(lab.host(2).pidFile);
         assert.ok(pid !== undefined);
         process.kill(pid, "SIGKILL");
         assert.deepEqual(await results(target), expected);
         const { output } = await lab.docker(1, "service", "update", "-d", "--label-add", "weft.allow.to=none", "db");
         assert.match(output, /node host2 does not enforce the new rules yet/);
+        const removal = await lab.docker(1, "service", "update", "-d", "--label-rm", "tier", "api");
+        assert.match(removal.output, /node host2 does not enforce the new rules yet/);
+        await setLabel("api", "unnamed=1");
         await startHost(lab.host(2), () => {});
         await eventually(
           "host2 has caught up",
