@@ -71,6 +71,51 @@ test("weft.allow.clients of an HTTP route", { timeout: 600_000 }, async (t) => {
       await setLabel("admin", `weft.allow.clients=${rules}`);
       await untilServed(served);
     }
+    await t.test("HTTPS has the address too, also beside a service that ends TLS itself", async () => {
+      const file = `${lab.lab.runDirectory}/admin.pem`;
+      const names = ["-subj", "/CN=admin.test", "-addext", "subjectAltName=DNS:admin.test"];
+      await command([
+        "openssl",
+        "req",
+        "-x509",
+        "-newkey",
+        "rsa:2048",
+        "-nodes",
+        ...names,
+        "-keyout",
+        file,
+        "-out",
+        file,
+      ]);
+      await setLabel("admin", "weft.http.plain=true");
+      await lab.ok(1, "secret", "create", "--label", "weft.http.cert=", "admin", file);
+      const overTls = (client: string) =>
+        requestFrom(
+          lab,
+          "https://admin.test/",
+          "admin.test",
+          "-km5",
+          "--resolve",
+          "admin.test:443:[2001:db8:f::2]",
+          "--interface",
+          client,
+        );
+      const check = async () => {
+        await eventually("HTTPS is served", 60_000, async () => (await overTls(clients.private6)) === "admin 200");
+        assert.match(await overTls(clients.public6), /403$/);
+      };
+      await check();
+      await createService(lab, "own", [
+        "--network",
+        "net",
+        ...labels("hosts=own.test", "port=80", "ssl_passthrough=true"),
+      ]);
+      const proxy = await lab.ok(1, "ps", "-q", "--filter", "name=weft-http");
+      await eventually("the proxy passes TLS on", 60_000, async () => {
+        return (await lab.docker(1, "exec", proxy, "grep", "-rqs", "^frontend tls", "/run/http")).code === 0;
+      });
+      await check();
+    });
     await t.test("clients whose address is hidden are refused", async () => {
       await setLabel("weft-http", "weft.client-address=hide");
       await untilServed([]);
