@@ -40,7 +40,7 @@ export class FakeContainers implements Containers {
     pids: async () => [process.pid],
   };
   readonly execs: { -readonly [name in keyof ContainerExecs]: ContainerExecs[name] } = {
-    create: (containerId, spec) => {
+    create: async (containerId, spec) => {
       const id = this.#id();
       this.#execs.set(id, { id, containerId, spec, running: false, exitCode: undefined, pid: 0 });
       return id;

@@ -1,6 +1,4 @@
-import { statSync } from "node:fs";
-import { stat } from "node:fs/promises";
-import type { ContainerList, ContainerRecord } from "../engine/mod.ts";
+import { type ContainerList, type ContainerRecord, UserPath } from "../engine/mod.ts";
 import type { SocketFile, SocketFiles } from "../kernel/mod.ts";
 
 type Container = Pick<ContainerRecord, "id" | "mounts">;
@@ -13,6 +11,7 @@ export class MountedSockets implements Disposable {
   readonly #files: Pick<SocketFiles, "list">;
   /** The ids of the containers that mount each socket. */
   readonly #users = new Map<SocketFile, Set<string>>();
+  readonly #closed = new AbortController();
   #followed: { readonly containers: ContainerList; readonly events: Disposable } | undefined;
 
   constructor(files: Pick<SocketFiles, "list">) {
@@ -20,12 +19,9 @@ export class MountedSockets implements Disposable {
   }
 
   /** Called before a container's process is created, so that a crash at any later moment finds the socket kept. */
-  starting(container: Container): void {
-    const sockets = this.#files.list();
-    if (sockets.length === 0) return;
-    const sources = bindSources(container).flatMap((path) => statSync(path, { throwIfNoEntry: false }) ?? []);
-    for (const socket of sockets) {
-      if (sources.some((source) => socket.isFile(source))) this.#add(socket, container.id);
+  async starting(container: Container, signal: AbortSignal): Promise<void> {
+    for (const socket of this.#files.list()) {
+      if (await isMountedBy(socket, container, signal)) this.#add(socket, container.id);
     }
   }
 
@@ -42,13 +38,16 @@ export class MountedSockets implements Disposable {
         // A source may be on a file server that does not answer. So nothing waits for it, and the container counts as
         // a user until the opposite is known. `isMountedBy` does not reject.
         this.#add(socket, container.id);
-        void isMountedBy(socket, container).then((isUser) => isUser || this.#remove(socket, container.id));
+        void isMountedBy(socket, container, this.#closed.signal).then(
+          (isUser) => isUser || this.#closed.signal.aborted || this.#remove(socket, container.id),
+        );
       }
     }
   }
 
   /** Forgets the containers whose start has failed, for which there is no event. */
   [Symbol.dispose](): void {
+    this.#closed.abort();
     if (this.#followed === undefined) return;
     this.#followed.events[Symbol.dispose]();
     const running = new Set(this.#followed.containers.list().flatMap((record) => (isRunning(record) ? record.id : [])));
@@ -74,7 +73,9 @@ function bindSources({ mounts }: Container): readonly string[] {
   return mounts.flatMap(({ type, source }) => (type === "bind" ? source : []));
 }
 
-async function isMountedBy(socket: SocketFile, container: Container): Promise<boolean> {
-  const sources = await Promise.allSettled(bindSources(container).map((path) => stat(path)));
-  return sources.some((source) => source.status === "fulfilled" && socket.isFile(source.value));
+async function isMountedBy(socket: SocketFile, container: Container, signal: AbortSignal): Promise<boolean> {
+  const sources = await Promise.allSettled(bindSources(container).map(async (path) => new UserPath(path).stat(signal)));
+  return sources.some(
+    (source) => source.status === "fulfilled" && source.value !== undefined && socket.isFile(source.value),
+  );
 }

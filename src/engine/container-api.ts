@@ -118,7 +118,7 @@ export interface ContainerUsage {
 /** Commands in running containers. */
 export interface ContainerExecs {
   /** Returns the new exec's id. @throws {EngineError} `conflict` when the container does not run. */
-  create(containerId: string, spec: ExecSpec): string;
+  create(containerId: string, spec: ExecSpec): Promise<string>;
   find(id: string): ExecState;
   /** Ids of a container's execs that have not ended. */
   idsOf(containerId: string): readonly string[];

@@ -4,6 +4,7 @@ import { type Random, seededRandom } from "../../src/base/random.ts";
 import type { TestLab } from "../support/lab.ts";
 import { diskFaults } from "./disk-faults.ts";
 import { type Fault, pick } from "./fault.ts";
+import { hangingShare } from "./hanging-share.ts";
 import { leaderlessRestart } from "./leaderless-restart.ts";
 import { networkFaults } from "./network-faults.ts";
 import { overloadFaults } from "./overload-faults.ts";
@@ -32,7 +33,7 @@ export function planFaults(hosts: number, random: Random): readonly Planned[] {
     seed: random.below(1_000_000),
   });
   const planned = Array.from({ length: 2 + random.below(6) }, () =>
-    plan(pick(pick([processFaults, networkFaults, [...diskFaults, ...overloadFaults]], random), random)),
+    plan(pick(pick([processFaults, networkFaults, [...diskFaults, ...overloadFaults, hangingShare]], random), random)),
   );
   if (random.below(3) === 0) planned.push(plan(leaderlessRestart));
   return planned.toSorted((one, other) => one.atMs - other.atMs);

@@ -406,7 +406,7 @@ export const execSpec = {
 } as const;
 
 export async function execToEnd(world: EngineWorld, id: string, command: readonly string[], changes = {}) {
-  const execId = world.containers.execs.create(id, { ...execSpec, command, ...changes });
+  const execId = await world.containers.execs.create(id, { ...execSpec, command, ...changes });
   const streams = await world.containers.execs.start(execId, { detach: false });
   assert.ok(streams?.stdout);
   const [stdout, stderr] = await Promise.all([text(streams.stdout), streams.stderr ? text(streams.stderr) : ""]);

@@ -57,7 +57,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
   engine: [
     ...["builds", "containers", "exec", "health", "images", "lifecycle", "cdi", "volumes", "files", "runtime-spec"],
     "dockerfile",
-    ...["cgroups", "containerd", "streams", "logs", "seccomp"],
+    ...["cgroups", "containerd", "streams", "logs", "seccomp", "user-paths"],
   ],
   gossip: ["networkdb", "serf", "swim"],
   "http-routing": ["orders", "labels", "haproxy"],

@@ -51,7 +51,7 @@ async function create(call: Call, modules: ApiModules): Promise<Reply> {
     // compat: the text has the name as the user typed it.
     throw new EngineError("conflict", `Container ${call.params["id"]} is paused, unpause the container before exec`);
   }
-  const id = modules.containers.execs.create(record.id, {
+  const id = await modules.containers.execs.create(record.id, {
     command: body.Cmd,
     tty: body.Tty,
     attachStdin: body.AttachStdin,

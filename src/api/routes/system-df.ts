@@ -1,5 +1,5 @@
-import { directoryBytes } from "../../base/disk-usage.ts";
 import type { ContainerRecord } from "../../engine/mod.ts";
+import { volumePath } from "../../engine/mod.ts";
 import { cacheDescription, cacheId, cacheType } from "../build-cache.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
@@ -25,7 +25,7 @@ async function diskUsage(call: Call, modules: ApiModules): Promise<Reply> {
   const [images, containers, volumes, buildCache] = await Promise.all([
     isWanted("image") ? imagesUsage(call, modules, records) : { LayersSize: 0, Images: null },
     isWanted("container") ? containersUsage(call, modules, records) : null,
-    isWanted("volume") ? volumesUsage(modules, records) : null,
+    isWanted("volume") ? volumesUsage(modules, records, call.signal) : null,
     isWanted("build-cache") ? buildCacheUsage(modules) : null,
   ]);
   const legacy = {
@@ -118,7 +118,7 @@ export async function containerSizes(
   };
 }
 
-async function volumesUsage(modules: ApiModules, records: readonly ContainerRecord[]) {
+async function volumesUsage(modules: ApiModules, records: readonly ContainerRecord[], signal: AbortSignal) {
   const out: (Readonly<Record<string, unknown>> & {
     readonly UsageData: { readonly Size: number; readonly RefCount: number };
   })[] = [];
@@ -127,7 +127,9 @@ async function volumesUsage(modules: ApiModules, records: readonly ContainerReco
     // compat: a volume with options is mounted from elsewhere, so it takes no space on this disk.
     if (Object.keys(volume.options).length > 0) continue;
     const refCount = records.filter((record) => record.mounts.some((mount) => mount.name === volume.name)).length;
-    const size = await directoryBytes(volume.mountpoint).catch(() => -1);
+    const size = await volumePath(volume)
+      .directoryBytes(signal)
+      .catch(() => -1);
     out.push({ ...volumeJson(volume), UsageData: { Size: size, RefCount: refCount } });
   }
   return out;

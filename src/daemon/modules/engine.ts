@@ -61,7 +61,7 @@ export async function openEngine(
     readonly images: Images;
     readonly volumes: HostVolumes;
     readonly networks: ContainerNetworks;
-    readonly onStarting: (record: ContainerRecord) => void;
+    readonly onStarting: (record: ContainerRecord, signal: AbortSignal) => Promise<void>;
   },
   signal: AbortSignal,
 ): Promise<HostContainers & AsyncDisposable> {

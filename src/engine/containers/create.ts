@@ -99,7 +99,7 @@ export async function createContainer(
   failed.defer(() => context.volumes.unclaim(volumes, id));
 
   if (wanted.anonymous.length > 0) await context.intents.put(id, { volumes: wanted.anonymous });
-  const resolved = await resolveOrUndo(context, id, wanted);
+  const resolved = await resolveOrUndo(context, id, wanted, signal);
   const container = context.live({
     id,
     name,
@@ -175,9 +175,19 @@ function mountsOfOther(context: CreateContext, container: string): readonly Moun
   }
 }
 
-async function resolveOrUndo(context: CreateContext, id: string, wanted: WantedMounts): Promise<ResolvedMounts> {
+async function resolveOrUndo(
+  context: CreateContext,
+  id: string,
+  wanted: WantedMounts,
+  signal: AbortSignal,
+): Promise<ResolvedMounts> {
   try {
-    return await resolveMounts(wanted, context.volumes, async (image) => (await context.images.toRun(image)).chainId);
+    return await resolveMounts(
+      wanted,
+      context.volumes,
+      async (image) => (await context.images.toRun(image)).chainId,
+      signal,
+    );
   } catch (error) {
     await releaseVolumes(context.volumes, wanted.anonymous, id);
     if (wanted.anonymous.length > 0) await context.intents.delete(id);

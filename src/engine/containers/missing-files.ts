@@ -6,6 +6,7 @@ import type { Images, Volumes } from "../engine.ts";
 import { missingDirectory } from "../files/missing.ts";
 import type { ContainerRecord } from "../model.ts";
 import { layersOf } from "../runtime-spec/rootfs.ts";
+import { missingVolumeDirectory } from "../volumes/directories.ts";
 import { isMountedVolume } from "../volumes/driver-options.ts";
 import { volumesAmong } from "../volumes/model.ts";
 
@@ -45,7 +46,7 @@ export async function findMissingFiles(sources: Sources, signal: AbortSignal): P
   let failure: string | undefined;
   try {
     const local = (await sources.volumes.list()).filter(({ options }) => !isMountedVolume(options));
-    for await (const [{ name }, directory] of damaged(local, (one) => missingDirectory(one.mountpoint), signal)) {
+    for await (const [{ name }, directory] of damaged(local, (one) => missingVolumeDirectory(one, signal), signal)) {
       const users = records.filter(({ mounts }) => volumesAmong(mounts).includes(name)).map((user) => user.name);
       volumes.push({ name, directory, users });
     }

@@ -2,11 +2,11 @@ import { readdirSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { cgroupParentOf, removeUnusedCgroups } from "../../base/cgroup.ts";
+import { unmountSubpaths } from "../files/subpath.ts";
 import { recover } from "../lifecycle/recovery.ts";
 import type { ContainerRecord } from "../model.ts";
 import { FifoPool } from "../streams/fifos.ts";
 import { volumesAmong } from "../volumes/model.ts";
-import { unmountSubpaths } from "../volumes/subpath.ts";
 import { type ContainersOptions, type EngineComponents, openComponents } from "./components.ts";
 import { undoIntents } from "./create.ts";
 import { EngineContainers, type HostContainers } from "./host-containers.ts";
@@ -50,14 +50,14 @@ async function recoverAll(components: EngineComponents, signal: AbortSignal): Pr
     log,
   };
   const toStart = await recover(context, signal);
-  recoverVolumes(components);
+  await recoverVolumes(components);
   components.forwarders.resume();
   lifecycle.startWithDaemon(toStart, options.listening ?? Promise.resolve());
   for (const container of directory.all()) if (container.isRunning) probes.follow(container, true);
 }
 
 /** Unmounts volumes, and subpaths of them, that a dead daemon had mounted for containers that no longer run. */
-function recoverVolumes({ directory, stepContext, options }: EngineComponents): void {
+async function recoverVolumes({ directory, stepContext, options }: EngineComponents): Promise<void> {
   const users = new Map<string, Set<string>>();
   for (const container of directory.all()) {
     if (!container.isRunning) continue;
@@ -69,5 +69,5 @@ function recoverVolumes({ directory, stepContext, options }: EngineComponents): 
   for (const user of readdirSync(subpathDirectory)) {
     if (directory.get(user)?.isRunning !== true) unmountSubpaths(join(subpathDirectory, user));
   }
-  options.volumes.recovered(users);
+  await options.volumes.recovered(users);
 }

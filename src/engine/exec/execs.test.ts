@@ -108,7 +108,7 @@ function memory({ env = [], ...spec }: Partial<ContainerSpec> = {}) {
 test("a resize waits until the process runs", async () => {
   await using world = memory();
   const { execs, begin, sizes } = world;
-  const id = execs.create("c", shell);
+  const id = await execs.create("c", shell);
   const started = execs.start(id, { detach: true });
   const resized = execs.resize(id, { rows: 24, columns: 80 });
   await turn();
@@ -122,7 +122,7 @@ test("a resize waits until the process runs", async () => {
 test("a resize is refused where the process does not start, or not in time", async () => {
   await using world = memory();
   const { execs, begin, sizes, times } = world;
-  const id = execs.create("c", shell);
+  const id = await execs.create("c", shell);
   times.isLate = true;
   const size = { rows: 24, columns: 80 };
   await assert.rejects(execs.resize(id, size), { message: "timeout waiting for exec session ready" });
@@ -137,7 +137,7 @@ test("a resize is refused where the process does not start, or not in time", asy
 test("what has ended, or cannot run now, has no terminal to resize and is not started again", async () => {
   await using world = memory();
   const { container, execs, begin } = world;
-  const [id, size] = [execs.create("c", shell), { rows: 24, columns: 80 }];
+  const [id, size] = [await execs.create("c", shell), { rows: 24, columns: 80 }];
   begin.resolve({ pid: 7 });
   await execs.start(id, { detach: true });
   const again = () => execs.start(id, { detach: true });
@@ -161,7 +161,7 @@ test("TERM=xterm is for terminals, and below the container's own", async () => {
   const termOf = async (of: Partial<ContainerSpec>, spec: Partial<ExecSpec>) => {
     await using world = memory(of);
     world.begin.resolve({ pid: 7 });
-    const id = world.execs.create("c", { ...shell, ...spec });
+    const id = await world.execs.create("c", { ...shell, ...spec });
     await world.execs.start(id, { detach: true });
     return world.processes[0]?.env.filter((variable) => variable.startsWith("TERM="));
   };

@@ -1,5 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { closeSync, mkdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { type Deferred, deferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
@@ -7,17 +7,16 @@ import { newHexId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import type { Attached, ContainerExecs, ExecSpec, ExecState, TerminalSize } from "../container-api.ts";
 import { type Containerd, isNotFound, rawMessage } from "../containerd/mod.ts";
-import { openOfProcess } from "../files/inside.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import { mergeEnv } from "../lifecycle/merge.ts";
 import { StartFailure } from "../lifecycle/start-failure.ts";
-import type { ContainerRecord, HostSpec } from "../model.ts";
+import type { HostSpec } from "../model.ts";
 import { appArmorProfileOf, hasAppArmor, profileName } from "../runtime-spec/apparmor.ts";
 import { resolveCapabilities } from "../runtime-spec/capabilities.ts";
 import { rlimitsOf } from "../runtime-spec/devices.ts";
 import { encodeSpec } from "../runtime-spec/encode.ts";
 import type { OciProcess } from "../runtime-spec/oci.ts";
-import { readTextFileIn } from "../runtime-spec/rootfs.ts";
+import type { Accounts } from "../runtime-spec/rootfs.ts";
 import { parseSecurityOptions } from "../runtime-spec/security.ts";
 import type { HostFacts } from "../runtime-spec/spec.ts";
 import { resolveUser } from "../runtime-spec/users.ts";
@@ -25,6 +24,7 @@ import { attachedTo } from "../streams/attached.ts";
 import type { FifoPool } from "../streams/fifos.ts";
 import { pipeOutputs } from "../streams/outputs.ts";
 import { ProcessIo } from "../streams/process-io.ts";
+import { accountsOf } from "./accounts.ts";
 import { failureOf, pausedConflict } from "./failure.ts";
 
 const processTypeUrl = "types.containerd.io/opencontainers/runtime-spec/1/Process";
@@ -66,13 +66,14 @@ export class Execs implements ContainerExecs {
     this.#options = options;
   }
 
-  create(containerId: string, spec: ExecSpec): string {
+  async create(containerId: string, spec: ExecSpec): Promise<string> {
     const container = this.#options.findContainer(containerId);
+    const accounts = await accountsOf(container.record);
     container.assertRunning();
     if (container.isPaused) throw pausedConflict(container.id);
     if (spec.command.length === 0) throw new EngineError("invalid", "No exec command specified");
     // compat: an unknown user is refused at once.
-    this.#processOf(container, spec, undefined);
+    this.#processOf(container, { spec, accounts, size: undefined });
     const id = newHexId(this.#options.random);
     const state: ExecState = { id, containerId: container.id, spec, running: false, exitCode: undefined, pid: 0 };
     this.#execs.set(id, { state, started: false, begun: deferred(), container });
@@ -109,6 +110,7 @@ export class Execs implements ContainerExecs {
     const { id } = exec.state;
     const { container, state } = exec;
     const { spec } = state;
+    const accounts = await accountsOf(container.record);
     if (exec.started) {
       const what = state.running ? "is already running" : "has already run";
       throw new EngineError("conflict", `exec command ${id} ${what}`);
@@ -116,7 +118,7 @@ export class Execs implements ContainerExecs {
     container.assertRunning();
     if (container.isPaused) throw pausedConflict(container.id);
     // Created first, because it can throw, and a refused exec must not count as started.
-    const process = this.#processOf(container, spec, options.size);
+    const process = this.#processOf(container, { spec, accounts, size: options.size });
     exec.started = true;
     const { run } = container;
     const { tasks } = this.#options.containerd;
@@ -223,7 +225,14 @@ export class Execs implements ContainerExecs {
     this.#forgetLater(id);
   }
 
-  #processOf(container: LiveContainer, spec: ExecSpec, size: TerminalSize | undefined): OciProcess {
+  #processOf(
+    container: LiveContainer,
+    {
+      spec,
+      accounts,
+      size,
+    }: { readonly spec: ExecSpec; readonly accounts: Accounts; readonly size: TerminalSize | undefined },
+  ): OciProcess {
     const { record } = container;
     const host = record.spec.host;
     const capabilities = resolveCapabilities({
@@ -235,7 +244,7 @@ export class Execs implements ContainerExecs {
     return {
       terminal: spec.tty,
       ...(size === undefined ? {} : { consoleSize: { height: size.rows, width: size.columns } }),
-      user: resolveUser(spec.user === "" ? record.process.user : spec.user, host.groupAdd, accountsOf(record)),
+      user: resolveUser(spec.user === "" ? record.process.user : spec.user, host.groupAdd, accounts),
       args: spec.command,
       env: mergeEnv(spec.tty ? [defaultTerm] : [], this.#environmentOf(container), spec.env),
       cwd: spec.workingDirectory !== "" ? spec.workingDirectory : record.process.workingDirectory,
@@ -287,16 +296,4 @@ function ignoreNotFound(error: unknown): void {
 function appArmorOf(host: HostSpec): { readonly apparmorProfile?: string } {
   const profile = hasAppArmor() ? appArmorProfileOf(host, profileName) : undefined;
   return profile === undefined ? {} : { apparmorProfile: profile };
-}
-
-/** The user and group files of the container. */
-function accountsOf({ id, state }: ContainerRecord): { readonly passwd: string; readonly group: string } {
-  const root = state.kind === "running" ? openOfProcess({ id, pid: state.pid }, "root") : undefined;
-  if (root === undefined) return { passwd: "", group: "" };
-  try {
-    const fileOf = (path: string) => readTextFileIn(`/proc/self/fd/${root}`, path);
-    return { passwd: fileOf("/etc/passwd"), group: fileOf("/etc/group") };
-  } finally {
-    closeSync(root);
-  }
 }

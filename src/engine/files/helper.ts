@@ -7,7 +7,7 @@ import { getSystemErrorMessage } from "node:util";
 import { EngineError, type ErrorCode, messageOf } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import { dieWithParent, mountAt, mountFlags } from "../../kernel/files/mod.ts";
-import { readTextFile } from "../runtime-spec/rootfs.ts";
+import { readAccountsIn, readTextFile } from "../runtime-spec/rootfs.ts";
 import { resolveUser } from "../runtime-spec/users.ts";
 import { findChanges } from "./changes.ts";
 import { enterDirectory, lstatSync, realpathSync } from "./disk.ts";
@@ -15,6 +15,7 @@ import { fillFrom } from "./fill.ts";
 import type { FileChange, FilesReply, FilesRequest, FilesTask, MountCall } from "./model.ts";
 import { pack, packContents } from "./pack.ts";
 import { absolutePath, baseName, follow, statPath } from "./stat.ts";
+import { mountSubpath } from "./subpath.ts";
 import { unpack, writeAll } from "./unpack.ts";
 import { enterImage, enterLayers, enterRootfs, enterView } from "./view.ts";
 
@@ -60,6 +61,12 @@ function perform(task: FilesTask, scratch: string): void {
     }
     case "mount":
       mountVolume(task.call, task.target);
+      return;
+    case "subpath":
+      mountSubpath(task.volumePath, task.subpath, task.place);
+      return;
+    case "accounts":
+      writeAll(output, Buffer.from(JSON.stringify(readAccountsIn(namespace))));
       return;
     case "fill": {
       const volume = enterImage(task.rootfs, scratch, task.volumePath);

@@ -62,6 +62,10 @@ export type FilesTask =
   | { readonly kind: "export"; readonly view: View }
   /** Runs in the host's own mount namespace and mounts a volume. */
   | { readonly kind: "mount"; readonly call: MountCall; readonly target: string }
+  /** Runs there too, and mounts a part of a volume at `place`. */
+  | { readonly kind: "subpath"; readonly volumePath: string; readonly subpath: string; readonly place: string }
+  /** Writes a running container's `Accounts` as JSON. It gets the container's root in place of its namespace. */
+  | { readonly kind: "accounts" }
   | { readonly kind: "changes"; readonly rootfs: readonly SnapshotMount[] }
   | {
       readonly kind: "fill";

@@ -107,7 +107,7 @@ export class Probes {
       exitCode,
       output,
     });
-    const id = execs.create(container.id, { ...plainExec, command });
+    const id = await execs.create(container.id, { ...plainExec, command });
     const output = new Output();
     let attached: Attached | undefined;
     try {

@@ -1,8 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { mkdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
 import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint, MountSpec, Volume } from "../model.ts";
 import { checkPropagation } from "../runtime-spec/user-mounts.ts";
+import { isWithin } from "../user-paths/locate.ts";
+import { UserPath } from "../user-paths/user-path.ts";
 import { isOtherwiseMade } from "../volumes/model.ts";
 import type { HostVolumes } from "../volumes/open.ts";
 
@@ -80,8 +82,7 @@ export function refusePrivateDataRoot(spec: ContainerSpec, dataRoot: string): vo
 
 /** Whether one path contains the other. */
 function isAround(source: string, dataRoot: string): boolean {
-  const below = (path: string, place: string) => place === "/" || path === place || path.startsWith(`${place}/`);
-  return below(source, dataRoot) || below(dataRoot, source);
+  return isWithin(source, dataRoot) || isWithin(dataRoot, source);
 }
 
 /** The mounts of other containers. Later ones replace earlier ones at the same place. */
@@ -108,6 +109,7 @@ export async function resolveMounts(
   wanted: WantedMounts,
   volumes: HostVolumes,
   layersOf: (image: string) => Promise<string>,
+  signal: AbortSignal,
 ): Promise<ResolvedMounts> {
   const mounts: MountPoint[] = [...wanted.inherited];
   const toFill: { volume: Volume; destination: string }[] = [];
@@ -117,7 +119,7 @@ export async function resolveMounts(
       continue;
     }
     if (mount.type !== "volume") {
-      if (mount.type === "bind") ensureBindSource(mount);
+      if (mount.type === "bind") await ensureBindSource(mount, signal);
       mounts.push(pointOf(mount, mount.source, "", ""));
       continue;
     }
@@ -167,8 +169,9 @@ const bareVolume = {
  * Creates the missing source directory of a `-v` mount. With `--mount` it must exist.
  * @throws {EngineError} `invalid`.
  */
-export function ensureBindSource(mount: MountSpec): void {
-  if (statSync(mount.source, { throwIfNoEntry: false }) !== undefined) return;
+export async function ensureBindSource(mount: MountSpec, signal: AbortSignal): Promise<void> {
+  const source = new UserPath(mount.source);
+  if ((await source.stat(signal)) !== undefined) return;
   if (!mount.createSource) {
     throw new EngineError(
       "invalid",
@@ -176,7 +179,7 @@ export function ensureBindSource(mount: MountSpec): void {
     );
   }
   try {
-    mkdirSync(mount.source, { recursive: true, mode: 0o755 });
+    await source.makeDirectory(signal);
   } catch (cause) {
     throw new EngineError("internal", `error while creating mount source path '${mount.source}': ${messageOf(cause)}`, {
       cause,
@@ -189,14 +192,15 @@ export function ensureBindSource(mount: MountSpec): void {
  * show the data root are exempt.
  * @throws {EngineError} in Docker's words.
  */
-export function checkSources(record: ContainerRecord, dataRoot: string): void {
+export async function checkSources(record: ContainerRecord, dataRoot: string, signal: AbortSignal): Promise<void> {
   const spreading = record.mounts.filter(
     ({ type, source, propagation }) =>
       type === "bind" && /shared|slave/.test(propagation) && !(propagation === "rslave" && isAround(source, dataRoot)),
   );
   if (spreading.length === 0) return;
   const mountInfo = readFileSync("/proc/self/mountinfo", "utf8");
-  for (const { source, propagation } of spreading) checkPropagation(mountInfo, realpathSync(source), propagation);
+  for (const { source, propagation } of spreading)
+    checkPropagation(mountInfo, await new UserPath(source).realPath(signal), propagation);
 }
 
 function checkMount(mount: MountSpec): void {

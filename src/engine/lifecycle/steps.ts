@@ -9,7 +9,7 @@ import type { Change } from "../../store/mod.ts";
 import { devicesFor, readCdiDevices, withDevices } from "../cdi/mod.ts";
 import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
 import type { ContainerRecord, MountPoint } from "../model.ts";
-import { blockDeviceOf, lookUpDevices } from "../runtime-spec/devices.ts";
+import { blockDeviceOf, lookUpDevices, untilDevicesAnswer } from "../runtime-spec/devices.ts";
 import { encodeSpec } from "../runtime-spec/encode.ts";
 import { layersOf, markRootfs, readTextFile, type SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { runtimesOf } from "../runtime-spec/runtimes.ts";
@@ -54,7 +54,7 @@ export interface StepContext extends HoldContext {
   readonly scratchDirectory: string;
   /** The other containers, for shared namespaces. */
   readonly directory: Pick<ContainerDirectory, "find" | "linked">;
-  readonly onStarting?: ((record: ContainerRecord) => void) | undefined;
+  readonly onStarting?: ((record: ContainerRecord, signal: AbortSignal) => Promise<void>) | undefined;
   readonly sandboxRequest: (container: LiveContainer) => SandboxRequest;
 }
 
@@ -109,7 +109,7 @@ export class StepRunner {
       "sandbox.open": async ({ container }, _outcome, signal) => {
         await this.#openSandbox(container, signal);
       },
-      "task.ensure": (input, outcome) => this.#ensureTask(input.container, outcome),
+      "task.ensure": (input, outcome, signal) => this.#ensureTask(input.container, outcome, signal),
       "task.start": async ({ container }, outcome) => {
         outcome.pid = await this.tasks.start(container.id);
       },
@@ -232,15 +232,16 @@ export class StepRunner {
     }
   }
 
-  async #ensureTask(container: LiveContainer, outcome: Outcome): Promise<void> {
+  async #ensureTask(container: LiveContainer, outcome: Outcome, signal: AbortSignal): Promise<void> {
     const { snapshotter } = this.#context;
     const { id, record } = container;
     mkdirSync(container.execDirectory, { recursive: true, mode: 0o700 });
     refuseStoppedLinks(record, this.#context);
-    for (const mount of record.spec.host.mounts) if (mount.type === "bind") ensureBindSource(mount);
+    for (const mount of record.spec.host.mounts) if (mount.type === "bind") await ensureBindSource(mount, signal);
     const dataRoot = dirname(dirname(container.dataDirectory));
-    checkSources(record, dataRoot);
-    this.#context.onStarting?.(record);
+    await checkSources(record, dataRoot, signal);
+    await untilDevicesAnswer(record.spec.host, signal);
+    await this.#context.onStarting?.(record, signal);
     const rootfs = await this.rootfsOf(container);
     const cgroupDriver = cgroupDriverFor(this.#context.runtime, record.spec.host.cgroupParent);
     const requests = record.spec.host.deviceRequests ?? [];

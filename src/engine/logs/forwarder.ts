@@ -183,7 +183,11 @@ export class Forwarder {
     const { openSink } = await import("./drivers/open.ts");
     const onRefusal = (reason: string) =>
       this.#warn("a log driver's server refuses output: it is left out", { why: reason });
-    return openSink(this.log.destination(), { ...this.#context, onRefusal });
+    return openSink(
+      this.log.destination(),
+      { ...this.#context, onRefusal },
+      anySignal(this.#cancel.signal, this.#context.scope.signal),
+    );
   }
 
   #finish(): void {

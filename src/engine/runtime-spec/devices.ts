@@ -3,13 +3,24 @@
 import { lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError } from "../../base/errors.ts";
-import type { DeviceMapping, Ulimit } from "../model.ts";
+import { deviceLimitKinds } from "../cgroups/model.ts";
+import type { DeviceMapping, HostSpec, Ulimit } from "../model.ts";
+import { UserPath } from "../user-paths/user-path.ts";
 import { deviceNumbers } from "./device-numbers.ts";
 import type { OciDevice, OciDeviceRule } from "./oci.ts";
 
 const knownUlimits = new Set(
   "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack".split(" "),
 );
+
+/** Waits for the file systems of these devices' paths, so that the look-ups in this file do not meet a share that hangs. */
+export async function untilDevicesAnswer(
+  { devices, resources }: Pick<HostSpec, "devices" | "resources">,
+  signal: AbortSignal,
+): Promise<void> {
+  const limited = deviceLimitKinds.flatMap((kind) => resources[kind].map(({ path }) => path));
+  for (const path of [...devices.map(({ hostPath }) => hostPath), ...limited]) await new UserPath(path).stat(signal);
+}
 
 /**
  * Looks up the devices of this host that a container gets: a single device, or all in a directory.

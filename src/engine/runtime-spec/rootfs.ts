@@ -100,6 +100,17 @@ export function readTextFileIn(root: string, path: string): string {
   );
 }
 
+export interface Accounts {
+  readonly passwd: string;
+  readonly group: string;
+}
+
+/** Reads the user and group files below the descriptor of a running container's root. */
+export function readAccountsIn(root: number): Accounts {
+  const fileOf = (path: string) => readTextFileIn(`/proc/self/fd/${root}`, path);
+  return { passwd: fileOf("/etc/passwd"), group: fileOf("/etc/group") };
+}
+
 /** Opens a file, reads it and closes it. Returns an empty text if it cannot be opened. */
 function usingFd(open: () => number, read: (fd: number) => string): string {
   let fd: number;

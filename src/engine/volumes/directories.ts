@@ -1,8 +1,25 @@
 import { mkdir } from "node:fs/promises";
+import { dirname } from "node:path";
 import { EngineError } from "../../base/errors.ts";
 import { missingDirectory } from "../files/missing.ts";
 import type { Volume } from "../model.ts";
+import { UserPath } from "../user-paths/user-path.ts";
 import { isMountedVolume } from "./driver-options.ts";
+
+/** The directory that holds all volumes. */
+export function volumesRoot({ mountpoint }: Pick<Volume, "mountpoint">): string {
+  return dirname(dirname(mountpoint));
+}
+
+/** A volume's files. Its options or an administrator may have put a share there. */
+export function volumePath(volume: Pick<Volume, "mountpoint">): UserPath {
+  return new UserPath(volume.mountpoint, volumesRoot(volume));
+}
+
+/** Like `missingDirectory`, for a volume. */
+export async function missingVolumeDirectory(volume: Volume, signal: AbortSignal): Promise<string | undefined> {
+  return (await volumePath(volume).stat(signal)) === undefined ? await missingDirectory(volume.mountpoint) : undefined;
+}
 
 /** Makes a volume's directory, and returns the record that says so. Idempotent. */
 export async function makeDirectory(volume: Volume): Promise<Volume> {
@@ -15,8 +32,8 @@ export async function makeDirectory(volume: Volume): Promise<Volume> {
  * anew in it without a word.
  * @throws {EngineError} `conflict` if it is gone.
  */
-export async function checkDirectory(volume: Volume): Promise<void> {
-  const missing = await missingDirectory(volume.mountpoint);
+export async function checkDirectory(volume: Volume, signal: AbortSignal): Promise<void> {
+  const missing = await missingVolumeDirectory(volume, signal);
   if (missing === undefined) return;
   const isBehindLink = missing !== volume.mountpoint;
   if (isBehindLink || (volume.isDirectoryMade === true && !isMountedVolume(volume.options))) {

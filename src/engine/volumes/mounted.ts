@@ -1,13 +1,16 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { lookup } from "node:dns/promises";
-import { readFileSync, realpathSync } from "node:fs";
-import { KeyedMutex } from "../../base/async.ts";
+import { KeyedMutex, withSignal } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
-import { unmountAt } from "../../kernel/files/mod.ts";
 import { startHelper } from "../files/process.ts";
 import type { Volume } from "../model.ts";
+import { locate } from "../user-paths/locate.ts";
+import { runProgram, withPathTimeout } from "../user-paths/program.ts";
+import { volumesRoot } from "./directories.ts";
 import { hostToResolve, isMountedVolume, mountCallOf, withAddress } from "./driver-options.ts";
+
+const unmountWaitMs = 5000;
 
 /**
  * Volumes that must be mounted: this is done for the first user, and undone after the last. The kernel knows what is
@@ -25,10 +28,10 @@ export class MountedVolumes {
    * Mounts a volume for a user. Idempotent for the same user.
    * @throws {EngineError} in Docker's words when it cannot be mounted.
    */
-  async acquire(volume: Volume, user: string): Promise<void> {
+  async acquire(volume: Volume, user: string, signal: AbortSignal): Promise<void> {
     await this.#mutex.run(volume.name, async () => {
       const users = this.#users.get(volume.name) ?? new Set();
-      if (isMountedVolume(volume.options) && !isMountPoint(volume.mountpoint)) await mount(volume);
+      if (isMountedVolume(volume.options) && !isMounted(volume)) await mount(volume, signal);
       crashPoint("volume.mounted");
       this.#users.set(volume.name, users.add(user));
     });
@@ -41,34 +44,30 @@ export class MountedVolumes {
       const had = users?.delete(user) === true;
       if (!this.#isSettled || (users !== undefined && users.size > 0)) return had;
       this.#users.delete(volume.name);
-      unmount(volume);
+      await unmount(volume);
       return had;
     });
   }
 
   /** Records after a restart who uses the volumes. All others are unmounted. */
-  settle(volumes: Iterable<Volume>, users: ReadonlyMap<string, ReadonlySet<string>>): void {
+  async settle(volumes: readonly Volume[], users: ReadonlyMap<string, ReadonlySet<string>>): Promise<void> {
     this.#isSettled = true;
-    for (const volume of volumes) {
-      const own = users.get(volume.name) ?? new Set();
-      if (own.size > 0) this.#users.set(volume.name, new Set(own));
-      else unmount(volume);
-    }
+    for (const [name, own] of users) this.#users.set(name, new Set(own));
+    const unused = volumes.filter(({ name }) => !users.has(name));
+    await Promise.all(unused.map((volume) => this.#mutex.run(volume.name, () => unmount(volume))));
   }
 
   /** Called before a volume's directory is deleted, because mounted files are not ours to delete. */
-  ensureUnmounted(volume: Volume): void {
-    unmount(volume);
-    if (isMountPoint(volume.mountpoint)) {
-      throw new EngineError(
-        "conflict",
-        `remove ${volume.name}: something is mounted at ${volume.mountpoint}; unmount it first`,
-      );
+  async ensureUnmounted(volume: Volume): Promise<void> {
+    await unmount(volume);
+    const [point] = mountPointsIn(volume);
+    if (point !== undefined) {
+      throw new EngineError("conflict", `remove ${volume.name}: something is mounted at ${point}; unmount it first`);
     }
   }
 }
 
-async function mount(volume: Volume): Promise<void> {
+async function mount(volume: Volume, signal: AbortSignal): Promise<void> {
   let { options } = volume;
   const name = hostToResolve(options);
   const fail = (reason: string, cause?: unknown) =>
@@ -87,12 +86,9 @@ async function mount(volume: Volume): Promise<void> {
   const call = mountCallOf(options);
   // The mount runs in a process of its own, so that a silent file server blocks nothing else.
   const request = { task: { kind: "mount", call, target: volume.mountpoint }, scratch: "" } as const;
-  const helper = startHelper(
-    { request, missing: () => fail("no such file or directory") },
-    AbortSignal.timeout(180_000),
-  );
+  const missing = () => fail("no such file or directory");
   try {
-    await helper.done;
+    await withPathTimeout(call.source, (limited) => startHelper({ request, missing }, limited).done, signal);
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
     const shown = `mount ${call.source}:${volume.mountpoint}, flags: 0x${call.flags.toString(16)}`;
@@ -103,20 +99,31 @@ async function mount(volume: Volume): Promise<void> {
   }
 }
 
-/** Removes all mounts at the volume's place. */
-function unmount(volume: Volume): void {
+/**
+ * Removes all mounts at the volume's place. The kernel detaches a mount at once, but the call then waits for the file
+ * server, so it is a process.
+ */
+async function unmount(volume: Volume): Promise<void> {
   if (!isMountedVolume(volume.options)) return;
-  while (isMountPoint(volume.mountpoint) && unmountAt(volume.mountpoint, "lazily"));
+  while (isMounted(volume)) {
+    const { path } = locate(volume.mountpoint, volumesRoot(volume));
+    const words = ["umount", "--lazy", "--internal-only", "--no-canonicalize", "--no-mtab", path];
+    // The process is left to finish, because it may still write the container's data to the server.
+    await withSignal(runProgram(words, new AbortController().signal), AbortSignal.timeout(unmountWaitMs)).catch(
+      (error: unknown) => {
+        if (isMounted(volume)) throw error;
+      },
+    );
+  }
   crashPoint("volume.unmounted");
 }
 
-function isMountPoint(path: string): boolean {
-  let real: string;
-  try {
-    real = realpathSync(path);
-  } catch {
-    return false;
-  }
-  const escaped = real.replace(/[ \t\n\\]/g, (char) => `\\${char.charCodeAt(0).toString(8).padStart(3, "0")}`);
-  return readFileSync("/proc/self/mountinfo", "utf8").includes(` ${escaped} `);
+function isMounted(volume: Volume): boolean {
+  const { path, mountPoints } = locate(volume.mountpoint, volumesRoot(volume));
+  return mountPoints.includes(path);
+}
+
+/** The mount points at the volume's place and among its files. */
+export function mountPointsIn(volume: Volume): readonly string[] {
+  return locate(volume.mountpoint, volumesRoot(volume)).mountPoints;
 }

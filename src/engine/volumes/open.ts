@@ -1,8 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { execFile } from "node:child_process";
-import { mkdir, readdir, rm, rmdir } from "node:fs/promises";
+import { mkdir, rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { Hub, KeyedMutex } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, hasCode } from "../../base/errors.ts";
@@ -13,11 +11,12 @@ import { Collection, type Seal, type Store } from "../../store/mod.ts";
 import type { EngineEvent, Volumes } from "../engine.ts";
 import type { Volume } from "../model.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
-import { checkDirectory, makeDirectory } from "./directories.ts";
+import { runProgram } from "../user-paths/program.ts";
+import { checkDirectory, makeDirectory, volumePath } from "./directories.ts";
 import { checkDriverOptions, isMountedVolume } from "./driver-options.ts";
 import { fillVolume } from "./fill.ts";
 import { checkVolumeName, isOtherwiseMade, isVolumeName, volumeCodec } from "./model.ts";
-import { MountedVolumes } from "./mounted.ts";
+import { MountedVolumes, mountPointsIn } from "./mounted.ts";
 import { installStaged, makeStaged, removeStaged, type StagedVolume } from "./staging.ts";
 
 export interface VolumesOptions {
@@ -46,7 +45,7 @@ export interface HostVolumes extends Volumes {
   claim(names: readonly string[], containerId: string): void;
   unclaim(names: readonly string[], containerId: string): void;
   /** Records after a restart which volumes are in use, by volume and user. */
-  recovered(users: ReadonlyMap<string, ReadonlySet<string>>): void;
+  recovered(users: ReadonlyMap<string, ReadonlySet<string>>): Promise<void>;
   /** Copies the image's files at `destination` into the volume if it is empty. */
   fill(
     name: string,
@@ -60,6 +59,7 @@ export interface HostVolumes extends Volumes {
   events(listener: (event: EngineEvent) => void): Disposable;
 }
 
+/** @param signal ends all waiting for file servers. */
 export async function openVolumes(options: VolumesOptions, signal: AbortSignal): Promise<HostVolumes> {
   signal.throwIfAborted();
   const collection = new Collection<Volume>({ ...options, prefix: "volume", codec: volumeCodec });
@@ -71,7 +71,7 @@ export async function openVolumes(options: VolumesOptions, signal: AbortSignal):
   for (const volume of await completeCreations([...volumes.values()], collection, options)) {
     volumes.set(volume.name, volume);
   }
-  return new LocalVolumes(options, collection, volumes);
+  return new LocalVolumes(options, collection, volumes, signal);
 }
 
 /**
@@ -98,13 +98,20 @@ class LocalVolumes implements HostVolumes {
   readonly #options: VolumesOptions;
   readonly #collection: Collection<Volume>;
   readonly #volumes: Map<string, Volume>;
+  readonly #stopping: AbortSignal;
   readonly #mutex = new KeyedMutex();
   readonly #events = new Hub<EngineEvent>();
   readonly #mounted = new MountedVolumes();
   /** The ids of the containers that use a volume, by its name. */
   readonly #users = new Map<string, Set<string>>();
 
-  constructor(options: VolumesOptions, collection: Collection<Volume>, volumes: Map<string, Volume>) {
+  constructor(
+    options: VolumesOptions,
+    collection: Collection<Volume>,
+    volumes: Map<string, Volume>,
+    stopping: AbortSignal,
+  ) {
+    this.#stopping = stopping;
     this.#options = options;
     this.#collection = collection;
     this.#volumes = volumes;
@@ -177,8 +184,8 @@ class LocalVolumes implements HostVolumes {
 
   async acquire(name: string, user: string, attributes?: Readonly<Record<string, string>>): Promise<Volume> {
     const volume = await this.find(name);
-    await checkDirectory(volume);
-    await this.#mounted.acquire(volume, user);
+    await checkDirectory(volume, this.#stopping);
+    await this.#mounted.acquire(volume, user, this.#stopping);
     if (attributes !== undefined) this.#emit("mount", name, attributes);
     return volume;
   }
@@ -202,16 +209,18 @@ class LocalVolumes implements HostVolumes {
     }
   }
 
-  recovered(users: ReadonlyMap<string, ReadonlySet<string>>): void {
-    this.#mounted.settle(this.#volumes.values(), users);
+  async recovered(users: ReadonlyMap<string, ReadonlySet<string>>): Promise<void> {
+    await this.#mounted
+      .settle([...this.#volumes.values()], users)
+      .catch((error: unknown) => this.#options.log.error("cannot unmount an unused volume", { error }));
   }
 
   async fill(name: string, from: Parameters<HostVolumes["fill"]>[1]): Promise<void> {
     await this.#mutex.run(`fill ${name}`, async () => {
       const user = `fill-${newHexId(this.#options.random)}`;
-      const { mountpoint } = await this.acquire(name, user);
       try {
-        await fillVolume({ ...from, volume: { directory: this.#directory(name), mountpoint } });
+        const { mountpoint } = await this.acquire(name, user);
+        await fillVolume({ ...from, volume: { directory: this.#directory(name), mountpoint } }, this.#stopping);
       } finally {
         await this.release(name, user);
       }
@@ -278,7 +287,7 @@ class LocalVolumes implements HostVolumes {
    */
   async #delete(name: string): Promise<void> {
     const volume = this.#volumes.get(name);
-    if (volume !== undefined) this.#mounted.ensureUnmounted(volume);
+    if (volume !== undefined) await this.#mounted.ensureUnmounted(volume);
     await rm(this.#directory(name), { recursive: true, force: true });
     await this.#collection.delete(name);
     this.#volumes.delete(name);
@@ -307,7 +316,8 @@ class LocalVolumes implements HostVolumes {
   }
 
   async #bytesOf(volume: Volume): Promise<number> {
-    return isMountedVolume(volume.options) ? 0 : await sizeOf(volume.mountpoint);
+    if (isMountedVolume(volume.options) || mountPointsIn(volume).length > 0) return 0;
+    return await sizeOf(volume, this.#stopping).catch(() => 0);
   }
 
   events(listener: (event: EngineEvent) => void): Disposable {
@@ -345,8 +355,7 @@ function checkDriver(name: string, driver: string): void {
 }
 
 /** The number of bytes on disk, as `du` counts them. */
-async function sizeOf(directory: string): Promise<number> {
-  if ((await readdir(directory).catch(() => [])).length === 0) return 0;
-  const { stdout } = await promisify(execFile)("du", ["-sb", directory]);
-  return Number.parseInt(stdout, 10) || 0;
+async function sizeOf(volume: Volume, signal: AbortSignal): Promise<number> {
+  if (await volumePath(volume).isEmptyDirectory(signal)) return 0;
+  return Number.parseInt(await runProgram(["du", "-sb", volume.mountpoint], signal), 10) || 0;
 }

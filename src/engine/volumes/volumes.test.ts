@@ -51,6 +51,7 @@ async function mountsOf(
       wantedMounts(spec, image, newName, () => others),
       volumes,
       noImages,
+      never,
     )
   ).mounts;
 }
@@ -92,7 +93,7 @@ test("a container's mounts show which volumes have other options than it request
       driverOptions,
     }));
     const wanted = { mounts, inherited: [], anonymous: [] } as unknown as Parameters<typeof resolveMounts>[0];
-    const resolved = await resolveMounts(wanted, volumes, noImages);
+    const resolved = await resolveMounts(wanted, volumes, noImages, never);
     const remark = 'volume "plain" has other driver options than requested, and keeps them until it is removed';
     assert.deepEqual(volumeWarnings(resolved.mounts), [remark]);
   });

@@ -1,8 +1,18 @@
 import { existsSync, watch } from "node:fs";
 import { dirname } from "node:path";
 import { withSignal } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
 import { Wakeup } from "../../base/wakeup.ts";
-import type { ContainerList, ContainerRecord, ContainerSpec, Images } from "../../engine/mod.ts";
+import {
+  type ContainerList,
+  type ContainerRecord,
+  type ContainerSpec,
+  type Images,
+  locate,
+  UserPath,
+} from "../../engine/mod.ts";
+
+const externalPollMs = 2000;
 
 /**
  * Waits until this host has everything that a task's container did not find: its image, and directories that are
@@ -10,16 +20,30 @@ import type { ContainerList, ContainerRecord, ContainerSpec, Images } from "../.
  * @returns false at once if nothing is missing.
  */
 export async function untilPrerequisitesExist(
-  images: Pick<Images, "toRun" | "events">,
+  { images, clock }: { readonly images: Pick<Images, "toRun" | "events">; readonly clock: Clock },
   { image, host }: ContainerSpec,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const paths = host.mounts
-    .filter(({ type, createSource, source }) => type === "bind" && !createSource && !existsSync(source))
-    .map(({ source }) => source);
+  const paths: string[] = [];
+  for (const { type, createSource, source } of host.mounts) {
+    if (type === "bind" && !createSource && !(await exists(source, signal))) paths.push(source);
+  }
   const isImageHere = await hasImage(images, image);
-  await Promise.all([imageComes(images, image, signal), ...paths.map((path) => pathComes(path, signal))]);
+  await Promise.all([imageComes(images, image, signal), ...paths.map((path) => pathComes(path, clock, signal))]);
   return !isImageHere || paths.length > 0;
+}
+
+/** Waits for the file systems of a container's binds. A task does so before it takes a turn that other tasks need. */
+export async function untilBindsAnswer({ host }: ContainerSpec, signal: AbortSignal): Promise<void> {
+  for (const { type, source } of host.mounts) {
+    if (type === "bind" && locate(source).isExternal) await new UserPath(source).stat(signal);
+  }
+}
+
+async function exists(path: string, signal: AbortSignal): Promise<boolean> {
+  const found = await new UserPath(path).stat(signal).catch(() => undefined);
+  signal.throwIfAborted();
+  return found !== undefined;
 }
 
 /** Calls the listener when another container has stopped that used one of this container's host ports. */
@@ -56,15 +80,20 @@ async function imageComes(images: Pick<Images, "toRun" | "events">, image: strin
 }
 
 /** Waits until a path exists, by watching the nearest directory that does. */
-async function pathComes(path: string, signal: AbortSignal): Promise<void> {
-  while (!existsSync(path)) {
+async function pathComes(path: string, clock: Clock, signal: AbortSignal): Promise<void> {
+  while (!(await exists(path, signal))) {
+    if (locate(path).isExternal) {
+      // Adding a watch would wait for the file server, and it would miss the changes of other hosts.
+      await clock.sleep(externalPollMs, signal);
+      continue;
+    }
     const nearest = nearestTo(path);
     const changed = Promise.withResolvers<void>();
     const watcher = watch(nearest, { persistent: false }, () => changed.resolve());
     watcher.on("error", changed.reject);
     try {
       // A part of the path may have appeared before the watch began.
-      if (nearestTo(path) === nearest) await withSignal(changed.promise, signal);
+      if (nearest !== path && nearestTo(path) === nearest) await withSignal(changed.promise, signal);
     } finally {
       watcher.close();
     }

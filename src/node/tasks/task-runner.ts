@@ -28,7 +28,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 import type { Dependencies } from "./dependencies.ts";
 import { ensureImage, type UnreachableRegistries } from "./images.ts";
-import { untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
+import { untilBindsAnswer, untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
 import type { StartLimiter } from "./start-limiter.ts";
 import { containerOf, taskContainer } from "./task-container.ts";
 import type { TaskFiles } from "./task-files.ts";
@@ -221,11 +221,11 @@ export class TaskRunner {
    * Otherwise it does so after a delay.
    */
   async #reportUnblocked(signal: AbortSignal): Promise<void> {
-    const { engine, node, log } = this.#context;
+    const { engine, node, clock, log } = this.#context;
     try {
       const { images, defaults } = await engine();
       const { spec } = taskContainer(this.#task, { node: node(), defaults: defaults(), files: [] });
-      if (!(await untilPrerequisitesExist(images, spec, signal))) return;
+      if (!(await untilPrerequisitesExist({ images, clock }, spec, signal))) return;
       await this.#advance(TaskState.REJECTED, unblockedMessage, { err: this.#status.err });
     } catch (error) {
       if (!signal.aborted) log.info("cannot see what a rejected task lacks", { task: this.#task.id, error });
@@ -256,6 +256,7 @@ export class TaskRunner {
     const files = await this.#ensureFiles(engine, signal);
     if (existing !== undefined) return existing;
     const { name, spec } = taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files });
+    await untilBindsAnswer(spec, signal);
     const { id } = await this.#context.starts.run("create", () => engine.containers.create(spec, name, signal), signal);
     crashPoint("task.created");
     return engine.containers.find(id);

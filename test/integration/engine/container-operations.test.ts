@@ -143,7 +143,7 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     await assert.rejects(world.containers.stop(stubborn, {}, never), { code: "not-modified" });
     const actions = world.events.filter((event) => event.id === stubborn).map((event) => event.action);
     assert.deepEqual(actions, ["create", "start", "kill", "kill", "die", "stop"]);
-    assert.throws(() => world.containers.execs.create(stubborn, execSpec), {
+    await assert.rejects(world.containers.execs.create(stubborn, execSpec), {
       message: `container ${stubborn} is not running`,
     });
   });

@@ -8,7 +8,9 @@ import type { Destination, Sink, SinkContext } from "./sink.ts";
 import { openSplunk } from "./splunk.ts";
 import { openSyslog } from "./syslog.ts";
 
-const openers: Readonly<Record<SenderName, (destination: Destination, context: SinkContext) => Sink>> = {
+const openers: Readonly<
+  Record<SenderName, (destination: Destination, context: SinkContext, signal: AbortSignal) => Sink | Promise<Sink>>
+> = {
   awslogs: openAwslogs,
   fluentd: openFluentd,
   gcplogs: openGcplogs,
@@ -19,6 +21,6 @@ const openers: Readonly<Record<SenderName, (destination: Destination, context: S
 };
 
 /** @throws if an option is wrong, or something is missing on this host. */
-export function openSink(destination: Destination, context: SinkContext): Sink {
-  return openers[destination.driver](destination, context);
+export async function openSink(destination: Destination, context: SinkContext, signal: AbortSignal): Promise<Sink> {
+  return await openers[destination.driver](destination, context, signal);
 }

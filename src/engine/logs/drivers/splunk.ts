@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { withoutZero } from "../../../base/go-json.ts";
+import { UserPath } from "../../user-paths/user-path.ts";
 import { describe, fieldsOf, HttpClient, type HttpRequest } from "./http.ts";
 import { flagOf, integerIn, type Options, refuse } from "./options.ts";
 import {
@@ -21,7 +21,7 @@ import {
 const hopeless = ["6", "12", "13"];
 
 /** Posts to Splunk's HTTP Event Collector. compat: the messages about options are Docker's. */
-export function openSplunk(destination: Destination, context: SinkContext): Sink {
+export async function openSplunk(destination: Destination, context: SinkContext, signal: AbortSignal): Promise<Sink> {
   const { options } = destination;
   const url = urlOf(options);
   const token = options["splunk-token"] ?? refuse("splunk: splunk-token is expected");
@@ -34,7 +34,7 @@ export function openSplunk(destination: Destination, context: SinkContext): Sink
   const encode = encoderOf(destination);
   const client = new HttpClient(context.environment(), {
     rejectUnauthorized: flagOf(options, "splunk-insecureskipverify") !== true,
-    ...(caPath === undefined ? {} : { ca: readFileSync(caPath) }),
+    ...(caPath === undefined ? {} : { ca: await new UserPath(caPath).readText(signal) }),
     ...(servername === undefined ? {} : { servername }),
   });
   return {

@@ -1,13 +1,18 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { type ConnectionOptions, createSecureContext, getCACertificates } from "node:tls";
 import { getOwn } from "../../../base/records.ts";
+import { UserPath } from "../../user-paths/user-path.ts";
 import { openConnection } from "./connection.ts";
 import { type Address, type Options, parseSyslog, refuse } from "./options.ts";
 import { type Destination, fractionOf, type Message, type Sink, type SinkContext } from "./sink.ts";
 
 /** Sends a line for each message. Its time is that of the output, which may be long before it is sent. */
-export function openSyslog({ options, hostname, tag: rawTag }: Destination, context: SinkContext): Sink {
+export async function openSyslog(
+  { options, hostname, tag: rawTag }: Destination,
+  context: SinkContext,
+  signal: AbortSignal,
+): Promise<Sink> {
   const { address = localAddress(), facility, format } = parseSyslog(options);
   // A tag may come from an image's label, and a newline in it would begin another message.
   const tag = rawTag.replaceAll("\n", " ");
@@ -25,7 +30,7 @@ export function openSyslog({ options, hostname, tag: rawTag }: Destination, cont
     // RFC 5425 s4.3: over TLS the length comes first.
     return Buffer.from(isRfc5424 && address.scheme === "tls" ? `${Buffer.byteLength(line)} ${line}` : line);
   };
-  const connection = openConnection(address, context, address.scheme === "tls" ? tlsOf(options) : {});
+  const connection = openConnection(address, context, address.scheme === "tls" ? await tlsOf(options, signal) : {});
   return {
     send: (messages, signal) => connection.write(messages.filter(({ text }) => text !== "").map(encode), signal),
     [Symbol.dispose]: () => connection[Symbol.dispose](),
@@ -41,15 +46,15 @@ function isSocket(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isSocket() === true;
 }
 
-function tlsOf(options: Options): ConnectionOptions {
+async function tlsOf(options: Options, signal: AbortSignal): Promise<ConnectionOptions> {
   const read = (name: string) => {
     const path = getOwn(options, name);
-    return path ? readFileSync(path, "utf8") : undefined;
+    return path ? new UserPath(path).readText(signal) : undefined;
   };
   // compat: the option counts whatever its value is.
   const rejectUnauthorized = !("syslog-tls-skip-verify" in options);
-  const ca = rejectUnauthorized ? read("syslog-tls-ca-cert") : undefined;
-  const [cert, key] = [read("syslog-tls-cert"), read("syslog-tls-key")];
+  const ca = rejectUnauthorized ? await read("syslog-tls-ca-cert") : undefined;
+  const [cert, key] = [await read("syslog-tls-cert"), await read("syslog-tls-key")];
   if ((cert === undefined) !== (key === undefined)) refuse("syslog-tls-cert and syslog-tls-key must be given together");
   const trusted = ca === undefined ? undefined : [...getCACertificates("default"), ca];
   return {

@@ -14,7 +14,7 @@ const sender = `
   const attributes = { "com.example.team": "two\\nlines", _pid: "1" };
   const message = (text, more) => ({ text, stream: "stdout", time: "2030-01-02T03:04:05.120000000Z", ...more });
   const send = async (driver, options, messages) => {
-    using sink = openSink({ ...container, driver, options, attributes }, { clock, random });
+    using sink = await openSink({ ...container, driver, options, attributes }, { clock, random }, clock.timeout(60000));
     await sink.send(messages, clock.timeout(60000));
   };
   const part = { id: "p", ordinal: 1, isLast: false };

@@ -29,7 +29,11 @@ test("log drivers trust a server whose own certificate is given as the authority
   };
   const bySyslog = async (authority: string) => {
     const options = { "syslog-address": `tcp+tls://${address}`, "syslog-tls-ca-cert": join(directory, authority) };
-    using sink = openSyslog({ options, tag: "t" } as unknown as Destination, { clock: systemClock } as SinkContext);
+    using sink = await openSyslog(
+      { options, tag: "t" } as unknown as Destination,
+      { clock: systemClock } as SinkContext,
+      new AbortController().signal,
+    );
     await sink.send([], t.signal);
   };
   for (const send of [byHttp, bySyslog]) {

@@ -111,7 +111,7 @@ describe("streams of containers over a private containerd", { skip, timeout: 1_8
     assert.deepEqual(await ended(busy, remove), { kind: "exited", exitCode: 137, died: "137" });
 
     const idle = await run(world, specOf(["sleep", "100"]));
-    const execId = world.containers.execs.create(idle, { ...execSpec, command });
+    const execId = await world.containers.execs.create(idle, { ...execSpec, command });
     const streams = await world.containers.execs.start(execId, { detach: false });
     assert.ok(streams?.stdout);
     await text(streams.stdout);
@@ -220,7 +220,7 @@ describe("streams of containers over a private containerd", { skip, timeout: 1_8
       assert.equal(error.exitCode, 127);
       return true;
     });
-    const execId = world.containers.execs.create(id, {
+    const execId = await world.containers.execs.create(id, {
       ...execSpec,
       command: ["cat"],
       attachStdin: true,

@@ -217,6 +217,6 @@ test("a volume that was filled from an image is whole after a power cut", async 
   const volume = { directory: at("volume"), mountpoint: at("volume/_data") };
   await mkdir(volume.mountpoint, { recursive: true });
   const rootfs = [{ type: "bind", source: at("image"), options: ["rbind", "ro"] }];
-  await fillVolume({ rootfs, destination: "/files", volume, scratch: at("scratch") });
+  await fillVolume({ rootfs, destination: "/files", volume, scratch: at("scratch") }, new AbortController().signal);
   assert.ok((await readFile(join(disk.afterPowerCut(), "volume/_data/file"))).equals(content));
 });
