@@ -93,6 +93,12 @@ export class AsyncQueue<T> implements AsyncIterable<T> {
  */
 export class Hub<T> {
   readonly #listeners = new Set<(event: T) => void>();
+  readonly #onError: ((error: unknown) => void) | undefined;
+
+  /** @param onError gets the error of a listener, and the other listeners are still called. Without it `emit` throws. */
+  constructor(onError?: (error: unknown) => void) {
+    this.#onError = onError;
+  }
 
   listen(listener: (event: T) => void): Disposable {
     this.#listeners.add(listener);
@@ -100,7 +106,14 @@ export class Hub<T> {
   }
 
   emit(event: T): void {
-    for (const listener of [...this.#listeners]) listener(event);
+    for (const listener of [...this.#listeners]) {
+      try {
+        listener(event);
+      } catch (error) {
+        if (this.#onError === undefined) throw error;
+        this.#onError(error);
+      }
+    }
   }
 
   /** Resolves once `isMet` returns true, now or after an event. Rejects with the signal's reason. */

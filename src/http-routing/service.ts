@@ -1,5 +1,6 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { messageOf } from "../base/errors.ts";
+import { internalErrorPrefix } from "../base/isolate.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { PortConfig_Protocol } from "../wire/gen/swarm_types_pb.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
@@ -78,12 +79,18 @@ export function readService(
   proxies: readonly ProxySettings[],
 ): ReadService | undefined {
   if (!isRouted(service, proxies)) return undefined;
-  const { faults: problems, ...read } = readLabels(factsOf(service, swarm), proxies, swarm.traefikNames);
   const { createdAt } = service.meta ?? {};
   const createdMs = createdAt === undefined ? 0 : timestampMs(createdAt);
   const name = service.spec?.annotations?.name ?? "";
-  const entries = read.entries.map((entry) => withClients(entry, service.spec?.annotations?.labels ?? {}));
-  return { service: { id: service.id, name, createdMs, ...read, entries }, faults: problems };
+  try {
+    const { faults: problems, ...read } = readLabels(factsOf(service, swarm), proxies, swarm.traefikNames);
+    const entries = read.entries.map((entry) => withClients(entry, service.spec?.annotations?.labels ?? {}));
+    return { service: { id: service.id, name, createdMs, ...read, entries }, faults: problems };
+  } catch (error) {
+    // The callers read all services in one loop.
+    const fault = { route: name, reason: `${internalErrorPrefix}${messageOf(error)}` };
+    return { service: { id: service.id, name, createdMs, entries: [] }, faults: [fault] };
+  }
 }
 
 type ReadLabels = Omit<RoutedService, "id" | "name" | "createdMs"> & Pick<Reading, "faults">;

@@ -1,5 +1,6 @@
 import { Hub } from "../base/async.ts";
 import { EngineError } from "../base/errors.ts";
+import { isolate } from "../base/isolate.ts";
 import type { Secret } from "../base/secret.ts";
 import { KeyRing, type Seal } from "../store/mod.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
@@ -103,9 +104,11 @@ export class LocalManager {
     this.#changeListener = own.objects.changes.listen((changes) => {
       if (this.changes.size === 0) return;
       for (const change of changes) {
-        const event = swarmChangeOf(change, own.objects);
-        if (event !== undefined) this.changes.emit(event);
-        for (const ofVolume of volumeEventsOf(change)) this.changes.emit(ofVolume);
+        isolate(this.#options.log, change, () => {
+          const event = swarmChangeOf(change, own.objects);
+          if (event !== undefined) this.changes.emit(event);
+          for (const ofVolume of volumeEventsOf(change)) this.changes.emit(ofVolume);
+        });
       }
     });
     return this.#managing.manager;

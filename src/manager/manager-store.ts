@@ -4,7 +4,7 @@ import type { Secret } from "../base/secret.ts";
 import { leaderKey, SharedStore } from "../store/etcd/mod.ts";
 import type { Store } from "../store/mod.ts";
 import { ensureSwarmKeys } from "../swarm/state/first-keys.ts";
-import { ObjectStore } from "../swarm/state/objects.ts";
+import { ObjectStore, type StoreOptions } from "../swarm/state/objects.ts";
 import { SwarmKeys, type SwarmKeysOptions } from "../swarm/state/swarm-keys.ts";
 import { parseUnlockKey } from "../swarm/state/unlock-key.ts";
 import { notLeading } from "./control/leader-router.ts";
@@ -48,8 +48,8 @@ export function openRecords(options: { readonly store: Store; readonly clock: Cl
 export async function loadObjects(
   keys: SwarmKeys,
   records: SharedStore,
-  options: { readonly clock: Clock },
+  options: Pick<StoreOptions, "clock" | "log">,
 ): Promise<ManagerStore> {
-  const objects = await ObjectStore.load({ store: records, seal: keys.seal, clock: options.clock });
+  const objects = await ObjectStore.load({ store: records, seal: keys.seal, clock: options.clock, log: options.log });
   return { keys, objects, records };
 }

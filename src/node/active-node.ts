@@ -156,7 +156,7 @@ export class ActiveNode implements AsyncDisposable {
       problem: () => options.encryptionProblem(familyOf(start.dataPathAddress)),
       onChange: () => this.agent.describeAgain(),
     });
-    this.shared = new SharedAssignments(options.networks, start.onResources);
+    this.shared = new SharedAssignments(options.networks, start.onResources, options.log);
     this.worker = new Worker({
       ...options,
       checkAble: (task) => ability.check(task),

@@ -39,7 +39,7 @@ function readLabels(input: Buffer): void {
   if (read === undefined) return;
   // The readers report every error as a fault of the labels, also their own mistakes.
   for (const { reason } of read.faults)
-    assert.doesNotMatch(reason, /^Cannot read prop|is not (a function|iterable)$|call stack/);
+    assert.doesNotMatch(reason, /^internal error|^Cannot read prop|is not (a function|iterable)$|call stack/);
   decodeService(encodeService(read.service));
 }
 

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
+import { reportFailure } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import type { ContainerNetworks } from "../../network/mod.ts";
 import { type Containerd, isNotFound } from "../containerd/mod.ts";
@@ -146,24 +147,32 @@ async function sweepUnfinished(context: RecoveryContext, tasks: ReadonlyMap<stri
     return owner !== undefined && directory.get(owner) === undefined ? owner : undefined;
   };
   const { containers } = await containerd.containers.list({});
+  const failed = new Set<string>();
   for (const { id, labels } of containers) {
     if (leftBy(labels) === undefined) continue;
     log.info("removing a container that no record knows", { container: id, task: tasks.get(id)?.kind ?? "none" });
-    await steps.tasks.removeAny(id);
+    await steps.tasks.removeAny(id).catch((error: unknown) => {
+      failed.add(id);
+      reportFailure(log, { kind: "container", id }, error);
+    });
   }
   const left: { readonly key: string; readonly owner: string }[] = [];
   try {
     for await (const { info } of containerd.snapshots.list({ snapshotter: context.snapshotter })) {
       for (const { name: key, labels } of info) {
         const owner = leftBy(labels);
-        if (owner !== undefined) left.push({ key, owner });
+        if (owner !== undefined && !failed.has(owner)) left.push({ key, owner });
       }
     }
   } catch (error) {
     if (!isNotFound(error)) throw error;
   }
   for (const { key, owner } of left) {
-    removeDirectories({ dataDirectory: join(paths.data, owner), execDirectory: join(paths.exec, owner) });
-    await steps.removeSnapshot(key);
+    try {
+      removeDirectories({ dataDirectory: join(paths.data, owner), execDirectory: join(paths.exec, owner) });
+      await steps.removeSnapshot(key);
+    } catch (error) {
+      reportFailure(log, { kind: "container", id: owner }, error);
+    }
   }
 }

@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
+import { reportFailure, type Subject } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import { claimsOf } from "../../swarm/state/claims.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
@@ -131,7 +132,7 @@ export class Allocator implements Disposable {
     this.#waiting.services.delete(id);
     if (service === undefined) return;
     let isNew = false;
-    const failure = attempt(() => {
+    const failure = attempt(this.#options.log, { kind: "service", id }, () => {
       const allocated = allocateService(draft, service, pointers);
       isNew = allocated !== service;
       if (isNew) draft.put("service", allocated);
@@ -154,7 +155,7 @@ export class Allocator implements Disposable {
     const now = clock.wall();
     const failure =
       this.#waiting.services.get(task.serviceId) ??
-      attempt(() => {
+      attempt(this.#options.log, { kind: "task", id }, () => {
         const allocated = allocateTask(draft, task, pointers.addresses, now);
         if (allocated !== undefined) draft.put("task", allocated);
       });
@@ -185,14 +186,13 @@ function take(set: Set<string>): string[] {
   return ids;
 }
 
-/** Runs `act`. Returns the reason if it was refused. Other errors are bugs, and are thrown. */
-function attempt(act: () => void): string | undefined {
+/** Runs `act`. Returns the reason if it has failed. Errors other than refusals are bugs, and are logged. */
+function attempt(log: Log, subject: Subject, act: () => void): string | undefined {
   try {
     act();
     return undefined;
   } catch (error) {
-    if (error instanceof EngineError) return error.message;
-    throw error;
+    return error instanceof EngineError ? error.message : reportFailure(log, subject, error);
   }
 }
 

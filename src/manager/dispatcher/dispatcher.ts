@@ -3,6 +3,7 @@ import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { anySignal, type Hub } from "../../base/async.ts";
 import { newSwarmId } from "../../base/ids.ts";
+import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Wakeup } from "../../base/wakeup.ts";
@@ -225,7 +226,7 @@ export class Dispatcher implements Disposable {
 
   #record(changes: readonly ObjectChange[]): void {
     for (const change of changes) {
-      this.#assignments.note(change);
+      isolate(this.#options.log, change, () => this.#assignments.note(change));
       if (change.kind === "cluster") {
         this.keys.set(change.after?.networkBootstrapKeys ?? []);
         this.#ringAll();

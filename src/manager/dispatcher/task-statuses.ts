@@ -3,6 +3,7 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
 import { allVisible } from "../../base/foreign-text.ts";
+import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { isLive, stateOf } from "../../swarm/state/tasks.ts";
@@ -72,7 +73,9 @@ export class TaskStatuses {
             if (draft.isFull) break;
             this.#pending.delete(taskId);
             updates.push([taskId, status]);
-            if (this.#apply(draft, taskId, status)) hasEnded = true;
+            isolate(log, { kind: "task", id: taskId }, () => {
+              if (this.#apply(draft, taskId, status)) hasEnded = true;
+            });
           }
           if (hasEnded) reallocate(draft);
         });

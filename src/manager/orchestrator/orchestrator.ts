@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
+import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
@@ -21,6 +22,7 @@ import { type ClusterView, Rebalances, reportOf } from "./rebalances.ts";
 import { planReplicated } from "./replicated.ts";
 import { planResourceRelease } from "./resource-release.ts";
 import { RestartHistory } from "./restart-history.ts";
+import { showFailure } from "./show-failure.ts";
 import { isJob, isOpen, slotKey } from "./slots.ts";
 import { isFirstHere, reasonOf, stillAwaited } from "./start-order.ts";
 
@@ -70,16 +72,16 @@ export class Orchestrator implements Disposable {
 
   /** Checks every service once. */
   start(): void {
-    const { objects } = this.#options;
+    const { objects, log } = this.#options;
     this.#listening = objects.changes.listen((changes) => {
-      for (const change of changes) this.#onChange(change);
+      for (const change of changes) isolate(log, change, () => this.#onChange(change));
       this.#wake();
     });
     for (const service of objects.list("service")) this.#recordService(service.id, service);
     // Their services may have been removed while no manager ran.
     for (const task of objects.list("task")) {
       if (task.serviceId === "") continue;
-      this.#memory.know(task);
+      isolate(log, { kind: "task", id: task.id }, () => this.#memory.know(task));
       this.#dirty.add(task.serviceId);
       if (task.nodeId !== "") this.#dirtyNodes.add(task.nodeId);
     }
@@ -216,7 +218,7 @@ export class Orchestrator implements Disposable {
       await this.#options.objects.write((draft) => {
         for (const id of nodes) {
           if (draft.isFull) this.#dirtyNodes.add(id);
-          else this.#reconcileNode(draft, id);
+          else isolate(this.#options.log, { kind: "node", id }, () => this.#reconcileNode(draft, id));
         }
         for (const id of services) this.#reconcileIsolated(draft, id);
       });
@@ -239,14 +241,11 @@ export class Orchestrator implements Disposable {
     for (const task of planUnprotected(draft, id, this.#nowMs())) draft.put("task", task);
   }
 
-  /** An error in one service must not affect others. It is looked at again later. */
+  /** An error in one service must not affect others. Its tasks show it until a later attempt succeeds. */
   #reconcileIsolated(draft: Draft, id: string): void {
-    try {
-      this.#reconcile(draft, id);
-    } catch (error) {
-      this.#options.log.error("cannot reconcile a service, trying again", { service: id, error });
-      this.#scheduleAt(id, this.#nowMs() + retryMs);
-    }
+    const failure = isolate(this.#options.log, { kind: "service", id }, () => this.#reconcile(draft, id));
+    if (failure !== undefined) this.#scheduleAt(id, this.#nowMs() + retryMs);
+    showFailure(draft, id, failure);
   }
 
   #reconcile(draft: Draft, id: string): void {

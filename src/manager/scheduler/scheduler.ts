@@ -3,6 +3,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
+import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import { hasPolicy } from "../../network/mod.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
@@ -57,7 +58,7 @@ export class Scheduler implements Disposable {
   /** Checks everything once, then at changes. */
   start(): void {
     const { objects } = this.#options;
-    for (const node of objects.list("node")) this.#loads.setNode(node.id, node);
+    for (const node of objects.list("node")) this.#recordNode(node.id, node);
     for (const task of objects.list("task")) this.#recordTask(task.id, undefined, task);
     this.#listening = objects.changes.listen((changes) => this.#record(changes));
     this.#rounds.trigger();
@@ -72,7 +73,7 @@ export class Scheduler implements Disposable {
     let hasMoreCapacity = false;
     for (const change of changes) {
       if (change.kind === "node") {
-        this.#loads.setNode(change.id, change.after);
+        this.#recordNode(change.id, change.after);
         hasMoreCapacity ||= affectsScheduling(change.before, change.after);
       } else if (change.kind === "service") {
         const [had, has] = [change.before, change.after].map((one) => hasPolicy(one?.spec?.annotations?.labels ?? {}));
@@ -97,8 +98,16 @@ export class Scheduler implements Disposable {
     } else {
       this.#pending.delete(id);
     }
-    this.#loads.recordFailure(before, after);
-    return this.#loads.setTask(id, after);
+    let hasMoreCapacity = false;
+    isolate(this.#options.log, { kind: "task", id }, () => {
+      this.#loads.recordFailure(before, after);
+      hasMoreCapacity = this.#loads.setTask(id, after);
+    });
+    return hasMoreCapacity;
+  }
+
+  #recordNode(id: string, node: Node | undefined): void {
+    isolate(this.#options.log, { kind: "node", id }, () => this.#loads.setNode(id, node));
   }
 
   async #round(): Promise<void> {
@@ -107,7 +116,7 @@ export class Scheduler implements Disposable {
     const tried = new Set<string>();
     try {
       await this.#options.objects.write((draft) => {
-        for (const group of groups(draft, ids)) this.#place(draft, group, tried);
+        for (const group of groups(draft, ids)) this.#placeIsolated(draft, group, tried);
         this.#options.reallocate(draft);
       });
     } catch (error) {
@@ -117,6 +126,17 @@ export class Scheduler implements Disposable {
       throw error;
     }
     if (this.#dirty.size > 0) this.#rounds.trigger();
+  }
+
+  /** After an error the tasks show it, and are tried again like those that fit nowhere. */
+  #placeIsolated(draft: Draft, group: readonly Task[], tried: Set<string>): void {
+    const service = { kind: "service", id: group[0]?.serviceId ?? "" };
+    const failure = isolate(this.#options.log, service, () => this.#place(draft, group, tried));
+    if (failure === undefined) return;
+    for (const { id } of group) {
+      const task = draft.get("task", id);
+      if (task !== undefined && isPlaceable(task)) this.#refuse(draft, task, failure);
+    }
   }
 
   #place(draft: Draft, group: readonly Task[], tried: Set<string>): void {

@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
+import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import { isVolumeName } from "../../engine/mod.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
@@ -21,6 +22,7 @@ interface VolumeTrackerOptions {
 /** Keeps the records of volumes up to date with nodes' reports and with tasks. */
 export class VolumeTracker implements Disposable {
   readonly #objects: ObjectStore;
+  readonly #log: Log;
   readonly #stack = new DisposableStack();
   readonly #loop: ReconcileLoop;
   /** The names of the volumes that have a copy on a node, by the node's id. */
@@ -32,6 +34,7 @@ export class VolumeTracker implements Disposable {
 
   constructor({ objects, clock, log }: VolumeTrackerOptions) {
     this.#objects = objects;
+    this.#log = log;
     this.#loop = this.#stack.use(new ReconcileLoop(() => this.#round(), { name: "volumes", clock, log }));
   }
 
@@ -39,7 +42,7 @@ export class VolumeTracker implements Disposable {
     const objects = this.#objects;
     this.#stack.use(
       objects.changes.listen((changes) => {
-        for (const change of changes) this.#onChange(change);
+        for (const change of changes) isolate(this.#log, change, () => this.#onChange(change));
         if (this.#dirtyServices.size + this.#removedNodes.size > 0) this.#loop.trigger();
       }),
     );
@@ -47,7 +50,8 @@ export class VolumeTracker implements Disposable {
       this.#onChange({ kind: "volume", id: after.id, before: undefined, after });
     }
     for (const id of this.#namesOn.keys()) if (objects.get("node", id) === undefined) this.#removedNodes.add(id);
-    for (const { id } of objects.list("service")) this.#markService(id);
+    for (const { id } of objects.list("service"))
+      isolate(this.#log, { kind: "service", id }, () => this.#markService(id));
     this.#loop.trigger();
   }
 
@@ -126,7 +130,7 @@ export class VolumeTracker implements Disposable {
       await this.#objects.write((draft) => {
         for (const key of left) {
           if (draft.isFull) return;
-          act(draft, key);
+          isolate(this.#log, { kind: "volumes", id: key }, () => act(draft, key));
           left.delete(key);
         }
       });

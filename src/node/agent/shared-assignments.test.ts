@@ -27,6 +27,7 @@ test("a node keeps its resources over a restart and under a leader of an earlier
   const shared = new SharedAssignments(
     () => ({ updateServiceSettings: () => {} }),
     (update) => table.update(update),
+    silentLog,
   );
   const names = (of: ResourceTable) => of.list(kind).map(({ name }) => name);
 
@@ -41,4 +42,21 @@ test("a node keeps its resources over a restart and under a leader of an earlier
 
   shared.assign(create(AssignmentsMessageSchema, { type: COMPLETE, weftHasResources: true }));
   assert.deepEqual(names(table), []);
+});
+
+test("a network that cannot be read keeps no other assignment from the node", () => {
+  const [received, logged]: [string[], unknown[]] = [[], []];
+  const shared = new SharedAssignments(
+    () => ({ updateServiceSettings: () => {} }),
+    ({ changed }) => received.push(...changed.map(({ name }) => name)),
+    { ...silentLog, error: (_message, fields) => logged.push(fields?.["id"]) },
+  );
+  const value = { id: "bad", spec: {}, ipam: { configs: [{ subnet: "no subnet" }] } };
+  shared.assign(
+    create(AssignmentsMessageSchema, {
+      type: COMPLETE,
+      changes: [{ action: UPDATE, assignment: { item: { case: "weftNetwork", value } } }, change(UPDATE, "a")],
+    }),
+  );
+  assert.deepEqual({ received, logged }, { received: ["a"], logged: ["bad"] });
 });

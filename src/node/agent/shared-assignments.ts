@@ -1,3 +1,5 @@
+import { isolate } from "../../base/isolate.ts";
+import type { Log } from "../../base/log.ts";
 import type { Network, NodeNetworks, ServiceSettings } from "../../network/mod.ts";
 import { decodeResources, type EncodedResource, encodedResourceOf } from "../../swarm/resources/kind.ts";
 import { networkRulesKind } from "../../swarm/resources/policy.ts";
@@ -14,12 +16,15 @@ import {
 export class SharedAssignments {
   readonly #networks: () => Pick<NodeNetworks, "updateServiceSettings">;
   readonly #onResources: (update: ResourceUpdate) => void;
+  readonly #log: Log;
   readonly #attachable = new Map<string, Network>();
 
   constructor(
     networks: () => Pick<NodeNetworks, "updateServiceSettings">,
     onResources: (update: ResourceUpdate) => void,
+    log: Log,
   ) {
+    this.#log = log;
     this.#networks = networks;
     this.#onResources = onResources;
   }
@@ -34,16 +39,24 @@ export class SharedAssignments {
     const changed: ServiceSettings[] = [];
     const removed: string[] = [];
     const resources = { changed: [] as EncodedResource[], removed: [] as string[] };
+    // A service whose settings cannot be read keeps the old ones, which may protect it.
+    let hasAllSettings = isComplete;
     if (isComplete) this.#attachable.clear();
     for (const { action, assignment } of message.changes) {
       const item = assignment?.item;
       const isRemoved = action === AssignmentChange_AssignmentAction.REMOVE;
       if (item?.case === "weftSettings") {
         if (isRemoved) removed.push(item.value.id);
-        else changed.push(decodeServiceSettings(item.value));
+        else {
+          const failure = isolate(this.#log, { kind: "service", id: item.value.id }, () =>
+            changed.push(decodeServiceSettings(item.value)),
+          );
+          hasAllSettings &&= failure === undefined;
+        }
       } else if (item?.case === "weftNetwork") {
-        if (isRemoved) this.#attachable.delete(item.value.id);
-        else this.#attachable.set(item.value.id, decodeNetwork(item.value));
+        const { id } = item.value;
+        if (isRemoved) this.#attachable.delete(id);
+        else isolate(this.#log, { kind: "network", id }, () => this.#attachable.set(id, decodeNetwork(item.value)));
       } else if (item?.case === "weftResource") {
         if (isRemoved) resources.removed.push(item.value.id);
         else resources.changed.push(encodedResourceOf(item.value));
@@ -52,6 +65,6 @@ export class SharedAssignments {
     this.#onResources({ ...resources, isComplete: isComplete && message.weftHasResources });
     const rules = decodeResources(networkRulesKind, resources.changed);
     const networkRules = Object.fromEntries(rules.map(({ name, value }) => [name, value.labels]));
-    this.#networks().updateServiceSettings({ isComplete, changed, removed, networkRules });
+    this.#networks().updateServiceSettings({ isComplete: hasAllSettings, changed, removed, networkRules });
   }
 }

@@ -1,6 +1,7 @@
 import { equals } from "@bufbuild/protobuf";
 import { withSignal } from "../../base/async.ts";
 import { Condition } from "../../base/condition.ts";
+import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import { formerConfig, storedRoute } from "../../swarm/former-routes.ts";
 import { type Assignment, type WeftRoute, WeftRoute_Kind } from "../../wire/gen/swarm_dispatcher_pb.ts";
@@ -117,7 +118,8 @@ export class Dependencies {
 
   #notify({ route }: Received, data: Uint8Array | undefined): void {
     if (route === undefined) return;
-    this.#listener?.receive(route.kind === WeftRoute_Kind.SERVICE ? "service" : "certificate", route.id, data);
+    const kind = route.kind === WeftRoute_Kind.SERVICE ? "service" : "certificate";
+    isolate(this.#log, { kind, id: route.id }, () => this.#listener?.receive(kind, route.id, data));
   }
 
   #write(act: () => Promise<void>): void {

@@ -30,7 +30,9 @@ interface ResourceTableDeps {
 
 /** This node's copy of the resources. It is stored, so it is in force after a restart without a manager. */
 export class ResourceTable implements NodeResources, AsyncDisposable {
-  readonly changes = new Hub<ReadonlySet<string>>();
+  readonly changes = new Hub<ReadonlySet<string>>((error) =>
+    this.#deps.log.error("a listener has failed on a change of the swarm's resources", { error }),
+  );
   readonly #deps: ResourceTableDeps;
   readonly #records: Collection<EncodedResource>;
   readonly #resources = new Map<string, EncodedResource>();

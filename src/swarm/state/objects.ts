@@ -6,6 +6,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { type Deferred, deferred, Hub } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
+import type { Log } from "../../base/log.ts";
 import { type Change, keyOf, type Seal, type Store, type StoreEvent } from "../../store/mod.ts";
 import { type Cluster, type Meta, MetaSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { VersionSchema } from "../../wire/gen/swarm_types_pb.ts";
@@ -101,7 +102,7 @@ const usualBytes = 2048;
  * those that arrive during a sync go to disk together. A write that throws changes nothing.
  */
 export class ObjectStore implements ClaimsView, Disposable {
-  readonly changes = new Hub<readonly ObjectChange[]>();
+  readonly changes: Hub<readonly ObjectChange[]>;
   readonly #store: Store;
   readonly #seal: Seal;
   readonly #clock: Clock;
@@ -117,6 +118,8 @@ export class ObjectStore implements ClaimsView, Disposable {
   #draining = false;
 
   private constructor(options: StoreOptions, tables: Tables, index: bigint) {
+    const { log } = options;
+    this.changes = new Hub(log && ((error) => log.error("a listener has failed on a change of the swarm", { error })));
     this.#store = options.store;
     this.#seal = options.seal;
     this.#clock = options.clock;
@@ -318,6 +321,8 @@ export class ObjectStore implements ClaimsView, Disposable {
 }
 
 export interface StoreOptions {
+  /** Gets the errors of the listeners to `changes`. Without it they are thrown. */
+  readonly log?: Log | undefined;
   readonly store: Store;
   readonly seal: Seal;
   readonly clock: Clock;
