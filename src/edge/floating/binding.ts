@@ -1,9 +1,10 @@
-import { execFile } from "node:child_process";
 import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
 import { allVisible } from "../../base/foreign-text.ts";
 import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
+import { runInGroup } from "../../base/process-group.ts";
 import type { Kernel, KernelObject, LinkInfo } from "../../kernel/mod.ts";
 import { Collection, type Seal, type Store } from "../../store/mod.ts";
 import { addressObject, handoverTable } from "./desired.ts";
@@ -87,19 +88,22 @@ export class Binding implements Disposable {
   }
 
   /** Runs the operator's program. @returns why it has failed; undefined if it has not. */
-  runProgram(program: string, hostname: string, signal: AbortSignal): Promise<string | undefined> {
+  async runProgram(program: string, hostname: string, signal: AbortSignal): Promise<string | undefined> {
     const env = { PATH: process.env["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin", WEFT_NODE: hostname };
-    return new Promise((resolve) => {
-      const options = { env, cwd: "/", timeout: programTimeoutMs, killSignal: "SIGKILL", signal } as const;
-      execFile(program, [this.#address], options, (error, _stdout, stderr) => {
-        if (error === null) return resolve(undefined);
-        const end = error.killed
-          ? `did not end within ${programTimeoutMs / 1000} s`
-          : `ended with ${error.code ?? error.signal}`;
-        const lastLine = allVisible(stderr.trim().split("\n").at(-1) ?? "");
-        resolve(`${program} ${end}${lastLine === "" ? "" : `: ${lastLine}`}`);
-      }).stdin?.end();
-    });
+    const late = AbortSignal.timeout(programTimeoutMs);
+    try {
+      const { status, stderr } = await runInGroup(
+        [program, this.#address],
+        { env, cwd: "/" },
+        AbortSignal.any([signal, late]),
+      );
+      if (status === 0) return undefined;
+      const lastLine = allVisible(stderr.trim().split("\n").at(-1) ?? "");
+      return `${program} ended with ${status}${lastLine === "" ? "" : `: ${lastLine}`}`;
+    } catch (error) {
+      if (late.aborted) return `${program} did not end within ${programTimeoutMs / 1000} s`;
+      return `${program} ended with ${(error as NodeJS.ErrnoException).code ?? messageOf(error)}`;
+    }
   }
 
   [Symbol.dispose](): void {

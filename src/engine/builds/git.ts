@@ -1,9 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { spawn } from "node:child_process";
 import { readFile, realpath, stat } from "node:fs/promises";
 import { join, relative } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
+import { runInGroup } from "../../base/process-group.ts";
 
 /** A repository, what to take from it and which of its directories. */
 export interface GitAddress {
@@ -134,33 +134,24 @@ async function runGit(
   environment: Readonly<Record<string, string>>,
   signal: AbortSignal,
 ): Promise<void> {
-  const child = spawn("setpriv", ["--pdeathsig", "KILL", "git", ...args], {
-    stdio: ["ignore", "ignore", "pipe"],
-    // git must not use this host's configuration, ask questions or read local files, not even for submodules.
-    env: {
-      PATH: process.env["PATH"],
-      HOME: "/nonexistent",
-      GIT_CONFIG_NOSYSTEM: "1",
-      GIT_TERMINAL_PROMPT: "0",
-      GIT_ALLOW_PROTOCOL: "git:http:https:ssh",
-      GIT_SSH_COMMAND: "ssh -oBatchMode=yes",
-      LC_ALL: "C",
-      // Without an address for its reflog, git looks this host's name up, and waits if no name server answers.
-      EMAIL: "weftd@localhost",
-      ...environment,
-    },
+  // git must not use this host's configuration, ask questions or read local files, not even for submodules.
+  const env = {
+    PATH: process.env["PATH"],
+    HOME: "/nonexistent",
+    GIT_CONFIG_NOSYSTEM: "1",
+    GIT_TERMINAL_PROMPT: "0",
+    GIT_ALLOW_PROTOCOL: "git:http:https:ssh",
+    GIT_SSH_COMMAND: "ssh -oBatchMode=yes",
+    LC_ALL: "C",
+    // Without an address for its reflog, git looks this host's name up, and waits if no name server answers.
+    EMAIL: "weftd@localhost",
+    ...environment,
+  };
+  const { status: code, stderr: output } = await runInGroup(
+    ["setpriv", "--pdeathsig", "KILL", "git", ...args],
+    { env },
     signal,
-    killSignal: "SIGKILL",
-  });
-  let output = "";
-  child.stderr.setEncoding("utf8").on("data", (text: string) => {
-    output = (output + text).slice(-2000);
-  });
-  const code = await new Promise<number | null>((resolve, reject) => {
-    child.once("error", (error) => reject(signal.aborted ? signal.reason : error));
-    child.once("close", resolve);
-  });
-  signal.throwIfAborted();
+  );
   if (code === 0) return;
   if (code === 127) {
     const remedy = `install it on this host ("apt install git" on Debian), or build from a directory`;

@@ -4,9 +4,11 @@ import { type Deferred, deferred, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
+import { signalGroup } from "../../base/process-group.ts";
 import type { Random } from "../../base/random.ts";
 import type { Attached, ContainerExecs, ExecSpec, ExecState, TerminalSize } from "../container-api.ts";
 import { type Containerd, isNotFound, rawMessage } from "../containerd/mod.ts";
+import { isInContainer } from "../files/inside.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import { mergeEnv } from "../lifecycle/merge.ts";
 import { StartFailure } from "../lifecycle/start-failure.ts";
@@ -176,10 +178,13 @@ export class Execs implements ContainerExecs {
     }
   }
 
-  /** Kills the process at once; does nothing if it has ended. */
+  /** Kills the process at once, with the commands that it has started; does nothing if it has ended. */
   async kill(id: string): Promise<void> {
-    const { container } = this.#get(id);
+    const { container, state } = this.#get(id);
+    // The runtime makes each exec the leader of a process group, and containerd would only kill the leader.
+    const hasGroup = state.running && isInContainer({ id: container.id, pid: state.pid });
     try {
+      if (hasGroup) signalGroup(state.pid, "SIGKILL");
       await this.#options.containerd.tasks.kill({ containerId: container.id, execId: id, signal: 9 });
     } catch (error) {
       if (!isNotFound(error)) throw new EngineError("internal", `cannot end exec ${id}: ${rawMessage(error)}`);

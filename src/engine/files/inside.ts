@@ -16,12 +16,21 @@ export function openOfProcess({ id, pid }: RunningContainer, name: "root" | "ns/
   let fd: number | undefined;
   try {
     fd = openSync(`/proc/${pid}/${name}`, constants.O_RDONLY);
-    if (readFileSync(`/proc/${pid}/cgroup`, "utf8").includes(id)) return fd;
+    if (isInContainer({ id, pid })) return fd;
   } catch {
     // The process has just ended.
   }
   if (fd !== undefined) closeSync(fd);
   return undefined;
+}
+
+/** Whether the process exists and belongs to the container. */
+export function isInContainer({ id, pid }: RunningContainer): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/cgroup`, "utf8").includes(id);
+  } catch {
+    return false;
+  }
 }
 
 /** Flags to open a name without opening what it stands for (O_PATH), and without following a link. */

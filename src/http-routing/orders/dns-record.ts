@@ -1,12 +1,13 @@
-import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { messageOf } from "../../base/errors.ts";
+import { runInGroup } from "../../base/process-group.ts";
 
 /**
  * The longest time for the program. It waits until all name servers have the record, which takes minutes with some
  * providers.
  */
 const programMs = 10 * 60_000;
+const graceMs = 2000;
 
 /** A DNS record that proves a name to an authority (RFC 8555 section 8.4). */
 export interface DnsRecord {
@@ -36,12 +37,13 @@ export function removeRecord(program: string | undefined, record: DnsRecord, sig
 async function run(program: string | undefined, words: readonly string[], signal: AbortSignal): Promise<void> {
   if (program === undefined)
     throw new Error("wildcard names need a program that writes DNS records: weft http enable --dns");
-  await new Promise<void>((resolve, reject) => {
-    execFile(program, words, { timeout: programMs, signal }, (error, _said, complaint) => {
-      if (error === null) return resolve();
-      const reason = complaint.trim().slice(-200) || messageOf(error);
-      const tried = [program, ...words.slice(0, 2)].join(" ");
-      reject(new Error(`${tried} failed on the leading manager: ${reason}`, { cause: error }));
-    });
-  });
+  const failure = (reason: string, cause?: unknown) =>
+    new Error(`${[program, ...words.slice(0, 2)].join(" ")} failed on the leading manager: ${reason}`, { cause });
+  const late = AbortSignal.timeout(programMs);
+  const { status, stderr } = await runInGroup([program, ...words], { graceMs }, AbortSignal.any([signal, late])).catch(
+    (error: unknown) => {
+      throw failure(late.aborted ? `it did not end within ${programMs / 1000} s` : messageOf(error), error);
+    },
+  );
+  if (status !== 0) throw failure(stderr.trim().slice(-200) || `it ended with ${status}`);
 }

@@ -18,6 +18,28 @@ async function becomes(lab: TestLab, name: string, status: string): Promise<void
 
 test("health checks", async (t) => {
   await withLab("wlghealth", 1, async (lab) => {
+    await t.test("a check that takes too long leaves none of its commands behind", async () => {
+      const script = "[ -e /began ] || { sh -c 'touch /began; exec sleep 999'; false; }";
+      await lab.ok(
+        1,
+        "run",
+        "-d",
+        "--name",
+        "hangs",
+        "--health-cmd",
+        script,
+        ...often,
+        "--health-timeout",
+        "1s",
+        "toolbox",
+        "sleep",
+        "1000",
+      );
+      await becomes(lab, "hangs", "healthy");
+      assert.doesNotMatch(await lab.ok(1, "top", "hangs"), /sleep 999$/m);
+      await lab.ok(1, "rm", "-f", "hangs");
+    });
+
     await t.test("starting, healthy, unhealthy: in ps, inspect, filters and events", async () => {
       const check = ["--health-cmd", "cat /mark", ...often];
       await lab.ok(1, "run", "-d", "--name", "box", ...check, "toolbox", "sleep", "1000");
