@@ -15,7 +15,7 @@ import type { ForwardedLog, Forwarder } from "./forwarder.ts";
 import type { Forwarders } from "./forwarders.ts";
 import { JsonFileLog } from "./json-file.ts";
 import { isReadable, type LogLimits, parseLogLimits, rotatedPath } from "./limits.ts";
-import type { LogSource } from "./numbered.ts";
+import type { LogEdit, LogSource } from "./numbered.ts";
 import { LogPosition, type Offsets } from "./position.ts";
 
 /** The container that a log belongs to. */
@@ -45,6 +45,7 @@ export class ContainerLog {
   /** Set while a run's output is read. The driver `none` has no file. */
   #open: { readonly position: LogPosition; file?: JsonFileLog } | undefined;
   #compressor: LogCompressor | undefined;
+  #lastEdit: LogEdit | undefined;
   #version = 0;
   #rotations = 0;
 
@@ -106,6 +107,10 @@ export class ContainerLog {
       clock: this.#deps.clock,
       limits: this.#limits(),
       onWrite: () => this.notify(),
+      onEdit: (offset) => {
+        this.#lastEdit = { number: this.#rotations, offset };
+        this.#forwarder?.forgetPosition();
+      },
       onRotate: () => {
         this.#rotations += 1;
         for (const listener of this.#rotationListeners) listener();
@@ -137,6 +142,7 @@ export class ContainerLog {
 
   /** The log for readers. With `upTo` "now" it ends at the current end. */
   source(upTo: "end" | "now"): LogSource {
+    this.#open?.file?.checkFile();
     const size = existsSync(this.#path) ? statSync(this.#path).size : 0;
     return {
       path: this.#path,
@@ -146,6 +152,7 @@ export class ContainerLog {
         this.#rotationListeners.add(listener);
         return { [Symbol.dispose]: () => void this.#rotationListeners.delete(listener) };
       },
+      lastEdit: () => this.#lastEdit,
       version: () => this.#version,
       changed: (seen, signal) => this.#changed.until(() => this.#version > seen, signal),
       // As in Docker, a container that does not run is not followed.

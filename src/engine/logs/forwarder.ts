@@ -80,6 +80,12 @@ export class Forwarder {
     this.#context.scope.run(`log-driver-${this.log.id}`, () => work);
   }
 
+  /** Called when another program has changed the log. The next batch is found by the time of the last one that was sent. */
+  forgetPosition(): void {
+    this.#backlog?.[Symbol.dispose]();
+    this.#backlog = undefined;
+  }
+
   /** Resolves when nothing is being sent. */
   async settled(): Promise<void> {
     await this.#work;

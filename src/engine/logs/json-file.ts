@@ -1,5 +1,15 @@
 import { isAscii } from "node:buffer";
-import { closeSync, fstatSync, ftruncateSync, mkdirSync, openSync, renameSync, writeSync } from "node:fs";
+import {
+  close,
+  closeSync,
+  fstatSync,
+  ftruncateSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
@@ -38,6 +48,7 @@ export class JsonFileLog implements Disposable {
   readonly #attributes: Readonly<Record<string, string>> | undefined;
   readonly #onWrite: () => void;
   readonly #onRotate: () => void;
+  readonly #onEdit: (sizeBytes: number) => void;
   readonly #onLoss: (error: unknown) => void;
   readonly #onOversize: (error: unknown) => void;
   readonly #position: LogPosition | undefined;
@@ -61,6 +72,8 @@ export class JsonFileLog implements Disposable {
     readonly onWrite: () => void;
     /** Called when the file was rotated. The new one is empty. */
     readonly onRotate: () => void;
+    /** Called when another program has changed the file. New entries follow at this size. */
+    readonly onEdit?: (sizeBytes: number) => void;
     /** Called when output was lost because the disk is full. */
     readonly onLoss?: (error: unknown) => void;
     /** Called when the file cannot be rotated. It grows until that works. */
@@ -75,6 +88,7 @@ export class JsonFileLog implements Disposable {
     this.#attributes = options.attributes;
     this.#onWrite = options.onWrite;
     this.#onRotate = options.onRotate;
+    this.#onEdit = options.onEdit ?? (() => {});
     this.#onLoss = options.onLoss ?? (() => {});
     this.#onOversize = options.onOversize ?? (() => {});
     this.#position = options.position;
@@ -109,6 +123,23 @@ export class JsonFileLog implements Disposable {
     if (pieces.length > 0) this.#append(stream, pieces);
   }
 
+  /** Goes on with the file that has the log's name, if an administrator has truncated, moved, replaced or deleted it. */
+  checkFile(): void {
+    try {
+      const named = statSync(this.#path, { throwIfNoEntry: false });
+      if (named?.size === this.#size && named.ino === fstatSync(this.#fd).ino) return;
+      const before = this.#fd;
+      this.#fd = openSync(this.#path, "a", 0o640);
+      // The last close of a large deleted file takes long.
+      close(before, () => {});
+      this.#size = fstatSync(this.#fd).size;
+    } catch {
+      // The old file stays in use, and the next write checks again.
+      return;
+    }
+    this.#onEdit(this.#size);
+  }
+
   /** The incomplete last line of a stream. */
   held(stream: LogStream): Buffer {
     return this.#held.get(stream) ?? Buffer.alloc(0);
@@ -140,6 +171,7 @@ export class JsonFileLog implements Disposable {
   /** Writes the entries, with a single write for each log file. */
   #append(stream: LogStream, pieces: readonly Piece[]): void {
     const { maximumBytes = Number.POSITIVE_INFINITY, maximumFiles } = this.#limits;
+    this.checkFile();
     const waiting: string[] = [];
     let [waitingLength, end] = [0, this.#offsets[stream]];
     for (const piece of pieces) {

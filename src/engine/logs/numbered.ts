@@ -38,11 +38,19 @@ async function openIfThere(path: string): Promise<FileHandle | undefined> {
   }
 }
 
+/** A change of a log file by another program. Later entries are in the file with this number, from this offset on. */
+export interface LogEdit {
+  readonly number: number;
+  readonly offset: number;
+}
+
 /** The location of a log, and a way to wait for more output. */
 export interface LogSource extends NumberedFiles {
   readonly maximumFiles: number;
   /** Called when the file has been rotated. */
   onRotate(listener: () => void): Disposable;
+  /** The latest edit. Each is another object. */
+  lastEdit?(): LogEdit | undefined;
   /** Increases with every write and when the writer ends. */
   version(): number;
   /** Resolves once the version is past `seen`; rejects on abort. */

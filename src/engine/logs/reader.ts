@@ -20,6 +20,7 @@ interface LogFile extends AsyncDisposable {
 export async function* readLog(source: LogSource, options: LogOptions, signal: AbortSignal): AsyncGenerator<LogLine> {
   await using stack = new AsyncDisposableStack();
   const ahead = options.follow ? stack.use(new UnreadFiles(source)) : undefined;
+  let knownEdit = source.lastEdit?.();
   const files = await openFiles(source);
   for (const file of files) stack.use(file);
   const start = await startOf(files, source, options);
@@ -30,6 +31,18 @@ export async function* readLog(source: LogSource, options: LogOptions, signal: A
   let rest: Buffer = Buffer.alloc(0);
   while (file !== undefined && file.number <= (source.end?.rotations ?? file.number)) {
     signal.throwIfAborted();
+    const edit = source.lastEdit?.();
+    if (options.follow && edit !== knownEdit && edit?.number === file.number) {
+      knownEdit = edit;
+      const reopened = await openFile(source, file.number);
+      if (reopened !== undefined) {
+        await file[Symbol.asyncDispose]();
+        file = stack.use(reopened);
+        files[next] = file;
+        position = edit.offset;
+        rest = Buffer.alloc(0);
+      }
+    }
     // Checked before reading, so that the next round sees what is written in between.
     const seen = source.version();
     const wasFinished = source.isFinished();
@@ -37,7 +50,7 @@ export async function* readLog(source: LogSource, options: LogOptions, signal: A
     const end = source.end?.rotations === file.number ? source.end.offset : Number.POSITIVE_INFINITY;
     const handle = await file.handle();
     for (;;) {
-      const block = Buffer.alloc(Math.min(blockBytes, end - position));
+      const block = Buffer.alloc(Math.min(blockBytes, Math.max(0, end - position)));
       const { bytesRead } = await handle.read(block, 0, block.length, position);
       if (bytesRead === 0) break;
       position += bytesRead;

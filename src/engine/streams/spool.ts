@@ -1,4 +1,4 @@
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { closeSync, fstatSync, ftruncateSync, openSync, readSync } from "node:fs";
 import { type FileWatch, freeBeginning, hasWriter } from "../../kernel/spool/mod.ts";
 import type { OutputSource } from "./output-hub.ts";
 
@@ -152,7 +152,7 @@ export class SpoolSource implements OutputSource {
       this.#offset += length;
       this.#listeners.data?.(slice.subarray(0, length));
       this.#free();
-    }
+    } else this.#undoTruncation();
     const isMore = length === sliceBytes;
     if (!isMore && this.#isAbandoned && !this.#ending) this.#readRest();
     this.#onBacklog(isMore ? fstatSync(this.#fd).size - this.#offset : 0);
@@ -164,6 +164,21 @@ export class SpoolSource implements OutputSource {
   #writerMayBeGone(): void {
     if (this.#closed || this.#ending || this.#writableFd !== undefined) return;
     this.#isAbandoned = !hasWriter(this.#fd);
+  }
+
+  /**
+   * Gives the file its length back, as a hole, if an administrator has truncated it. The shim appends, so nothing would be
+   * read until the file had grown to that length again.
+   */
+  #undoTruncation(): void {
+    if (this.#ending || this.#isAbandoned || fstatSync(this.#fd).size >= this.#offset) return;
+    try {
+      this.#writableFd ??= openSync(this.#path, "r+");
+      ftruncateSync(this.#writableFd, this.#offset);
+    } catch {
+      // The shim's next write causes another attempt.
+    }
+    this.#closeWritable();
   }
 
   #readRest(): void {
