@@ -65,6 +65,7 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
     settings: () => ({ ...fakeSettings, ...settings }),
     clock: systemClock,
     log: silentLog,
+    diskReserve: { release: async () => {} },
     recentLines: { list: () => [] },
   };
 }

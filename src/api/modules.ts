@@ -28,6 +28,8 @@ export interface ApiModules {
   readonly policy: Pick<PolicyControl, keyof PolicyControl>;
   /** The way to authorization plugins. */
   readonly plugins: Pick<Plugins, "activate" | "call">;
+  /** Frees a little space if the disk is full. */
+  readonly diskReserve: { release(): Promise<void> };
   readonly events: EventLog;
   readonly host: HostFacts;
   /** The runc that is installed now; undefined if there is none. */

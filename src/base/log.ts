@@ -1,4 +1,4 @@
-import { writeSync } from "node:fs";
+import { fstatSync, writeSync } from "node:fs";
 import pino from "pino";
 import { visible } from "./foreign-text.ts";
 import { parseJsonObject } from "./json.ts";
@@ -41,7 +41,7 @@ export class RecentLines {
 
 /** Opens a log that writes to standard error at once, so that a killed process loses nothing. `recent` gets a copy. */
 export function openLog(level: () => LogLevel, format: "json" | "text" = "json", recent?: RecentLines): Log {
-  const out = format === "json" ? pino.destination({ dest: 2, sync: true }) : { write: writeAsText };
+  const out = fstatSync(2).isFile() ? { write: writeToFile } : pino.destination({ dest: 2, sync: true });
   const root = pino(
     {
       level: "trace",
@@ -53,15 +53,19 @@ export function openLog(level: () => LogLevel, format: "json" | "text" = "json",
       write: (written: string) => {
         const line = `${visible(written.trimEnd())}\n`;
         recent?.add(line);
-        out.write(line);
+        out.write(format === "json" ? line : `${textOf(parseJsonObject(line))}\n`);
       },
     },
   );
   return wrap(root, level);
 }
 
-function writeAsText(line: string): void {
-  writeSync(2, `${textOf(parseJsonObject(line))}\n`);
+function writeToFile(line: string): void {
+  try {
+    writeSync(2, line);
+  } catch {
+    // A full disk costs this line, and must not end weftd.
+  }
 }
 
 /** Writes a line in the format of dockerd: `time="…" level=info msg="ready" module=api`. Pure. */

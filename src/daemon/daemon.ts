@@ -8,6 +8,7 @@ import { apiSettings } from "./api-settings.ts";
 import type { DaemonConfig } from "./config.ts";
 import { refuseOthersData } from "./data-root.ts";
 import { closeToOthers, ensureWritable } from "./directories.ts";
+import { DiskReserve } from "./disk-reserve.ts";
 import { publishEvents } from "./events.ts";
 import { gatherHostFacts } from "./host-facts.ts";
 import type { DaemonOptions } from "./modules/context.ts";
@@ -37,6 +38,9 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   const { dataRoot, execRoot, pidFile, apiGroup } = config();
   const weftRoot = join(dataRoot, "weft");
   refuseOthersData(dataRoot);
+  const diskReserve = stack.use(new DiskReserve(join(weftRoot, "reserve"), options));
+  // Without a daemon nothing could be removed.
+  await diskReserve.release();
   await ensureWritable(dataRoot, "the data root", 0o710);
   await ensureWritable(execRoot, "the exec root", 0o711);
   await ensureWritable(weftRoot, "a directory of the data root", 0o700);
@@ -69,7 +73,7 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   const api: Api = stack.use(
     await openApi(
       {
-        modules: apiModules(modules, host, events, options),
+        modules: { ...apiModules(modules, host, events, options), diskReserve },
         listeners: config().listeners,
         socketFiles: modules.socketFiles,
         log,
@@ -83,6 +87,8 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   }
   serving.begun = true;
   listens();
+  const filling = diskReserve.fill();
+  stack.defer(() => filling);
 
   const owned = stack.move();
   return {

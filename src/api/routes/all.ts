@@ -21,6 +21,7 @@ import { imageTransferRoutes } from "./images-transfer.ts";
 import { networkRoutes } from "./networks.ts";
 import { nodeRoutes } from "./nodes.ts";
 import { registryRoutes } from "./registry.ts";
+import { withDiskReserve } from "./removals.ts";
 import { secretRoutes } from "./secrets.ts";
 import { serviceLogsRoutes } from "./service-logs.ts";
 import { serviceRoutes } from "./services.ts";
@@ -98,4 +99,4 @@ export const allRoutes: readonly Route[] = [
   ...weftFlowsRoutes,
   ...weftPolicyRoutes,
   ...unsupportedRoutes,
-];
+].map(withDiskReserve);

@@ -13,6 +13,7 @@ const prototypes = {
   syscall: "long syscall(long number, long a, long b, long c)",
   syncfs: "int syncfs(int fd)",
   fallocate: "int fallocate(int fd, int mode, int64_t offset, int64_t length)",
+  posix_fallocate: "int posix_fallocate(int fd, int64_t offset, int64_t length)",
   inotify_init1: "int inotify_init1(int flags)",
   inotify_add_watch: "int inotify_add_watch(int fd, const char *path, uint32_t mask)",
   inotify_rm_watch: "int inotify_rm_watch(int fd, int watch)",
@@ -119,6 +120,17 @@ export async function syncFileSystem(path: string): Promise<void> {
   } finally {
     closeFd(fd);
   }
+}
+
+/** Takes disk space for the first bytes of a file. Waits on a thread of the pool. */
+export function allocateFile(fd: number, sizeBytes: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    native("posix_fallocate").async(fd, 0, sizeBytes, (error, result) => {
+      if (error) reject(error);
+      else if (Number(result) !== 0) reject(systemError("allocate disk space", Number(result)));
+      else resolve();
+    });
+  });
 }
 
 const F_DUPFD_CLOEXEC = 1030;

@@ -16,4 +16,4 @@ export {
   setXattr,
   unmountAt,
 } from "../ffi/filesystem.ts";
-export { syncFileSystem } from "../ffi/libc.ts";
+export { allocateFile, syncFileSystem } from "../ffi/libc.ts";
