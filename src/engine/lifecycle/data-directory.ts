@@ -1,4 +1,5 @@
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { LiveContainer } from "./container.ts";
 import { releaseShm } from "./ipc.ts";
@@ -15,10 +16,10 @@ export function ensureDataDirectory(path: string, hostname: string): void {
 }
 
 /** Removes all files of a container except its layer. Idempotent. */
-export function removeDirectories({
+export async function removeDirectories({
   dataDirectory,
   execDirectory,
-}: Pick<LiveContainer, "dataDirectory" | "execDirectory">): void {
+}: Pick<LiveContainer, "dataDirectory" | "execDirectory">): Promise<void> {
   releaseShm(execDirectory);
-  for (const path of [dataDirectory, execDirectory]) rmSync(path, { recursive: true, force: true });
+  for (const path of [dataDirectory, execDirectory]) await rm(path, { recursive: true, force: true });
 }

@@ -169,7 +169,7 @@ async function sweepUnfinished(context: RecoveryContext, tasks: ReadonlyMap<stri
   }
   for (const { key, owner } of left) {
     try {
-      removeDirectories({ dataDirectory: join(paths.data, owner), execDirectory: join(paths.exec, owner) });
+      await removeDirectories({ dataDirectory: join(paths.data, owner), execDirectory: join(paths.exec, owner) });
       await steps.removeSnapshot(key);
     } catch (error) {
       reportFailure(log, { kind: "container", id: owner }, error);

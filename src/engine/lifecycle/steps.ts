@@ -129,7 +129,7 @@ export class StepRunner {
       },
       "files.remove": async ({ container }) => {
         container.log.keepUnsent();
-        removeDirectories(container);
+        await removeDirectories(container);
       },
       "volumes.remove": (input) => this.#removeVolumes(input.container),
       "record.remove": ({ container }) => this.#context.records.delete(container),
