@@ -222,6 +222,7 @@ export function networkView(network: DockerNetwork): NetworkView {
 export interface DockerContainer {
   readonly Id: string;
   readonly Names?: readonly string[] | null;
+  readonly Labels?: Readonly<Record<string, string>> | null;
   readonly Image?: string;
   readonly State?: string;
   readonly Status?: string;
@@ -239,8 +240,10 @@ export function containerView(container: DockerContainer): ContainerView {
   const published = (container.Ports ?? []).flatMap(({ PrivatePort, PublicPort, Type }) =>
     PublicPort === undefined ? [] : `${PublicPort} → ${PrivatePort}/${Type}`,
   );
+  const stack = container.Labels?.["com.docker.compose.project"];
   return {
     id: container.Id,
+    ...(stack !== undefined && { stack }),
     name: (container.Names?.[0] ?? container.Id).replace(/^\//, ""),
     image: (container.Image ?? "").replace(/@sha256:.*$/, ""),
     state: container.State ?? "",

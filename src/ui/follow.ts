@@ -1,5 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AddressStatus, DoctorReport, FlowsReport, NodeTraffic, PeerStatus, UnderlayStatus } from "../api/mod.ts";
+import type {
+  AddressStatus,
+  DoctorReport,
+  FlowsReport,
+  NodeTraffic,
+  PeerStatus,
+  PolicyList,
+  UnderlayStatus,
+} from "../api/mod.ts";
 import { anySignal } from "../base/async.ts";
 import { hasCode, messageOf } from "../base/errors.ts";
 import { getOwn } from "../base/records.ts";
@@ -18,7 +26,7 @@ import {
   serviceView,
   taskView,
 } from "./docker.ts";
-import type { HostView, Kind, Lists, Message } from "./model.ts";
+import { type HostView, type Kind, type Lists, type Message, refusalsMs } from "./model.ts";
 
 /** The requests that the dashboard sends to a daemon. They only read. */
 export interface Daemon {
@@ -36,6 +44,7 @@ const dockerTasksMs = 2000;
 const hostMs = 10_000;
 const doctorMs = 30_000;
 const tunnelsMs = 10_000;
+const policyMs = 10_000;
 const addressesMs = 2000;
 const retryMs = 1000;
 /** If more objects than this have changed, the whole list is read again, which is cheaper. */
@@ -148,27 +157,33 @@ async function watchHost(daemon: Daemon, first: HostView, report: (message: Mess
 }
 
 async function sendTraffic(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
-  const forward = async (path: string, toMessage: (line: unknown) => Message) => {
-    try {
-      for await (const line of await daemon.lines(path, signal)) report(toMessage(line));
-    } catch (error) {
-      // An older weftd does not have this. The page works without it.
-      if (!hasCode(error, "unsupported")) throw error;
-    }
+  const sendRates = async () => {
+    for await (const line of await daemon.lines("/weft/traffic", signal))
+      report({ kind: "traffic", traffic: line as NodeTraffic });
   };
-  await Promise.all([
-    forward("/weft/traffic", (line) => ({ kind: "traffic", traffic: line as NodeTraffic })),
-    forward("/weft/flows?follow=1", (line) => ({ kind: "flows", flows: (line as FlowsReport).flows })),
-  ]);
+  const sendFlows = async () => {
+    const since = new Date(Date.now() - refusalsMs).toISOString();
+    const { flows } = (await daemon.get(`/weft/flows?refused=1&since=${since}`, signal)) as FlowsReport;
+    report({ kind: "refusals", flows });
+    for await (const line of await daemon.lines("/weft/flows?follow=1", signal))
+      report({ kind: "flows", flows: (line as FlowsReport).flows });
+  };
+  const ignoreUnsupported = (error: unknown) => {
+    // An older weftd does not have this. The page works without it.
+    if (!hasCode(error, "unsupported")) throw error;
+  };
+  await Promise.all([sendRates().catch(ignoreUnsupported), sendFlows().catch(ignoreUnsupported)]);
 }
 
-/** Sends the doctor's findings, and the state of tunnels, floating addresses and peers. */
+/** Sends the doctor's findings, and the state of policy, tunnels, floating addresses and peers. */
 async function sendReports(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
   const onDoctor = ({ findings }: DoctorReport) => report({ kind: "findings", findings });
   const onTunnels = ({ nodes }: UnderlayStatus) => report({ kind: "tunnels", nodes });
   const onAddresses = (addresses: readonly AddressStatus[]) => report({ kind: "addresses", addresses });
   const onPeers = (peers: readonly PeerStatus[]) => report({ kind: "peers", peers });
+  const onPolicy = (policy: PolicyList) => report({ kind: "policy", policy });
   await Promise.all([
+    refetch(daemon, { path: "/weft/policy", everyMs: policyMs, onResponse: onPolicy }, signal),
     refetch(daemon, { path: "/weft/addresses", everyMs: addressesMs, onResponse: onAddresses }, signal),
     refetch(daemon, { path: "/weft/peers", everyMs: tunnelsMs, onResponse: onPeers }, signal),
     refetch(daemon, { path: "/weft/doctor", everyMs: doctorMs, onResponse: onDoctor }, signal),

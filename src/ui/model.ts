@@ -1,4 +1,4 @@
-import type { AddressStatus, Finding, Flow, NodeTraffic, NodeTunnels, PeerStatus } from "../api/mod.ts";
+import type { AddressStatus, Finding, Flow, NodeTraffic, NodeTunnels, PeerStatus, PolicyList } from "../api/mod.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../problems/mod.ts";
 
 /** The lists of objects that the page knows. The server reads them from Docker's API. */
@@ -91,8 +91,13 @@ export interface ContainerView extends ContainerFacts {
   /** Docker's name for the state, such as `running`, `exited` or `restarting`. */
   readonly state: string;
   readonly ports: readonly string[];
+  /** The compose project. */
+  readonly stack?: string;
   readonly networks: readonly Attachment[];
 }
+
+/** How long the traffic page shows a refusal. */
+export const refusalsMs = 3_600_000;
 
 /** One line of the page's stream. */
 export type Message =
@@ -112,6 +117,10 @@ export type Message =
   | { readonly kind: "traffic"; readonly traffic: NodeTraffic }
   /** New records of the flow log. */
   | { readonly kind: "flows"; readonly flows: readonly Flow[] }
+  /** The refusals in the flow log when its stream begins. */
+  | { readonly kind: "refusals"; readonly flows: readonly Flow[] }
+  /** The result of `weft policy ls`. It is sent again and again. */
+  | { readonly kind: "policy"; readonly policy: PolicyList }
   /** All findings of `weft doctor` on the host that is asked. They are sent again and again. */
   | { readonly kind: "findings"; readonly findings: readonly Finding[] }
   /** The WireGuard tunnels of all nodes; empty if the swarm has none. They are sent again and again. */

@@ -1,7 +1,7 @@
 // A Docker API on a socket of its own, with as many nodes and tasks as a test wants. It has everything that the
 // dashboard requests.
 import { createServer, type ServerResponse } from "node:http";
-import type { Finding, NodeTraffic, TrafficFlow } from "../../src/api/mod.ts";
+import type { Finding, NodeTraffic, PolicyEntry, TrafficFlow } from "../../src/api/mod.ts";
 import type {
   DockerContainer,
   DockerInfo,
@@ -21,6 +21,7 @@ export interface DockerWorld {
   readonly containers: DockerContainer[];
   /** The findings of the doctor. */
   readonly findings: Finding[];
+  readonly policy?: readonly PolicyEntry[];
   /** The traffic that each node reports every two seconds. */
   traffic(): readonly NodeTraffic[];
 }
@@ -43,6 +44,8 @@ export async function serveDocker(socketPath: string, world: DockerWorld): Promi
     "/tasks": () => world.tasks,
     "/networks": () => world.networks,
     "/containers/json": () => world.containers,
+    "/weft/policy": () => ({ entries: world.policy ?? [], warnings: [], missingNodes: [] }),
+    "/weft/flows": () => ({ flows: (world.policy ?? []).flatMap(({ refusals }) => refusals), missingNodes: [] }),
     "/weft/doctor": () => ({ findings: world.findings }),
   };
   const server = createServer((request, response) => {
@@ -68,7 +71,7 @@ export async function serveDocker(socketPath: string, world: DockerWorld): Promi
       response.once("close", () => clearInterval(timer));
       return;
     }
-    const answer = answers[url.pathname]?.();
+    const answer = url.searchParams.has("follow") ? undefined : answers[url.pathname]?.();
     if (answer === undefined) {
       response.writeHead(404).end(JSON.stringify({ message: "page not found" }));
       return;

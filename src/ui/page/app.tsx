@@ -5,6 +5,7 @@ import type { Link } from "./live.ts";
 import { Network, Networks } from "./networks.tsx";
 import { Node, Nodes } from "./nodes.tsx";
 import { headlineOf, Overview } from "./overview.tsx";
+import { Policy } from "./policy.tsx";
 import { findProblems } from "./problems.ts";
 import { linkTo, type Page, pages, type Route } from "./route.ts";
 import { Search } from "./search.tsx";
@@ -25,6 +26,7 @@ const names: Readonly<Record<Page, string>> = {
   nodes: "Nodes",
   networks: "Networks",
   traffic: "Traffic",
+  policy: "Policy",
   containers: "Containers",
 };
 
@@ -94,7 +96,8 @@ function Content({
   const named = <T extends { readonly id: string; readonly name: string }>(all: readonly T[]) =>
     all.find((one) => one.name === name) ?? all.find(({ id }) => id === name);
   if (page === "overview") return <Overview index={index} problems={problems} />;
-  if (page === "traffic") return <Picture index={index} name={name} />;
+  if (page === "traffic") return <Picture index={index} name={name} nowMs={nowMs} />;
+  if (page === "policy") return <Policy index={index} nowMs={nowMs} />;
   if (name === "") {
     const List = { services: Services, nodes: Nodes, networks: Networks, containers: Containers }[page];
     return <List index={index} />;

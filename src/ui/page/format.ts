@@ -34,3 +34,9 @@ export function shortId(id: string): string {
 export function shortImage(image: string): string {
   return image.slice(image.lastIndexOf("/") + 1);
 }
+
+/** The port of a flow, such as `80`, `53/udp`, `icmp` or `lookup`. */
+export function portOf({ protocol, port }: { readonly protocol: string; readonly port: number }): string {
+  if (port === 0) return protocol === "dns" ? "lookup" : protocol;
+  return protocol === "tcp" ? `${port}` : `${port}/${protocol}`;
+}

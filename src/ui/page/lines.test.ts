@@ -82,7 +82,7 @@ test("who is no container is outside, and a line stays when it falls silent", ()
   assert.deepEqual(reported(rows, 400_000), []);
 });
 
-test("the flow log adds refused calls and outside hosts by name, for five minutes", () => {
+test("the flow log adds refused calls for an hour, and outside hosts by name for five minutes", () => {
   const flow = {
     from: { kind: "service", name: "web" },
     to: { kind: "service", name: "db" },
@@ -106,5 +106,8 @@ test("the flow log adds refused calls and outside hosts by name, for five minute
     ["db", 4],
     ["example.com", 0],
   ]);
-  assert.deepEqual(linesAt(400_000), []);
+  assert.deepEqual(linesAt(400_000), [["db", 4]]);
+  book.recentFlows.setRefusals([{ ...flow, connections: 5 }]);
+  assert.deepEqual(linesAt(400_000), [["db", 5]]);
+  assert.deepEqual(linesAt(4_000_000), []);
 });

@@ -1,6 +1,7 @@
-import type { Flow, Peer } from "../../api/mod.ts";
+import type { Flow } from "../../api/mod.ts";
 import { valueFor } from "../../base/groups.ts";
-import type { Index, Member } from "./state.ts";
+import { type End, Ends, outside } from "./ends.ts";
+import type { Index } from "./state.ts";
 import type { Spoken } from "./traffic.ts";
 
 /** The connections from one place to another, with their traffic. `from` is the side that opens them. */
@@ -20,17 +21,10 @@ export interface Line {
   readonly logged: readonly Flow[];
 }
 
-export type End =
-  | Pick<Member, "key" | "name" | "page">
-  | { readonly key: string; readonly name: string; readonly page: undefined };
-
-/** Stands for the clients of published ports, and for servers that are not containers of the swarm. */
-export const outside = { key: "", name: "Outside", page: undefined } as const;
-
 /** The numbers for a line as one of its two ends reports them. */
 type Side = Omit<Line, "key" | "from" | "to" | "ports" | "logged">;
 
-interface Reported {
+interface Reported extends Pick<Line, "from" | "to"> {
   readonly ports: Set<number>;
   client: Side;
   server: Side;
@@ -38,47 +32,37 @@ interface Reported {
 }
 
 const unreported: Side = { rate: 0, open: 0, ended: 0, silent: 0 };
-/** Further outside hosts are drawn as `outside`. */
-const maxDomains = 20;
 
 /**
  * Combines the reports of both ends into lines, sorted by name. If both ends are on Weft nodes, both report a
  * connection, but it is counted only once. Pure.
  */
-export function linesOf(index: Index): readonly Line[] {
-  const ends = new Map<string, End>(index.members.map((member) => [member.key, member]));
-  const owners = ownersOf(index);
+export function linesOf(index: Index, ends = new Ends(index)): readonly Line[] {
   const lines = new Map<string, Reported>();
-  const lineFor = (key: string) =>
-    valueFor(lines, key, (): Reported => ({ ports: new Set(), client: unreported, server: unreported, logged: [] }));
+  const lineFor = (from: End, to: End) =>
+    valueFor(
+      lines,
+      JSON.stringify([from.key, to.key]),
+      (): Reported => ({ from, to, ports: new Set(), client: unreported, server: unreported, logged: [] }),
+    );
   for (const connection of index.traffic.spoken) {
-    const peer = owners.get(placeOf(connection.network, connection.peer)) ?? outside.key;
-    if (!ends.has(connection.owner)) continue;
-    const key = connection.isServed ? `${peer} ${connection.owner}` : `${connection.owner} ${peer}`;
-    const reported = lineFor(key);
+    const [owner, peer] = [ends.withId(connection.owner), ends.at(connection.network, connection.peer)];
+    if (owner === undefined) continue;
+    const reported = connection.isServed ? lineFor(peer, owner) : lineFor(owner, peer);
     reported.ports.add(connection.port);
     const side = connection.isServed ? "server" : "client";
     reported[side] = added(reported[side], connection);
   }
-  const byName = new Map(index.members.map(({ name, key }) => [name, key]));
-  const keyOf = ({ kind, name }: Peer): string => {
-    if (kind === "service" || kind === "container") return byName.get(name) ?? outside.key;
-    const key = `domain:${encodeURIComponent(name)}`;
-    if (kind === "domain" && ends.size < index.members.length + maxDomains)
-      ends.set(key, { key, name, page: undefined });
-    return kind === "domain" && ends.has(key) ? key : outside.key;
-  };
   for (const flow of index.traffic.logged) {
-    const line = lineFor(`${keyOf(flow.from)} ${keyOf(flow.to)}`);
+    const line = lineFor(ends.of(flow.from), ends.of(flow.to));
     if (flow.port !== 0) line.ports.add(flow.port);
     line.logged.push(flow);
   }
-  const named = [...lines].map(([key, { ports, client, server, logged }]): Line => {
-    const [from = "", to = ""] = key.split(" ");
+  const named = [...lines].map(([key, { from, to, ports, client, server, logged }]): Line => {
     return {
       key,
-      from: ends.get(from) ?? outside,
-      to: ends.get(to) ?? outside,
+      from,
+      to,
       ports: [...ports].sort((a, b) => a - b),
       rate: Math.max(client.rate, server.rate),
       open: Math.max(client.open, server.open),
@@ -89,6 +73,13 @@ export function linesOf(index: Index): readonly Line[] {
     };
   });
   return named.sort((a, b) => compare(a.from, b.from) || compare(a.to, b.to));
+}
+
+/** Each line belongs to the stack that is called, or else to that of the caller. The lines of no stack come last. */
+export function byStack(lines: readonly Line[]): readonly (readonly [stack: string, lines: readonly Line[]])[] {
+  return [...Map.groupBy(lines, ({ from, to }) => to.stack || from.stack)].sort(
+    ([a], [b]) => Number(a === "") - Number(b === "") || compareNames(a, b),
+  );
 }
 
 /** The number of a line's connections that got this verdict. */
@@ -116,22 +107,4 @@ function added(sum: Side, { received, sent, open, ended, silent }: Spoken): Side
     ended: sum.ended + ended,
     silent: sum.silent + silent,
   };
-}
-
-/** The owners of addresses, each with its network, because networks of different hosts may have the same addresses. */
-function ownersOf({ world, members }: Index): ReadonlyMap<string, string> {
-  const owners = new Map<string, string>();
-  for (const { key, networks } of members) {
-    for (const [network, address] of networks) if (address !== "") owners.set(placeOf(network, address), key);
-  }
-  for (const { service, container, networks } of world.tasks.values()) {
-    for (const { network, address } of networks) {
-      if (address !== "") owners.set(placeOf(network, address), service === "" ? container : service);
-    }
-  }
-  return owners;
-}
-
-function placeOf(network: string, address: string): string {
-  return `${network} ${address}`;
 }

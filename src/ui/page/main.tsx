@@ -59,6 +59,7 @@ void listen(
     for (const message of messages) {
       if (message.kind === "traffic") book.hear(message.traffic, Date.now());
       else if (message.kind === "flows") book.recentFlows.add(message.flows, Date.now());
+      else if (message.kind === "refusals") book.recentFlows.setRefusals(message.flows);
       else world = applyMessage(world, message);
     }
     draw();

@@ -1,4 +1,4 @@
-import type { AddressStatus, Finding, NodeTunnels, PeerStatus } from "../../api/mod.ts";
+import type { AddressStatus, Finding, NodeTunnels, PeerStatus, PolicyList } from "../../api/mod.ts";
 import { groupTasks, type PlacedTask, type TasksByService } from "../../problems/mod.ts";
 import type {
   ContainerView,
@@ -26,6 +26,7 @@ export interface PageState extends Tables {
   readonly tunnels: readonly NodeTunnels[];
   readonly addresses: readonly AddressStatus[];
   readonly peers: readonly PeerStatus[];
+  readonly policy: PolicyList | undefined;
 }
 
 export const emptyState: PageState = {
@@ -36,6 +37,7 @@ export const emptyState: PageState = {
   tunnels: [],
   addresses: [],
   peers: [],
+  policy: undefined,
   nodes: new Map(),
   services: new Map(),
   tasks: new Map(),
@@ -60,7 +62,10 @@ export function applyMessage(world: PageState, message: Message): PageState {
       return { ...world, peers: message.peers };
     case "tunnels":
       return { ...world, tunnels: message.nodes };
+    case "policy":
+      return { ...world, policy: message.policy };
     case "quiet":
+    case "refusals":
     case "traffic":
     case "flows":
       return world;

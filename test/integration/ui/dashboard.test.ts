@@ -1,5 +1,6 @@
 // Tests the dashboard in a real browser: with a swarm of 100 nodes and 1,000 tasks, by keyboard, on a telephone, and
 // with problems to show.
+
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { createRequire } from "node:module";
@@ -11,8 +12,9 @@ import type { DockerTask } from "../../../src/ui/docker.ts";
 import { readPage } from "../../../src/ui/mod.ts";
 import { openBrowser, openPage, startDashboard } from "../../support/browser.ts";
 import { type DockerWorld, largeSwarm, serveDocker, shop } from "../../support/docker-api.ts";
+import { stacksWorld } from "../../support/stacks-world.ts";
 
-const lists = ["/", "/services", "/nodes", "/networks", "/traffic", "/containers"];
+const lists = ["/", "/services", "/nodes", "/networks", "/traffic", "/policy", "/containers"];
 
 let browser: Browser;
 before(async () => {
@@ -197,6 +199,34 @@ test("who talks to whom", async (t) => {
     await page.goBack();
     await page.waitForSelector("h1:text('Who talks to whom')");
   });
+  assert.deepEqual(faults, []);
+});
+
+test("50 services are drawn by stack, and only refusals are red", async () => {
+  await using dashboard = await serve(stacksWorld(Array.from({ length: 10 }, (_, at) => `team${at + 1}`)));
+  await using opened = await openPage(browser, dashboard.url);
+  const { page, faults } = opened;
+  await go(page, "/policy");
+  await page.waitForFunction(() => document.querySelectorAll(".policy tbody tr").length === 50);
+  assert.deepEqual(await accessibilityFaults(page), []);
+  await go(page, "/traffic");
+  await page.waitForFunction(() => document.querySelectorAll(".loom path.refused").length === 4);
+  assert.equal(await page.locator(".loom").count(), 10);
+  const reddish = await page.locator(".loom path").evaluateAll(
+    (paths) =>
+      paths.filter((path) => {
+        const canvas = new OffscreenCanvas(1, 1).getContext("2d");
+        if (canvas === null) throw new Error("no canvas");
+        canvas.fillStyle = getComputedStyle(path).stroke;
+        canvas.fillRect(0, 0, 1, 1);
+        const [red = 0, green = 0, blue = 0] = canvas.getImageData(0, 0, 1, 1).data;
+        return red > Math.max(green, blue) + 10;
+      }).length,
+  );
+  assert.equal(reddish, 4);
+  assert.deepEqual(await accessibilityFaults(page), []);
+  await page.getByRole("link", { name: "team4", exact: true }).click();
+  await page.waitForFunction(() => document.querySelectorAll(".loom path").length === 6);
   assert.deepEqual(faults, []);
 });
 

@@ -1,0 +1,85 @@
+import type { Peer } from "../../api/mod.ts";
+import { valueFor } from "../../base/groups.ts";
+import type { Index, Member } from "./state.ts";
+
+/** A caller or callee on the traffic page. */
+export interface End {
+  readonly key: string;
+  readonly name: string;
+  /** The stack or compose project; empty if it has none. */
+  readonly stack: string;
+  readonly page: Member["page"] | undefined;
+}
+
+/** Stands for the clients of published ports, and for servers that are not containers of the swarm. */
+export const outside: End = { key: "", name: "Outside", stack: "", page: undefined };
+
+/** The number of outside hosts, and of containers that have gone, beyond which they are drawn as one. */
+const maxNamed = 20;
+
+/**
+ * Finds what the user knows behind ids, addresses and the flow log's names. Weft's own attachments look like containers:
+ * that of an HTTP proxy belongs to its service, that of a peer to the device, and an egress gateway stands for the outside.
+ */
+export class Ends {
+  readonly #byId = new Map<string, End>();
+  readonly #byName = new Map<string, End>();
+  /** With the network, because networks of different hosts may have the same addresses. */
+  readonly #byAddress = new Map<string, End>();
+  readonly #counts = { domain: 0, container: 0 };
+
+  constructor({ world, members }: Index) {
+    const tasks = [...world.tasks.values()];
+    const attachedNames = new Map(
+      tasks.filter(({ service }) => service === "").map((one) => [one.container, one.containerName]),
+    );
+    const services = new Map(tasks.filter(({ service }) => service !== "").map((one) => [one.container, one.service]));
+    for (const { key, name, page, networks } of members) {
+      const plainName = world.containers.get(key)?.name ?? attachedNames.get(key) ?? name;
+      const stack = (world.services.get(key) ?? world.containers.get(key))?.stack ?? "";
+      const end = this.#byId.get(services.get(key) ?? "") ?? this.#ofWeft(plainName) ?? { key, name, stack, page };
+      this.#byId.set(key, end);
+      this.#byName.set(`${page === "services" ? "service" : "container"} ${plainName}`, end);
+      for (const [network, address] of networks) this.#byAddress.set(`${network} ${address}`, end);
+    }
+    // An address may have had several tasks, of which the newest counts.
+    for (const { service, container, networks } of tasks.sort((a, b) => a.createdMs - b.createdMs)) {
+      const end = this.#byId.get(service || container);
+      if (end !== undefined)
+        for (const { network, address } of networks) this.#byAddress.set(`${network} ${address}`, end);
+    }
+  }
+
+  /** The services and containers that exist. */
+  members(): readonly End[] {
+    return [...new Set(this.#byId.values())].filter(({ page }) => page !== undefined);
+  }
+
+  withId(id: string): End | undefined {
+    return this.#byId.get(id);
+  }
+
+  at(network: string, address: string): End {
+    return this.#byAddress.get(`${network} ${address}`) ?? outside;
+  }
+
+  of({ kind, name, stack = "" }: Peer): End {
+    if (kind !== "service" && kind !== "container" && kind !== "domain") return outside;
+    const known = this.#byName.get(`${kind} ${name}`) ?? (kind === "container" ? this.#ofWeft(name) : undefined);
+    if (known !== undefined) return known;
+    if (kind === "service" || ++this.#counts[kind] <= maxNamed) return this.#withoutPage({ kind, name, stack });
+    return kind === "domain" ? outside : this.#withoutPage({ kind, name: "Other containers" });
+  }
+
+  #ofWeft(name: string): End | undefined {
+    if (/^egress(-standby)?:/.test(name)) return outside;
+    return /^peer[.:]/.test(name)
+      ? this.#withoutPage({ kind: "container", name: name.replace(/^peer\./, "peer:") })
+      : undefined;
+  }
+
+  #withoutPage({ kind, name, stack = "" }: Peer): End {
+    const key = `${kind} ${name}`;
+    return valueFor(this.#byName, key, () => ({ key, name, stack, page: undefined }));
+  }
+}
