@@ -1,11 +1,13 @@
 // Makes the pictures of the dashboard for docs/, with an invented swarm: node tools/screenshots.ts. This needs Chromium
 // (setup_browser in tools/setup.sh).
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { home } from "../src/base/installation.ts";
 import { openBrowser, openPage, startDashboard } from "../test/support/browser.ts";
 import { failingShop, serveDocker } from "../test/support/docker-api.ts";
+import { stacksWorld } from "../test/support/stacks-world.ts";
 
 const shots = [
   { name: "dashboard", route: "/", width: 1200, height: 975, colorScheme: "light" },
@@ -18,11 +20,14 @@ const watchMs = 90_000;
 
 const directory = await mkdtemp(join(tmpdir(), "weft-shots-"));
 try {
-  const socket = join(directory, "docker.sock");
-  await using _docker = await serveDocker(socket, failingShop());
-  await using dashboard = await startDashboard(socket);
   const browser = await openBrowser();
   const taken = shots.map(async ({ name, route, width, height, colorScheme }) => {
+    const socket = join(directory, `${name}.sock`);
+    await using _docker = await serveDocker(
+      socket,
+      route === "/traffic" ? stacksWorld(["shop", "blog"]) : failingShop(),
+    );
+    await using dashboard = await startDashboard(socket);
     await using opened = await openPage(browser, dashboard.url, { viewport: { width, height }, colorScheme });
     const { page } = opened;
     await page.evaluate((hash) => {

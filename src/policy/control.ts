@@ -11,6 +11,7 @@ import {
   policyLabels,
   type Target,
 } from "../network/mod.ts";
+import { isProxyService } from "../swarm/mod.ts";
 import { affectsVerdicts } from "./affects-verdicts.ts";
 import {
   type LockReport,
@@ -74,6 +75,14 @@ export class PolicyControl {
     const ends = { from: await this.#end(from, "caller"), to: await this.#end(to, "callee") };
     if (ends.from.kind === "outside" && ends.to.kind === "outside") {
       throw new EngineError("not-found", `neither ${from} nor ${to} is a service or a running container`);
+    }
+    const proxy = (await listServices(this.#options)).find(
+      (one) => one.identity.name === from && isProxyService(one.service),
+    );
+    // HTTP proxies join the networks of their routes by themselves, so their service lists none.
+    if (proxy !== undefined && ends.to.kind === "participant") {
+      const networks = ends.to.participant.networks.map((network) => ({ ...network, addresses: [] }));
+      ends.from = { kind: "participant", participant: { ...proxy, networks } };
     }
     return checkConnection({ ...ends, target }, this.#options.host.exists);
   }

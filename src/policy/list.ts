@@ -18,7 +18,7 @@ import {
 import { isProxyService, lockNameOf, policyLockKind, unknownGatewayWarnings } from "../swarm/mod.ts";
 import { earlierManagers } from "./changes.ts";
 import { loadMistakeFinder } from "./warnings.ts";
-import { listServices, type WorkloadSources } from "./workloads.ts";
+import { listServices, type ServiceParticipant, type WorkloadSources } from "./workloads.ts";
 
 /** A service, or the containers of a compose service that have the same rules, or one container. */
 export interface PolicyEntry {
@@ -26,8 +26,8 @@ export interface PolicyEntry {
   readonly name: string;
   readonly stack?: string;
   readonly state: Protection;
+  /** Whether a lock keeps its rules in force. */
   readonly isLocked: boolean;
-  /** A side without an entry is open. */
   readonly rules: readonly ListedRules[];
   /** The flows from or to it that were refused, or would be during its audit. The newest come first. */
   readonly refusals: readonly Flow[];
@@ -98,8 +98,8 @@ export async function listPolicy(
       name: own,
       ...(identity.stack !== undefined && { stack: identity.stack }),
       state,
-      isLocked: identity.kind === "service" && locks.includes(lockNameOf(identity)),
-      rules: rulesOf(one),
+      isLocked: identity.kind === "service" && state === "enforced" && locks.includes(lockNameOf(identity)),
+      rules: rulesOf(one).filter(({ note }) => note !== "default" || isPublishedService(one)),
       refusals: refused.slice(0, maxRefusals),
       refusedConnections: Math.round(refused.reduce((sum, { connections }) => sum + connections, 0)),
       warnings: [...mistakes, ...("service" in one ? unknownGatewayWarnings(one.service, stored) : [])],
@@ -134,6 +134,11 @@ function byWorkload(flows: readonly Flow[]): ReadonlyMap<string, readonly Flow[]
     for (const name of new Set(ends.map(nameOf))) valueFor(groups, name, () => []).push(flow);
   }
   return groups;
+}
+
+/** The default for clients admits the internet, which would alarm the owner of a database without a published port. */
+function isPublishedService(workload: Participant | ServiceParticipant): boolean {
+  return "service" in workload && (workload.service.spec?.endpoint?.ports.length ?? 0) > 0;
 }
 
 function rulesOf(workload: Participant): readonly ListedRules[] {

@@ -1,6 +1,7 @@
 // The warnings about network policy that the docker command prints after a change.
+import { isDeepStrictEqual } from "node:util";
 import { fullServiceName, hasPolicy, openedSides, openingWarnings, type Side, type Workload } from "../network/mod.ts";
-import { unknownGatewayWarnings } from "../swarm/mod.ts";
+import { unknownGatewayWarnings, workloadOfService } from "../swarm/mod.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { mistakeFinder } from "./mistakes.ts";
 import { listPeers, listServices, serviceReader, type WorkloadSources } from "./workloads.ts";
@@ -34,13 +35,22 @@ export async function serviceWarnings(
   sources: WorkloadSources,
   { before, after }: ServiceChange,
 ): Promise<readonly string[]> {
-  const read = await serviceReader(sources);
-  const workload = read(after);
+  const workload = workloadOfService(after, () => undefined);
   return [
-    ...(before === undefined ? [] : openingWarnings(read(before), workload)),
+    ...(before === undefined ? [] : await openingsOf(sources, { before, after })),
     ...(await mistakesOf(sources, workload)).map(({ text }) => text),
     ...unknownGatewayWarnings(after, await sources.swarm.control().services()),
   ];
+}
+
+async function openingsOf(sources: WorkloadSources, { before, after }: Readonly<Record<keyof ServiceChange, Service>>) {
+  const [old, next] = [before, after]
+    .map((one) => workloadOfService(one, () => undefined))
+    .map(({ labels, networks }) => ({ labels, networks }));
+  // Most updates need no list of all networks.
+  if (isDeepStrictEqual(old, next)) return [];
+  const read = await serviceReader(sources);
+  return openingWarnings(read(before), read(after));
 }
 
 export interface NewContainer {

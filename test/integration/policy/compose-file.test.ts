@@ -41,6 +41,6 @@ test("a compose project is locked down by its file", { timeout: 600_000 }, async
 
     await writeFile(file, composeFile);
     assert.match((await compose("up", "-d")).output, /opens shop-db-1 to all callers/);
-    assert.match(await lab.ok(1, "events", "--since=1h", "--until=0s", "--filter=label=policy.opened"), /shop-db-1/);
+    assert.match(await lab.ok(1, "events", "--since=1h", `--until=${new Date().toISOString()}`, "--filter=label=policy.opened"), /shop-db-1/);
   });
 });

@@ -4,7 +4,8 @@ import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { formSwarm } from "../../support/app-image.ts";
 import { weft as weftProgram } from "../../support/doctor.ts";
-import { requestFrom, untilProxiesRun } from "../../support/http-routing.ts";
+import "../../support/etcd.ts";
+import { requestFrom, untilProxiesRun, weft as weftOn } from "../../support/http-routing.ts";
 import { command, eventually, restart, withLab } from "../../support/lab.ts";
 
 const stackFile = `version: "3.9"
@@ -75,7 +76,7 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
         1,
         "events",
         "--since=1h",
-        "--until=0s",
+        `--until=${new Date().toISOString()}`,
         "--filter=label=policy.opened",
         "--format={{.Actor.Attributes.name}}",
       );
@@ -145,6 +146,7 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
       assert.equal(await update("web", "--label-add=weft.allow.from=weft-http:80"), "");
       const url = `http://${lab.host(1).address}/hostname`;
       await eventually("it is served", 60_000, async () => (await requestFrom(lab, url, "shop.test")).endsWith("200"));
+      await weft(0, "policy", "check", "weft-http", "shop_web:80");
       await weft(0, "http", "disable");
     });
 
@@ -177,6 +179,26 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
         assert.match(await network(0, "--clear"), /opens shop_db to all callers/);
         assert.equal(await reachesDb("web"), true);
         assert.match(await openings(), /shop_default/);
+      },
+    );
+
+    await t.test(
+      "a manager that does not lead changes and locks rules too, and the lock outlasts the services",
+      async () => {
+        await lab.ok(1, "node", "promote", "host2");
+        await eventually("host2 is a manager", 120_000, async () => (await lab.docker(2, "service", "ls")).code === 0);
+        await weftOn(lab, 2, "policy", "network", "shop_default", "--from", "api:80");
+        await weftOn(lab, 2, "policy", "lock", "shop");
+        await assert.rejects(weftOn(lab, 2, "policy", "audit", "shop"), /is locked/);
+        assert.deepEqual(await callers(), { api: true, web: false });
+        await lab.ok(2, "stack", "rm", "shop");
+        await eventually(
+          "the network is gone",
+          60_000,
+          async () => !(await lab.ok(1, "network", "ls")).includes("shop_default"),
+        );
+        assert.match((await deploy(oldFile)).stderr, /policy of shop is locked/);
+        assert.match(await weft(0, "policy", "ls"), /shop is locked, and has no services/);
       },
     );
   });
