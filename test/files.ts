@@ -124,6 +124,8 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   node: ["swarm", "manager/dispatcher"],
   "node/dockerd-joins": ["manager", "gossip", "network/drivers/overlay"],
   "node/tasks": ["engine/lifecycle"],
+  "policy/compose-file": ["cli"],
+  "policy/stays-locked": ["cli", "doctor", "manager/control", "network/policy", "network/shared", "swarm"],
   "store/old-data": ["daemon", "engine/containers", "engine/volumes", "network/catalogue", "node", "swarm/state"],
   swarm: ["node", "manager"],
   "take-over": ["engine/images"],

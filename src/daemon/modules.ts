@@ -176,7 +176,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     layers: new WrittenLayers({ ...backupDependencies, engineId }),
   });
   const flows = new SwarmFlows({ host: hostFlows, swarm, clock });
-  const policy = new PolicyControl({ host: network.policy, swarm, networks, flows, clock });
+  const policy = new PolicyControl({ host: network.policy, swarm, networks, containers, flows, clock });
   const doctor = stack.use(
     openDoctor({
       node: hostname(),

@@ -11,7 +11,6 @@ import {
   type Participant,
   policyLabels,
   protectionOf,
-  stackOf,
 } from "../network/mod.ts";
 import {
   lockNameOf,
@@ -22,6 +21,7 @@ import {
   supportsPolicyUpdates,
 } from "../swarm/mod.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
+import { networkOwner } from "./mistakes.ts";
 import { confirmOnNodes, type NodeStatus } from "./nodes.ts";
 import { loadMistakeFinder } from "./warnings.ts";
 import { listServices, type WorkloadSources } from "./workloads.ts";
@@ -129,14 +129,12 @@ export async function labelNetwork(
   await sources.swarm.control().updatePolicy([{ id, add, remove }]);
   const after = (await sources.swarm.control().resources(networkRulesKind)).find((one) => one.name === id);
   const labels = after?.value.labels ?? {};
-  const stack = stackOf(spec.labels);
-  const owner = { name: `network ${spec.name}`, ...(stack !== undefined && { stack }) };
   const warnings = [
     ...openingWarnings(memberWithoutRules(spec), memberWithoutRules({ ...spec, labels })),
     ...members.flatMap((one) =>
       openingWarnings(one, { ...one, networks: one.networks.map((on) => (on.id === id ? { ...on, labels } : on)) }),
     ),
-    ...(await loadMistakeFinder(sources))(owner, labels).map(({ text }) => text),
+    ...(await loadMistakeFinder(sources))(networkOwner(spec), labels).map(({ text }) => text),
   ];
   return { labels, warnings, nodes: await confirmOnNodes(sources, signal) };
 }

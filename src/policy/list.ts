@@ -17,6 +17,7 @@ import {
 } from "../network/mod.ts";
 import { isProxyService, lockNameOf, policyLockKind, unknownGatewayWarnings } from "../swarm/mod.ts";
 import { earlierManagers } from "./changes.ts";
+import { networkOwner } from "./mistakes.ts";
 import { loadMistakeFinder } from "./warnings.ts";
 import { listServices, type ServiceParticipant, type WorkloadSources } from "./workloads.ts";
 
@@ -107,18 +108,30 @@ export async function listPolicy(
     // The search for similar names must not hold up DNS.
     if (mistakes.length > 0) await nextTurn(undefined, { signal });
   }
-  const stacks = new Set(services.map(({ identity }) => lockNameOf(identity)));
+  const networks = new Map(chosen.flatMap((one) => one.networks).map((network) => [network.id, network]));
   const warnings = [
     ...(isManager || swarm.info().nodeId === "" ? [] : ["only managers list services"]),
-    ...locks
-      .filter((lock) => !stacks.has(lock) && (name === "" || name === lock))
-      .map((lock) => `${lock} is locked, and has no services: "weft policy unlock ${lock}" removes the lock`),
-    ...(locks.length === 0 ? [] : await earlierManagers(sources)).map(
-      (manager) => `locks do not hold while ${manager} leads, because it runs an earlier release of Weft`,
-    ),
+    ...[...networks.values()].flatMap((one) => findMistakes(networkOwner(one), one.labels)).map(({ text }) => text),
+    ...(await lockWarnings(sources, { locks, services })),
   ];
   entries.sort((a, b) => compare(a.name, b.name));
   return { entries, warnings, missingNodes: report.missingNodes };
+}
+
+async function lockWarnings(
+  sources: WorkloadSources,
+  { locks, services }: { readonly locks: readonly string[]; readonly services: readonly Participant[] },
+): Promise<readonly string[]> {
+  if (locks.length === 0) return [];
+  const stacks = new Set(services.map(({ identity }) => lockNameOf(identity)));
+  return [
+    ...locks
+      .filter((lock) => !stacks.has(lock))
+      .map((lock) => `${lock} is locked, and has no services: "weft policy unlock ${lock}" removes the lock`),
+    ...(await earlierManagers(sources)).map(
+      (manager) => `locks do not hold while ${manager} leads, because it runs an earlier release of Weft`,
+    ),
+  ];
 }
 
 const { compare } = new Intl.Collator("en", { numeric: true });

@@ -9,10 +9,12 @@ import {
   type KeyExists,
   type Labels,
   type Peer,
+  type PolicyNetwork,
   peerFor,
   peerKeys,
   peerWords,
   policyLabels,
+  stackOf,
 } from "../network/mod.ts";
 
 /** A service, container or WireGuard peer, with its further names in DNS. */
@@ -66,6 +68,12 @@ export function mistakeFinder(
         };
       });
   };
+}
+
+/** A network as the owner of rules. */
+export function networkOwner({ name, labels }: PolicyNetwork): Pick<Identity, "name" | "stack"> {
+  const stack = stackOf(labels);
+  return { name: `network ${name}`, ...(stack !== undefined && { stack }) };
 }
 
 interface Candidates {

@@ -3,26 +3,21 @@ import { isDeepStrictEqual } from "node:util";
 import { fullServiceName, hasPolicy, openedSides, openingWarnings, type Side, type Workload } from "../network/mod.ts";
 import { unknownGatewayWarnings, workloadOfService } from "../swarm/mod.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
-import { mistakeFinder } from "./mistakes.ts";
-import { listPeers, listServices, serviceReader, type WorkloadSources } from "./workloads.ts";
+import { type Mistake, mistakeFinder } from "./mistakes.ts";
+import { listContainers, listPeers, listServices, serviceReader, type WorkloadSources } from "./workloads.ts";
 
-/** @param created workloads that do not run yet. */
-export async function loadMistakeFinder(
-  sources: WorkloadSources,
-  created: readonly Workload[] = [],
-): Promise<ReturnType<typeof mistakeFinder>> {
-  const { host } = sources;
-  const containers = host.containers().filter(({ identity }) => identity.kind === "container");
-  return mistakeFinder(
-    [...(await listServices(sources)), ...containers, ...created, ...(await listPeers(sources))],
-    host.exists,
-  );
+export async function loadMistakeFinder(sources: WorkloadSources): Promise<ReturnType<typeof mistakeFinder>> {
+  const known = [...(await listServices(sources)), ...listContainers(sources), ...(await listPeers(sources))];
+  return mistakeFinder(known, sources.host.exists);
 }
 
-async function mistakesOf(sources: WorkloadSources, workload: Workload) {
-  const { identity, labels } = workload;
+async function mistakesOf(sources: WorkloadSources, { identity, labels }: Workload): Promise<readonly Mistake[]> {
   if (!hasPolicy(labels)) return [];
-  return (await loadMistakeFinder(sources, [workload]))(identity, labels);
+  if (identity.kind === "service" || identity.stack === undefined)
+    return (await loadMistakeFinder(sources))(identity, labels);
+  // Compose may not have created the other containers yet, so only a likeness within the project shows a mistake.
+  const project = listContainers(sources).filter((one) => one.identity.stack === identity.stack);
+  return mistakeFinder(project, sources.host.exists)(identity, labels).filter(({ hasSuggestion }) => hasSuggestion);
 }
 
 export interface ServiceChange {
@@ -69,10 +64,7 @@ export async function reviewContainer(
   { workload, isReplacement }: NewContainer,
 ): Promise<ContainerReview> {
   const service = fullServiceName(workload.identity);
-  const mistakes = (await mistakesOf(sources, workload))
-    // The other containers of a compose project may not run yet.
-    .filter(({ hasSuggestion }) => hasSuggestion || service === undefined)
-    .map(({ text }) => text);
+  const mistakes = (await mistakesOf(sources, workload)).map(({ text }) => text);
   const candidates = isReplacement && service !== undefined ? sources.host.containers() : [];
   const before = candidates.find(({ identity }) => fullServiceName(identity) === service);
   if (before === undefined) return { warnings: mistakes, opened: [] };

@@ -1,10 +1,14 @@
+import { valueFor } from "../base/groups.ts";
+import { type ContainerRecord, userLabelsOf } from "../engine/mod.ts";
 import { containerWorkload, type Networks, type Participant, peerSandboxName } from "../network/mod.ts";
 import { aliasesOf, peerKind, workloadOfService } from "../swarm/mod.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
+import type { Named } from "./mistakes.ts";
 import type { NodesOptions } from "./nodes.ts";
 
 export interface WorkloadSources extends NodesOptions {
   readonly networks: Pick<Networks, "list" | "find">;
+  readonly containers: { list(): readonly ContainerRecord[] };
 }
 
 export interface ServiceParticipant extends Participant {
@@ -22,6 +26,21 @@ export async function serviceReader({ networks }: WorkloadSources): Promise<(ser
 export async function listServices(sources: WorkloadSources): Promise<readonly ServiceParticipant[]> {
   const { swarm } = sources;
   return swarm.info().controlAvailable ? (await swarm.control().services()).map(await serviceReader(sources)) : [];
+}
+
+const named = new WeakMap<ContainerRecord, Named>();
+
+/** This host's plain containers. Stopped ones count, because rules name jobs too. */
+export function listContainers({ containers }: WorkloadSources): readonly Named[] {
+  return containers
+    .list()
+    .filter(({ spec }) => !("com.docker.swarm.task.id" in spec.labels))
+    .map((record) =>
+      valueFor(named, record, () => ({
+        identity: containerWorkload(record.id, record.name, userLabelsOf(record)).identity,
+        aliases: record.spec.endpoints.flatMap(({ aliases }) => aliases),
+      })),
+    );
 }
 
 /** The WireGuard peers, as far as rules name them. Only managers know them. */

@@ -169,9 +169,10 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
           weft(status, "policy", "network", "shop_default", ...options);
         assert.match(await network(1, "--from", "api:http"), /expected a port/);
         assert.match(await weft(1, "policy", "network", "bridge", "--from", "none"), /no overlay of a swarm/);
-        await network(0, "--from", "api:80");
+        await network(0, "--from", "api:80,wbe");
+        assert.match(await weft(0, "policy", "ls"), /network shop_default: "wbe" .* mean web\?/);
         assert.deepEqual(await callers(), { api: true, web: false });
-        assert.match(await lab.ok(2, "network", "inspect", "shop_default"), /"weft.allow.from": "api:80"/);
+        assert.match(await lab.ok(2, "network", "inspect", "shop_default"), /"weft.allow.from": "api:80,wbe"/);
         await restart(lab, 2);
         assert.equal(await reachesDb("web"), false);
         await untilReplaced(() => update("db", "--force"));
