@@ -183,6 +183,18 @@ test("a node that cannot start the first task does not hold the service", async 
   }
 });
 
+test("a volume that was filled before is not left when the first task fails there", async () => {
+  for (const label of [undefined, "keep"]) {
+    const { world, deploy, shown, report } = await openSwarm();
+    await report("n3", ["data"]);
+    world.prepares = ({ nodeId }) => nodeId !== "n3";
+    const id = await deploy({ label });
+    assert.equal(await shown(id), "");
+    world.prepares = () => true;
+    assert.equal(await shown(id), "n3");
+  }
+});
+
 test("replicas with one name spread; those with a name each stay, and are not rebalanced", async () => {
   const { world, deploy, deployOnN3, shown, report } = await openSwarm();
   await report("n3", ["data"]);

@@ -42,13 +42,19 @@ export function nodesByVolumes(view: View, task: Task, all: readonly NodeLoad[])
 /** Notes the task's node in the write that assigns it, so that no data is written where managers do not expect it. */
 export function bindVolumes(draft: Draft, task: Task): void {
   for (const use of volumeUsesOf(draft, task)) {
-    const nodeIds = dataNodesOf(draft, use, task);
-    const [first] = nodeIds;
-    // A service that misses existing data at its first start is displaced like any other.
-    const isMissed = use.binding.location === undefined && first !== undefined && !nodeIds.includes(task.nodeId);
-    const binding = isMissed ? boundTo(draft, use, first) : use.binding;
+    const existing = use.binding.location === undefined ? existingDataOf(draft, use, task) : undefined;
+    const binding = existing === undefined ? use.binding : boundTo(draft, use, existing);
     putBinding(draft, use.name, assignedTo(draft, { ...use, binding }, task.nodeId));
   }
+}
+
+/** The node with data from before the service's first task. The service is bound to it even if that task never runs. */
+function existingDataOf(view: View, use: VolumeUse, task: Task): string | undefined {
+  const isNew = (id: string) =>
+    use.record.bindings.some(({ location, isTentative }) => isTentative && location?.nodeId === id);
+  const nodeIds = dataNodesOf(view, use, task).filter((id) => !isNew(id));
+  if (!nodeIds.includes(task.nodeId)) return nodeIds[0];
+  return nodeIds.length === 1 || use.isKept ? task.nodeId : undefined;
 }
 
 /** A service without a location joins the other services that use the volume, or else any copy of it. */

@@ -5,7 +5,7 @@
 //      +------- it could not start ---------+                           |
 //      +------- the copy is removed, or `weft volume start-empty` ------+
 //
-// Once it is bound, only a user moves it to another node.
+// A volume that existed before the first task is bound at once. Once it is bound, only a user moves it to another node.
 import { create, equals } from "@bufbuild/protobuf";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import { hasCopyOn, hostnameIn, type VolumeUse, volumeRecordOf } from "../../swarm/volumes/locations.ts";
