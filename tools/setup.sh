@@ -193,6 +193,7 @@ setup_first_tests() {
 # Installs what the tests on booted hosts use: they make Debian systems and the package, and pull from a registry.
 setup_installed_tests() {
   need_packages mmdebstrap help2man dpkg-dev
+  setup_postgres
   unpack_packages here registry docker-registry
 }
 
@@ -264,8 +265,12 @@ setup_crun() {
 setup_test_apps() {
   need_packages redis-tools wrk openssh-client
   unpack_packages here nginx nginx
-  unpack_packages bookworm postgres postgresql-15 postgresql-client-15 libpq5 libicu72 libldap-2.5-0 libxml2 libreadline8
+  setup_postgres
   PATH="$PATH:$home/.weft/tools/nginx/usr/sbin"
+}
+
+setup_postgres() {
+  unpack_packages bookworm postgres postgresql-15 postgresql-client-15 libpq5 libicu72 libldap-2.5-0 libxml2 libreadline8
 }
 
 # Installs the browser for the dashboard's tests, which needs about 350 MB.

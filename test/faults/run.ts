@@ -16,12 +16,13 @@ import { votersOf } from "../support/managers.ts";
 import { watchReplacements } from "../support/replacements.ts";
 import { makeDisks } from "./disk-faults.ts";
 import { promisedMs } from "./fault.ts";
+import { KeptVolume } from "./kept-volume.ts";
 import { Ledger } from "./ledger.ts";
 import { warningsOf } from "./log-warnings.ts";
 import { LongFlows } from "./long-flows.ts";
 import { growthOf, type Usage, usageOf } from "./memory.ts";
 import { describeFault, injectFaults, planFaults, planOverload } from "./plan.ts";
-import { findViolations } from "./violations.ts";
+import { type Check, findViolations } from "./violations.ts";
 import { openSites, requestSites, siteNames } from "./visitors.ts";
 import { removeAll, work } from "./work.ts";
 
@@ -59,14 +60,14 @@ async function makeSwarm(lab: TestLab): Promise<void> {
 }
 
 /** Waits until nothing is wrong. @returns what is still wrong after the last check, and when that look began */
-async function recover(lab: TestLab, edges: Edges): Promise<{ broken: readonly string[]; tookMs: number }> {
+async function recover(lab: TestLab, checks: readonly Check[]): Promise<{ broken: readonly string[]; tookMs: number }> {
   const start = performance.now();
   // Records that a full disk has kept are deleted with the next change.
   await Promise.all(lab.hosts.map((host) => callDocker(host, "POST", "/networks/create", { Name: "next" })));
   await Promise.all(lab.hosts.map((host) => callDocker(host, "DELETE", "/networks/next")));
   for (let before: readonly string[] = []; ; await sleep(500)) {
     const tookMs = performance.now() - start;
-    const { broken, found } = await findViolations(lab, { ledger, edges });
+    const { broken, found } = await findViolations(lab, { ledger, checks });
     if (broken.length > 0 && tookMs < patienceMs) {
       before = broken;
       continue;
@@ -80,7 +81,7 @@ async function recover(lab: TestLab, edges: Edges): Promise<{ broken: readonly s
 /** One round under load. @returns what clients were told and is not true, or what visitors got wrongly */
 async function round(
   lab: TestLab,
-  { flows, edges }: { flows: LongFlows; edges: Edges },
+  { flows, edges, kept }: { flows: LongFlows; edges: Edges; kept: KeptVolume },
   seed: number,
 ): Promise<readonly string[]> {
   const random = seededRandom(seed);
@@ -94,14 +95,16 @@ async function round(
   const unansweredBefore = ledger.unanswered;
   const working = work({ ledger, random, managers: lab.hosts.slice(0, managers) }, lab.hosts, faultsOver.signal);
   const replacing = flows.replaceTask();
+  const writing = kept.write(faultsOver.signal);
   const visiting = requestSites(lab, roundOver.signal);
   const { broken, tookMs } = await (isSoak ? sleep(calmRoundMs) : injectFaults(lab, planned))
     .finally(() => faultsOver.abort())
-    .then(() => Promise.all([working, replacing]))
-    .then(() => recover(lab, edges))
+    .then(() => Promise.all([working, replacing, writing]))
+    .then(() => recover(lab, [edges, kept]))
     .finally(() => roundOver.abort());
   const { answered, failed, wrong } = await visiting;
   print(`      # ${ledger.acknowledged} changes acknowledged, ${ledger.unanswered} without a clear answer so far`);
+  print(`      # ${kept.acknowledged} writes to the kept volume acknowledged so far`);
   print(`      # ${answered} visits answered, ${failed} failed; well again after ${(tookMs / 1000).toFixed(1)} s`);
   const recoveredAt = performance.now();
   const silent = broken.length === 0 ? await flows.silent(patienceMs) : [];
@@ -128,12 +131,14 @@ async function play(lab: TestLab): Promise<void> {
   await openSites(lab);
   await using edges = await openEdges(lab);
   using flows = await LongFlows.open(lab);
-  if (!tell("all is well at the start", (await recover(lab, edges)).broken)) return;
+  const kept = await KeptVolume.open(lab);
+  if (!tell("all is well at the start", (await recover(lab, [edges, kept])).broken)) return;
   if (!tell("UDP senders and TCP connections get answers", await flows.silent(patienceMs))) return;
   const samples = lab.hosts.map((): Usage[] => []);
   const end = performance.now() + minutes * 60_000;
   for (let seed = firstSeed; performance.now() < end; seed++) {
-    if (!tell(`all promises hold after the round with seed ${seed}`, await round(lab, { flows, edges }, seed))) return;
+    if (!tell(`all promises hold after the round with seed ${seed}`, await round(lab, { flows, edges, kept }, seed)))
+      return;
     for (const host of lab.hosts) samples[host.number - 1]?.push(usageOf(host));
   }
   const growth = samples.flatMap((own, at) =>
@@ -145,7 +150,7 @@ async function play(lab: TestLab): Promise<void> {
     growth.flatMap(({ text, isFlat }) => (isFlat ? [] : text)),
   );
   await removeAll(ledger, lab.hosts, lab.host(1));
-  tell("everything can be removed", (await recover(lab, edges)).broken);
+  tell("everything can be removed", (await recover(lab, [edges, kept])).broken);
   if (isSoak) tell("weftd has logged no warning, error or repair", lab.hosts.flatMap(warningsOf));
 }
 

@@ -2,12 +2,17 @@
 
 import type { LabHost } from "../../src/lab/mod.ts";
 import type { TestLab } from "../support/lab.ts";
-import type { Edges } from "./edges.ts";
 import { findLeaks } from "./leaks.ts";
 import type { Ledger } from "./ledger.ts";
 import { read } from "./read.ts";
 import { unanswered } from "./visitors.ts";
 import { ours } from "./work.ts";
+
+/** A part of the workload that checks its own promises. */
+export interface Check {
+  /** @returns a line for each promise that is not held. */
+  broken(): Promise<readonly string[]>;
+}
 
 interface Container {
   readonly Names: readonly string[];
@@ -114,7 +119,7 @@ function miscounted(services: readonly Named[], tasks: readonly Task[], nodes: n
  */
 export async function findViolations(
   lab: TestLab,
-  { ledger, edges }: { readonly ledger: Ledger; readonly edges: Edges },
+  { ledger, checks }: { readonly ledger: Ledger; readonly checks: readonly Check[] },
 ): Promise<{ readonly broken: readonly string[]; readonly found: ReadonlyMap<string, string> | undefined }> {
   try {
     const [manager] = lab.hosts as [LabHost];
@@ -141,7 +146,7 @@ export async function findViolations(
     ];
     // These start programs, so they only run when the rest is right.
     if (broken.length === 0) broken.push(...(await unanswered(lab)));
-    if (broken.length === 0) broken.push(...(await edges.broken()));
+    for (const check of checks) if (broken.length === 0) broken.push(...(await check.broken()));
     if (broken.length === 0) broken.push(...(await Promise.all(lab.hosts.map((host) => findLeaks(lab, host)))).flat());
     return { found, broken };
   } catch (error) {

@@ -5,9 +5,13 @@ import type { TestLab } from "./lab.ts";
 
 export const postgresImage = "weft-postgres:latest";
 
+export function postgresArchive(): Promise<string> {
+  return imageArchive("weft-postgres", "tools/postgres-image");
+}
+
 /** The data directory is /var/lib/postgresql/data. */
 export async function loadPostgresImage(lab: TestLab): Promise<void> {
-  const path = await imageArchive("weft-postgres", "tools/postgres-image");
+  const path = await postgresArchive();
   const changes = ['CMD ["start-postgres"]', "STOPSIGNAL SIGINT", "ENV PGUSER=postgres"].flatMap((one) => ["-c", one]);
   await Promise.all(lab.hosts.map(({ number }) => lab.ok(number, "import", ...changes, path, postgresImage)));
 }

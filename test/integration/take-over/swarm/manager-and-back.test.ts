@@ -41,10 +41,12 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     await runs(host, 2);
     await worker.ok("run", "-d", "--name", "client", "--network", "cloth", image, "sleep", "99999");
     await reaches(worker);
+    await host.ok(`docker service create -q --no-resolve-image --name db --mount src=data,dst=/data \\
+      --constraint node.role==worker --stop-signal KILL ${image} sleep 99999`);
     const before = { worker: await containersOf(worker), nodes: await host.ok("docker node ls -q | sort") };
 
     const check = await host.ok("weft take-over --check");
-    assert.match(check, /^ {2}swarm: this host stays the manager of its swarm: 1 service, 1 secret, /m);
+    assert.match(check, /^ {2}swarm: this host stays the manager of its swarm: 2 services, 1 secret, /m);
     assert.match(check, /^ {2}swarm: 1 other node will find this manager again/m);
     assert.match(check, /^ {2}security: the authorization plugin guard is asked as before$/m);
     assert.doesNotMatch(check, /In the way|Does not come/);
@@ -62,6 +64,15 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
       return (await host.run(`curl -s -m 5 http://${here}:8080/`)).code === 0;
     });
 
+    // The manager has learnt from dockerd's task where the volume is.
+    const toManager = "--constraint-rm node.role==worker --constraint-add node.role==manager";
+    await host.ok(`docker service update -d --no-resolve-image --label-add weft.volumes=keep ${toManager} db`);
+    await eventually("the task waits for its volume", scaledTimeout(30_000), async () => {
+      return /waiting for volume "data" .*constraints not satisfied/.test(
+        await host.ok("docker service ps --no-trunc db"),
+      );
+    });
+
     await host.ok(`docker service create -d --no-resolve-image --name late ${image} sleep 9999`);
     await host.ok("docker service update -d --no-resolve-image --env-add NEW=1 web");
     const refused = await host.run("weft take-over --back");
@@ -71,7 +82,7 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     await allReady(host);
     await runs(host, 2);
     await reaches(worker);
-    assert.equal(await host.ok("docker service ls --format '{{.Name}}'"), "web");
+    assert.equal(await host.ok("docker service ls --format '{{.Name}}'"), "db\nweb");
 
     // A dockerd that is killed leaves its containers, and its overlays' namespaces with their tunnels.
     await host.ok("pid=$(cat /run/docker.pid); kill -9 $pid; while kill -0 $pid 2>/dev/null; do sleep 0.1; done");

@@ -1,0 +1,74 @@
+// A service with `weft.volumes=keep` that stores numbers in its volume, and a client that notes which it has acknowledged.
+import { setTimeout as sleep } from "node:timers/promises";
+import { lan, pageAt } from "../support/edge.ts";
+import type { TestLab } from "../support/lab.ts";
+
+const name = "records";
+const port = 8090;
+const pauseMs = 300;
+const overlapFile = "two-writers";
+
+/** A number is a file, which is synced before the response. A task that stops checks that no other has started. */
+const serve = `mkdir -p /w/cgi-bin; cd /w/cgi-bin
+printf '#!/bin/sh\\necho; echo\\n' | tee put >list; chmod +x put list
+echo 'touch /data/$QUERY_STRING && sync /data/$QUERY_STRING /data && echo stored' >>put
+echo 'ls /data && echo end' >>list
+hostname >/data/owner || exit
+trap 'sleep 2; grep -qv $(hostname) /data/owner && touch /data/${overlapFile}; exit' TERM
+httpd -f -p 80 -h /w & wait`;
+
+export class KeptVolume {
+  readonly #lab: TestLab;
+  readonly #acknowledged: string[] = [];
+  #sent = 0;
+
+  private constructor(lab: TestLab) {
+    this.#lab = lab;
+  }
+
+  static async open(lab: TestLab): Promise<KeptVolume> {
+    const options = `--name ${name} -p ${port}:80 --mount src=${name},dst=/data --label weft.volumes=keep`;
+    // The label must override this order.
+    const create = `service create -d --no-resolve-image --init --update-order start-first ${options}`;
+    await lab.ok(1, ...create.split(" "), "toolbox", "sh", "-c", serve);
+    return new KeptVolume(lab);
+  }
+
+  get acknowledged(): number {
+    return this.#acknowledged.length;
+  }
+
+  /** Has the task replaced once, and writes through each host in turn until `signal` aborts. */
+  async write(signal: AbortSignal): Promise<void> {
+    const replacing = this.#lab.docker(1, "service", "update", "-d", "--no-resolve-image", "--force", name);
+    while (!signal.aborted) {
+      await this.#put();
+      await sleep(pauseMs);
+    }
+    await replacing;
+  }
+
+  /** @returns a line for each promise that is not held. */
+  async broken(): Promise<readonly string[]> {
+    if (!(await this.#put())) return [`service ${name} stores nothing`];
+    const files = new Set((await this.#request("list"))?.split("\n"));
+    if (!files.has("end")) return [`service ${name} does not list its volume`];
+    const lost = this.#acknowledged.filter((number) => !files.has(number));
+    return [
+      ...(lost.length === 0 ? [] : [`service ${name} has lost ${lost.length} acknowledged writes, first ${lost[0]}`]),
+      ...(files.has(overlapFile) ? [`two tasks of service ${name} had its volume at once`] : []),
+    ];
+  }
+
+  async #put(): Promise<boolean> {
+    const number = String(++this.#sent);
+    const isStored = (await this.#request(`put?${number}`)) === "stored";
+    if (isStored) this.#acknowledged.push(number);
+    return isStored;
+  }
+
+  #request(path: string): Promise<string | undefined> {
+    const { address } = this.#lab.host(1 + (this.#sent % this.#lab.hosts.length));
+    return pageAt(lan(this.#lab), `http://${address}:${port}/cgi-bin/${path}`);
+  }
+}

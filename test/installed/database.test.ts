@@ -1,0 +1,109 @@
+// PostgreSQL with a named volume and no constraint, on three installed hosts. After each event it must have every row
+// whose insertion it has acknowledged.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { eventually } from "../support/lab.ts";
+import { postgresArchive, postgresImage } from "../support/postgres-image.ts";
+import { currentPackage, install, releasedPackage } from "./weft-package.ts";
+
+const stack = `
+services:
+  db:
+    image: ${postgresImage}
+    command: start-postgres
+    stop_signal: SIGINT
+    ports: ["5432:5432"]
+    volumes: [data:/var/lib/postgresql/data]
+    secrets: [key]
+volumes:
+  data:
+secrets:
+  key: { external: true }
+`;
+const deploy = "docker stack deploy -d --resolve-image never -c stack.yaml shop";
+const tasks = "docker service ps shop_db --no-trunc --filter desired-state=running";
+const rowsPerStep = 256;
+
+test("a database keeps its rows", async (t) => {
+  await using group = await BootedHosts.open("database");
+  const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
+  const [manager, second, third] = [
+    await group.boot("one", "trixie"),
+    await group.boot("two", "bookworm"),
+    await group.boot("three", "trixie"),
+  ];
+  const hosts = [manager, second, third];
+  for (const host of hosts) {
+    await install(host, released, "--no-install-recommends");
+    await host.ok(`docker import ${host.copyIn(await postgresArchive())} ${postgresImage}`);
+  }
+  await manager.ok(`docker swarm init --advertise-addr ${manager.address}`);
+  const token = await manager.ok("docker swarm join-token -q worker");
+  for (const host of [second, third]) await host.ok(`docker swarm join --token ${token} ${manager.address}:2377`);
+
+  const psql = `docker run --rm -e PGCONNECT_TIMEOUT=5 ${postgresImage} psql -U postgres -h ${manager.address} -Atc`;
+  let rows = 0;
+  const checkAndInsert = async () => {
+    await manager.until(`${psql} 'select 1'`, "1");
+    assert.equal(await manager.ok(`${psql} 'select count(*), coalesce(max(id), 0) from orders'`), `${rows}|${rows}`);
+    await manager.ok(`${psql} 'insert into orders select generate_series(${rows + 1}, ${rows + rowsPerStep})'`);
+    rows += rowsPerStep;
+  };
+  const survives = async (event: () => Promise<unknown>) => {
+    const before = await runningTask(manager);
+    await event();
+    await eventually("a new task runs", 180_000, async () => ![before, undefined].includes(await runningTask(manager)));
+    await checkAndInsert();
+  };
+  const set = (node: string, state: string) => manager.ok(`docker node update --availability ${state} ${node}`);
+
+  // The database starts on the busiest node, which the scheduler would not choose again.
+  manager.write("/root/stack.yaml", stack);
+  for (const node of ["one", "three"]) await set(node, "pause");
+  await manager.ok(`echo first | docker secret create key -; ${deploy}
+    docker service create -d --no-resolve-image --init --constraint node.hostname==two ${postgresImage} sleep 100000`);
+  await manager.until(`${psql} 'select 1'`, "1");
+  await manager.ok(`${psql} 'create table orders (id integer primary key)'`);
+  await checkAndInsert();
+  for (const node of ["one", "three"]) await set(node, "active");
+
+  await t.test("through the upgrade of the package, and an update while only the manager has it", async () => {
+    await install(manager, current, "--no-install-recommends");
+    await survives(() => manager.ok("docker service update -d --env-add A=1 shop_db"));
+    for (const host of [second, third]) await install(host, current, "--no-install-recommends");
+    await checkAndInsert();
+  });
+
+  await t.test("through a new secret, two crashes, rebalancing and a new deploy", async () => {
+    await survives(() => manager.ok("echo second | weft secret update key -"));
+    const crash = () => second.ok("docker kill $(docker ps -q --filter name=shop_db)");
+    await survives(crash);
+    await survives(crash);
+    await survives(async () => {
+      await manager.ok("docker stack rm shop");
+      await manager.until("docker network ls -q --filter name=shop_default", "");
+      await manager.ok(deploy);
+    });
+    assert.match(await manager.ok("weft rebalance"), /shop_db: not moved, because .* volume "shop_data"/);
+    await checkAndInsert();
+  });
+
+  await t.test("with weft.volumes=keep also through a drain and reboots", async () => {
+    await manager.ok("docker service update -d --label-add weft.volumes=keep shop_db");
+    await survives(async () => {
+      await set("two", "drain");
+      await manager.until(tasks, /waiting for volume "shop_data" on node two, which is drained/);
+      await second.reboot();
+      await set("two", "active");
+    });
+    await survives(() => Promise.all([manager.reboot(), second.reboot()]));
+    for (const host of [manager, third]) assert.equal(await host.ok("docker volume ls -q"), "");
+    t.diagnostic(`rows: ${rows}`);
+  });
+});
+
+async function runningTask(manager: BootedHost): Promise<string | undefined> {
+  const { stdout } = await manager.run(`${tasks} --format '{{.ID}} {{.CurrentState}}'`);
+  return /^(\w+) Running/.exec(stdout)?.[1];
+}
