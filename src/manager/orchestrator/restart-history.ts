@@ -1,8 +1,9 @@
 import type { Clock } from "../../base/clock.ts";
+import { madeIn } from "../../swarm/state/objects.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { Memory } from "./model.ts";
 import { hasEndedWithHost, hasFailed, healthyMs, quickKey } from "./restarts.ts";
-import { hasEnded, isRunning, madeIn } from "./slots.ts";
+import { hasEnded, isRunning } from "./slots.ts";
 
 interface SlotHistory {
   tasks: number;

@@ -1,6 +1,6 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
-import { specIndexOf } from "../../swarm/state/objects.ts";
+import { madeIn } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { keepsVolumes } from "../../swarm/volumes/mounts.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -85,14 +85,6 @@ export function isOpen(node: Node | undefined): boolean {
 
 export function createdMs(task: Task): number {
   return task.meta?.createdAt === undefined ? 0 : timestampMs(task.meta.createdAt);
-}
-
-/**
- * The number of the write that made the task or its service's spec. Times cannot tell the order, because clocks are set
- * back.
- */
-export function madeIn({ meta }: Pick<Task, "meta">): bigint {
-  return meta === undefined ? 0n : specIndexOf(meta);
 }
 
 /** When a delay is over. If `sinceMs` is ahead of the clock, the clock was set back, and the delay counts as over. */

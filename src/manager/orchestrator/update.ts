@@ -2,6 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { serviceDefaults } from "../../swarm/defaults.ts";
+import { madeIn } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
@@ -24,7 +25,6 @@ import {
   hasExclusiveSlots,
   isRunning,
   isWanted,
-  madeIn,
   type Slot,
   stateSinceMs,
 } from "./slots.ts";

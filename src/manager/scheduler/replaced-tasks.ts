@@ -1,4 +1,4 @@
-import { specIndexOf } from "../../swarm/state/objects.ts";
+import { madeIn } from "../../swarm/state/objects.ts";
 import { isLive } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -9,12 +9,8 @@ export function replacedTasks(tasks: readonly Task[]): readonly Task[] {
   const wanted = tasks.filter((task) => task.slot !== 0n && task.desiredState <= TaskState.COMPLETE && isLive(task));
   return [...Map.groupBy(wanted, ({ slot }) => slot).values()].flatMap((inSlot) =>
     inSlot
-      .sort((a, b) => Number(createdIn(b) - createdIn(a)))
+      .sort((a, b) => Number(madeIn(b) - madeIn(a)))
       .slice(1)
       .filter(usesResources),
   );
-}
-
-function createdIn({ meta }: Task): bigint {
-  return meta === undefined ? 0n : specIndexOf(meta);
 }

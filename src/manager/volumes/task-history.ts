@@ -1,4 +1,4 @@
-import { type Draft, specIndexOf, type View } from "../../swarm/state/objects.ts";
+import { type Draft, madeIn, type View } from "../../swarm/state/objects.ts";
 import { isLive, startFailure, stateOf } from "../../swarm/state/tasks.ts";
 import { type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
@@ -15,7 +15,7 @@ export function followTasks(draft: Draft, serviceId: string): boolean {
   const assigned = draft
     .tasksOf("service", serviceId)
     .filter((task) => task.nodeId !== "" && stateOf(task) >= TaskState.ASSIGNED && task.desiredState < TaskState.REMOVE)
-    .sort((a, b) => Number(createdIn(a) - createdIn(b)));
+    .sort((a, b) => Number(madeIn(a) - madeIn(b)));
   const volumes = new Map<string, { readonly use: VolumeUse; readonly tasks: Task[] }>();
   for (const task of assigned) {
     for (const use of volumeUsesOf(draft, task)) {
@@ -61,8 +61,4 @@ function hasRun(task: Task): boolean {
   if (container === undefined || container.containerId === "") return false;
   // A running task is rejected when its node stops meeting the constraints.
   return state === TaskState.REJECTED ? container.pid > 0 : task.status?.err.startsWith(startFailure) !== true;
-}
-
-function createdIn({ meta }: Task): bigint {
-  return meta === undefined ? 0n : specIndexOf(meta);
 }

@@ -477,6 +477,14 @@ export function specIndexOf({ version, weftSpecIndex }: Meta): bigint {
   return weftSpecIndex === 0n ? (version?.index ?? 0n) : weftSpecIndex;
 }
 
+/**
+ * The number of the write that made the task or its service's spec. Times cannot tell the order, because clocks are set
+ * back.
+ */
+export function madeIn({ meta }: Pick<Task, "meta">): bigint {
+  return meta === undefined ? 0n : specIndexOf(meta);
+}
+
 /** The sizes of specs. The tasks of a service share theirs. */
 const specBytes = new WeakMap<object, number>();
 
