@@ -6,7 +6,7 @@ import { type Cause, cause, type HostCheck } from "./check.ts";
 export const serviceVolumesCheck: HostCheck = {
   name: "volumes of services",
   seen: ({ serviceVolumes }) =>
-    serviceVolumes === undefined ? { untested: "only managers know them" } : `${serviceVolumes.length} local volumes`,
+    serviceVolumes === undefined ? "this host manages no services" : `${serviceVolumes.length} local volumes`,
   find: ([, { serviceVolumes = [] }]) => serviceVolumes.flatMap((status) => problemOf(status) ?? []),
 };
 
