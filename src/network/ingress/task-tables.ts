@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Kernel, TrackedConnection } from "../../kernel/mod.ts";
@@ -15,8 +16,8 @@ const maxUnassured = 2048;
 /** Installs the mesh's tables in tasks, so that the connections of a task that is already running go on. */
 export class TaskTables {
   readonly #deps: TaskTablesDeps;
-  /** The units that are complete. A task's ports and addresses never change. */
-  readonly #installed = new Set<string>();
+  /** The units that are complete. A task gains or loses its IPv6 address with `weft.ipv6`. */
+  readonly #installed = new Map<string, MeshTask>();
   #hasZones: boolean | undefined;
 
   constructor(deps: TaskTablesDeps) {
@@ -25,7 +26,8 @@ export class TaskTables {
 
   /** Idempotent. */
   async ensure(unit: string, task: MeshTask, signal: AbortSignal): Promise<void> {
-    if (this.#installed.has(unit)) return;
+    if (isDeepStrictEqual(this.#installed.get(unit), task)) return;
+    this.#installed.delete(unit);
     const { kernel } = this.#deps;
     this.#hasZones ??= this.#probeZones();
     const hasZones = this.#hasZones;
@@ -39,7 +41,7 @@ export class TaskTables {
       const all = unzonedElements(task, [...open, ...this.#connectionsOf(task)]);
       if (all.length > 0) await kernel.reconcile(unit, [...objects, ...all], signal);
     }
-    this.#installed.add(unit);
+    this.#installed.set(unit, task);
   }
 
   remove(unit: string, signal: AbortSignal): Promise<void> {
