@@ -5,7 +5,13 @@ import { networkInterfaces } from "node:os";
 import { test } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import { openBoundSocket } from "../sockets.ts";
-import { type DatagramHandler, type DatagramServer, serveDatagrams } from "./datagrams.ts";
+import {
+  type DatagramFlow,
+  type DatagramHandler,
+  type DatagramServer,
+  serveDatagramFlows,
+  serveDatagrams,
+} from "./datagrams.ts";
 
 const largest = 65_507;
 
@@ -96,4 +102,21 @@ test("a closed server has given its port back, and drops late answers", async ()
   const [bytes] = await once(client, "message");
   assert.equal(String(bytes), "next");
   client.close();
+});
+
+test("a flow's replies come from the address that was called", async () => {
+  const fd = openBoundSocket({ type: "udp", address: parseIp("0.0.0.0"), portHostOrder: 0 });
+  const ids = new Set<string>();
+  const echo = (bytes: Uint8Array, { id, reply }: DatagramFlow) => {
+    ids.add(id);
+    reply(bytes);
+  };
+  using server = serveDatagramFlows(fd, echo, (error) => assert.fail(error));
+  await using socket = createSocket("udp4");
+  for (const address of ["127.0.0.8", "127.0.0.9", "127.0.0.8"]) {
+    socket.send("hello", server.port, address);
+    const [answer, from] = await once(socket, "message");
+    assert.deepEqual([String(answer), from.address], ["hello", address]);
+  }
+  assert.equal(ids.size, 2);
 });

@@ -245,7 +245,6 @@ export class HostPorts implements Disposable {
       const onFull = () => this.#warn("too many relayed UDP clients, forgetting the most idle ones", { to });
       const end = start({
         descriptor,
-        family: familyOf(hostAddress),
         to,
         clients: this.#clients,
         log: this.#log,

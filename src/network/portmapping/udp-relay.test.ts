@@ -20,7 +20,7 @@ test("another program can't bind a relayed port, and its datagrams reach the con
   const { port } = container.address();
   const address = parseIp("127.0.0.9");
   const descriptor = kernel.openSocket("host", { type: "udp", address, portHostOrder: port });
-  stack.use(startUdpRelay({ descriptor, family: 4, to: { host: "127.0.0.1", port }, log: silentLog }));
+  stack.use(startUdpRelay({ descriptor, to: { host: "127.0.0.1", port }, log: silentLog }));
 
   const other = stack.use(createSocket({ type: "udp4", reuseAddr: true }).bind(port, address));
   await assert.rejects(once(other, "listening"), { code: "EADDRINUSE" });

@@ -1,7 +1,6 @@
-import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
-import type { IpFamily } from "../../base/ip.ts";
+import { createSocket, type Socket } from "node:dgram";
 import type { Log } from "../../base/log.ts";
-import { giveToDgram } from "../../kernel/mod.ts";
+import { type DatagramFlow, serveDatagramFlows } from "../../kernel/mod.ts";
 import type { Relay } from "./relay.ts";
 
 /** The time after which connection tracking forgets an answered UDP flow. */
@@ -20,15 +19,12 @@ interface Client {
  */
 export function startUdpRelay(options: {
   readonly descriptor: number;
-  /** The family of the descriptor's socket. */
-  readonly family: IpFamily;
   readonly to: { readonly host: string; readonly port: number };
   readonly log: Log;
   /** Called when a client is forgotten for a new one. */
   readonly onFull?: () => void;
 }): Relay {
   const { to, log } = options;
-  const server = createSocket(`udp${options.family}`);
   /** The clients, least recently active first. */
   const clients = new Map<string, Client>();
   const forget = (key: string) => {
@@ -38,7 +34,7 @@ export function startUdpRelay(options: {
     clearTimeout(client.timer);
     client.socket.close();
   };
-  const enter = (key: string, from: RemoteInfo): Client => {
+  const enter = ({ id: key, reply }: DatagramFlow): Client => {
     const [oldest] = clients.keys();
     if (clients.size >= maxClients && oldest !== undefined) {
       forget(oldest);
@@ -48,31 +44,31 @@ export function startUdpRelay(options: {
     socket.unref();
     // The container answers ECONNREFUSED while nobody listens there. The client may ask again.
     socket.on("error", (error) => log.debug("a relayed datagram was refused", { to, error: error.message }));
-    socket.on("message", (reply) => server.send(reply, from.port, from.address));
+    socket.on("message", reply);
     socket.connect(to.port, to.host);
     return { socket, timer: setTimeout(() => forget(key), idleMs).unref() };
   };
-  server.on("message", (message, from) => {
-    const key = `${from.address} ${from.port}`;
-    const client = clients.get(key) ?? enter(key, from);
+  const forward = (message: Uint8Array, flow: DatagramFlow) => {
+    const key = flow.id;
+    const client = clients.get(key) ?? enter(flow);
     clients.delete(key);
     clients.set(key, client);
     client.timer.refresh();
     send(client.socket, message);
-  });
-  server.on("error", (error) => log.warn("a relay stopped", { to, error: error.message }));
-  giveToDgram(server, options.descriptor);
-  server.unref();
+  };
+  const server = serveDatagramFlows(options.descriptor, forward, (error) =>
+    log.warn("a relay cannot receive", { to, error: error.message }),
+  );
   return {
     [Symbol.dispose]() {
-      server.close();
+      server[Symbol.dispose]();
       for (const key of [...clients.keys()]) forget(key);
     },
   };
 }
 
 /** Sends when the socket is connected, which is a moment after its creation. */
-function send(socket: Socket, message: Buffer): void {
+function send(socket: Socket, message: Uint8Array): void {
   try {
     socket.remoteAddress();
   } catch {
