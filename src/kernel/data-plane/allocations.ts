@@ -38,6 +38,7 @@ export const marks = {
   identity: { where: ["overlay"], on: "packet", value: 0, mask: 0, data: allBits, purpose: "The identity of the other end, while network policy evaluates a packet" },
   slot: { where: ["mesh"], on: "packet", value: 0, mask: 0, data: allBits, purpose: "The slot that the balancer picked" },
   entry: { where: ["container"], on: "both", value: 0x57000000, mask: 0xff000000, data: 0xffffff, purpose: "The node by which a client entered the mesh" },
+  hostPortReply: { where: ["container"], on: "packet", value: 0x58000000, mask: allBits, purpose: "A UDP reply of a host-mode port, in a task with `weft.egress`" },
   alias: { where: ["peer"], on: "both", value: 1, mask: allBits, purpose: "The peer called an alias of the subnet" },
 } as const satisfies Record<string, Mark>;
 
@@ -52,7 +53,7 @@ export interface RoutingTable extends Allocation {
 export const routingTables = {
   // The id is "weft" in ASCII. The rules come before those of VPNs, which take all traffic.
   tunnels: { where: ["host"], id: 0x77656674, firstRule: 5100, ruleCount: 5, purpose: "Routes to other hosts through WireGuard tunnels" },
-  egressReplies: { where: ["container"], id: 0x58000000, firstRule: 30_000, ruleCount: 1, purpose: "Replies of host-mode ports, in a task with `weft.egress`" },
+  egressReplies: { where: ["container"], id: 0x58000000, firstRule: 29_999, ruleCount: 3, purpose: "Replies of host-mode ports, in a task with `weft.egress`" },
   egressQueries: { where: ["overlay"], id: 0x59000000, firstRule: 30_000, ruleCount: 1, purpose: "DNS queries for a task with `weft.egress`. The last three bytes of its address are added to the id" },
   // The rule comes after the main table.
   meshIpv6: { where: ["container"], id: 0x57000000, firstRule: 40_000, ruleCount: 1, purpose: "Replies to IPv6 clients of the mesh, in a task without a default route" },
@@ -200,6 +201,10 @@ export const nftTables = {
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Picks a task" },
     forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Passes published ports, and limits the segment size" },
     postrouting: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Hides the client's address where it cannot be kept" },
+  } },
+  egressTask: { name: "weft-egress", where: ["container"], when: "with `weft.egress` and a UDP port in host mode", chains: {
+    request: { type: "nat", hook: "prerouting", priority: dstnat + 2, purpose: "Translates requests to the address that replies will have" },
+    response: { type: "route", hook: "output", priority: afterOthers + 5, purpose: "Routes replies through the task's own host" },
   } },
   gateway: { name: "weft-egress", where: ["gateway"], when: "always", chains: {
     forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Passes the gateway's users" },

@@ -2,18 +2,19 @@ import type { Clock } from "../../base/clock.ts";
 import { contains, type IpAddress, parseCidr } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
-import { type Kernel, type KernelObject, routingTables } from "../../kernel/mod.ts";
+import type { Kernel, KernelObject } from "../../kernel/mod.ts";
 import { overlayNamespace, subnetFor, subnetsOf } from "../drivers/overlay/mod.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { Endpoint, Network } from "../model.ts";
 import { connectsHosts } from "../scope.ts";
 import type { EndpointRecords } from "../services/endpoint-records.ts";
 import { chooseGateway, describeGateway, gatewayNameOf } from "./choose-gateway.ts";
+import { hasUdpPort, hostPortReplies } from "./host-port-replies.ts";
 import { confinement, type EgressHostTable } from "./host-table.ts";
 import { type QueryRoute, queryRoute } from "./query-route.ts";
 
 interface EgressRoutesDeps {
-  readonly kernel: Pick<Kernel, "reconcile" | "routes">;
+  readonly kernel: Pick<Kernel, "reconcile" | "routes" | "flushConntrack">;
   readonly hostTable: EgressHostTable;
   readonly records: EndpointRecords;
   readonly inherited: Pick<InheritedState, "whenReplaceable">;
@@ -48,7 +49,6 @@ interface Task {
 
 /** These cover all addresses and are more specific than the default route, which stays for replies. */
 const halves = [parseCidr("0.0.0.0/1"), parseCidr("128.0.0.0/1")] as const;
-const { id: replyTable, firstRule: replyPriority } = routingTables.egressReplies;
 
 /** Routes the outgoing connections of tasks with `weft.egress` to their gateway, and closes all other routes. */
 export class EgressRoutes implements AsyncDisposable {
@@ -87,6 +87,10 @@ export class EgressRoutes implements AsyncDisposable {
     );
     await this.#deps.hostTable.set(id, addresses.map(confinement), signal);
     await this.#route(id, signal);
+    // Flows from before the label have missed the translation of `hostPortReplies`.
+    const replySource = local.find(({ endpoint }) => hasUdpPort(endpoint))?.endpoint.ipv4?.address;
+    if (replySource !== undefined)
+      this.#deps.kernel.flushConntrack({ path: sandbox.path }, { protocol: "udp", replySource });
   }
 
   /** Call it before the sandbox's addresses are released. Idempotent. */
@@ -174,16 +178,8 @@ function routeObjects(sandbox: EgressSandbox, gateway: IpAddress | undefined): r
     (destination): KernelObject => ({ kind: "route", ns, route: { destination, link, ...via } }),
   );
   const uplink = sandbox.attached.find(({ endpoint }) => endpoint.ports.length > 0)?.endpoint;
-  if (uplink?.ipv4 === undefined || uplink.gateway === undefined) return objects;
-  // Replies of host-mode ports go back the way that their clients came.
-  const route = {
-    destination: parseCidr("0.0.0.0/0"),
-    gateway: uplink.gateway,
-    link: uplink.interfaceName,
-    table: replyTable,
-  };
-  const rule = { source: { address: uplink.ipv4.address, prefix: 32 }, table: replyTable, priority: replyPriority };
-  return [...objects, { kind: "route", ns, route }, { kind: "rule", ns, rule }];
+  const source = sandbox.attached.find(({ endpoint }) => endpoint.interfaceName === link)?.endpoint.ipv4?.address;
+  return uplink === undefined ? objects : [...objects, ...hostPortReplies(ns, { uplink, source })];
 }
 
 function overlaysOf({ attached }: EgressSandbox): EgressSandbox["attached"] {
