@@ -1,8 +1,8 @@
 // The result that the manual promises for each path, given the labels of labels.ts. Pure, and it uses none of Weft's
-// code. MTUs, tunnels and encryption do not appear here, because they must change nothing.
+// code.
 import type { Role } from "./hosts.ts";
 import { ports } from "./layout.ts";
-import type { Path, Scenario } from "./paths.ts";
+import { isHairpin, type Path, type Scenario } from "./paths.ts";
 
 export type Verdict = "allowed" | "audited" | "refused";
 
@@ -25,8 +25,10 @@ export function isClosed({ via, entry }: Path, { combination }: Scenario): boole
   return combination.floating === "only" && via === "mesh" && entry !== "floating";
 }
 
-export function verdictOf({ from, targetPort }: Path, scenario: Scenario): Verdict {
-  const isCallerListed = from.kind === "outside" ? from.subnet === "listed" : from.kind !== "server";
+export function verdictOf(path: Path, scenario: Scenario): Verdict {
+  const { from, targetPort } = path;
+  const isCallerListed =
+    from.kind === "outside" ? from.subnet === "listed" : from.kind !== "server" && !isHairpin(path);
   return isCallerListed && targetPort === ports.listed ? "allowed" : verdictOnUnlisted(scenario);
 }
 
@@ -37,15 +39,18 @@ export function verdictOnUnlisted({ combination }: Scenario): Verdict {
 function sourcesOf(path: Path, scenario: Scenario): readonly string[] {
   const { combination, layout, allocation } = scenario;
   const { from, via, family } = path;
+  const nodeSubnet = via === "host port" ? gatewayBridgeSubnets : ingressSubnets[4];
   switch (from.kind) {
     case "client":
+      // It depends on the node that has the address whether the connection leaves a host before it is translated.
+      if (isHairpin(path)) return [outgoingSource(from.host, scenario), nodeSubnet];
       return [via === "gateway" ? outgoingSource(from.host, scenario) : allocation.clients[from.host][family]];
     case "server":
       return [allocation.server[family]];
     case "peer":
       return allocation.peer === undefined ? [] : [allocation.peer.address];
     case "outside":
-      if (isRelayed(path, scenario)) return [via === "host port" ? gatewayBridgeSubnets : ingressSubnets[4]];
+      if (isRelayed(path, scenario) && via !== "HTTP route") return [nodeSubnet];
       if (via === "mesh" && combination.clientAddress === "hidden") return [ingressSubnets[family]];
       return [layout.outsideClients[from.subnet][family]];
   }
@@ -65,6 +70,19 @@ export function outgoingSource(host: Role, { combination, layout }: Scenario): s
 /** Whether weftd carries an IPv6 client's connection on over IPv4. */
 function isRelayed({ from, via, family }: Path, { combination }: Scenario): boolean {
   return from.kind === "outside" && family === 6 && !(via === "mesh" && combination.ipv6 === "direct");
+}
+
+/**
+ * Whether a datagram must pass that fits a container's interface, but perhaps not the path. Linux does not fragment it
+ * if the sender's own namespace has changed its IPv6 destination (docs/networks.md, "MTU between hosts").
+ */
+export function carriesFullDatagrams(path: Path, scenario: Scenario): boolean {
+  const { hostMtu, outsideMtu, tunnels, server } = scenario.combination;
+  const { from, via, family } = path;
+  if (family === 4 || isRelayed(path, scenario)) return true;
+  const isOverlayWhole = hostMtu === 1500 && tunnels === "off";
+  if (via === "mesh") return isOverlayWhole && outsideMtu >= 1450;
+  return via !== "virtual IP" || isOverlayWhole || (from.kind === "client" && from.host === server);
 }
 
 /** Whether a connection that was opened before the event must go on. */

@@ -19,7 +19,7 @@ export interface Path {
   readonly from: Caller;
   readonly to: "server" | "client" | "partner";
   readonly via: "virtual IP" | "task address" | "multicast" | "gateway" | "mesh" | "host port" | "HTTP route";
-  /** The address at which a caller from outside comes in. */
+  /** The address at which the caller uses a published port or an HTTP route. */
   readonly entry?: keyof Layout["entries"];
   readonly family: Family;
   /** The address and port that the caller sends to. */
@@ -68,7 +68,13 @@ function incomingPaths({ combination, layout }: Scenario): readonly Path[] {
     if (combination.httpRoute === "on") published.push({ via: "HTTP route", entry, port: 80 });
   }
   if (hasHostPort(combination)) published.push({ via: "host port", entry: combination.server, port: layout.hostPort });
-  return published.flatMap((one) =>
+  const fromTasks = published.flatMap((one) =>
+    roles.map((host): Path => {
+      const address = layout.entries[one.entry][4];
+      return { ...one, from: { kind: "client", host }, to: "server", family: 4, address, targetPort: ports.listed };
+    }),
+  );
+  const fromOutside = published.flatMap((one) =>
     families.flatMap((family) =>
       (["listed", "unlisted"] as const).map((subnet): Path => {
         const address = layout.entries[one.entry][family];
@@ -76,6 +82,12 @@ function incomingPaths({ combination, layout }: Scenario): readonly Path[] {
       }),
     ),
   );
+  return [...fromOutside, ...fromTasks];
+}
+
+/** Whether a task calls a published port of its own swarm. */
+export function isHairpin({ from, entry }: Path): boolean {
+  return from.kind === "client" && entry !== undefined;
 }
 
 /** `weft.address` is refused for ports in host mode. */

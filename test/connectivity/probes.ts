@@ -1,12 +1,14 @@
 // The probes. Each runs on every path that carries its protocol.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EchoStream, echoDatagram, keepSending, lookUp, resendMs } from "./clients.ts";
 import type { Deployment } from "./deployment.ts";
 import { roles, runIn } from "./hosts.ts";
 import { partnerDomain } from "./layout.ts";
 import {
+  carriesFullDatagrams,
   type Expectation,
   expectationOf,
   outgoingSource,
@@ -24,7 +26,7 @@ const small = randomBytes(20);
 /** Each part has its own time-out, so that a slow machine is not taken for a path that hangs. */
 const megabytes = Array.from({ length: 16 }, () => randomBytes(128 * 1024));
 /** The first fits a container's interface but not every path, and the second fits neither. */
-const largeDatagrams = [randomBytes(1360), randomBytes(4000)];
+const [fullDatagram, largeDatagram] = [randomBytes(1360), randomBytes(4000)];
 /** It is below the ports that the kernel chooses. */
 const sharedSourcePort = 20_000;
 
@@ -50,13 +52,16 @@ export class Probes {
       await this.#forgetPathMtus();
       await this.#transfer(paths);
       await this.#forgetPathMtus();
-      await Promise.all(largeDatagrams.map((data) => this.#udp(paths, data)));
+      const promised = paths.filter((path) => carriesFullDatagrams(path, this.#deployment));
+      await Promise.all([this.#udp(promised, fullDatagram), this.#udp(paths, largeDatagram)]);
     }
   }
 
   /** A load balancer uses one source port towards several nodes at the same time. */
   async sharedSourcePort(): Promise<void> {
-    const incoming = this.#paths.filter((path) => ["mesh", "HTTP route"].includes(path.via) && this.#passes(path));
+    const incoming = this.#paths.filter(
+      (path) => path.from.kind === "outside" && path.via !== "host port" && this.#passes(path),
+    );
     const byCaller = Map.groupBy(incoming, (path) => this.#localEnd(path).address);
     const probeFrom = async ([address, paths]: readonly [string, readonly Path[]]) => {
       const local = { namespace: outsideNamespace(this.#deployment.hosts), address, port: sharedSourcePort };
@@ -113,6 +118,7 @@ export class Probes {
   async during<T>(event: () => Promise<T>): Promise<T> {
     const opening: Promise<void>[] = [];
     const ended = new AbortController();
+    const end = once(ended.signal, "abort");
     const lasting = this.#paths.filter((path) => this.#passes(path) && survivesEvent(path, this.#deployment));
     const open = this.#each("TCP across the event", carrying("tcp", lasting), (path) => async (id, signal) => {
       using stream = this.#openStream(path, { id });
@@ -124,6 +130,22 @@ export class Probes {
         await stream.exchange(small, AbortSignal.timeout(answerTimeoutMs));
       } while (!ended.signal.aborted);
     });
+    // A flow to a service must find the new task, or the new relay.
+    const flowing = this.#paths.filter(
+      (path) => this.#passes(path) && !["task address", "multicast"].includes(path.via),
+    );
+    const flows = this.#each("UDP across the event", carrying("udp", flowing), (to) => async (id, signal) => {
+      await using socket = openUdp(this.#localEnd(to));
+      const first = echoDatagram(socket, { data: datagram(id, small), to }, signal);
+      opening.push(first);
+      await first;
+      await end;
+      await echoDatagram(
+        socket,
+        { data: datagram(id, randomBytes(small.length)), to },
+        AbortSignal.timeout(answerTimeoutMs),
+      );
+    });
     const closed = this.#paths.filter((path) => !this.#passes(path));
     const blocked = this.#each("UDP during the event", carrying("udp", closed), (to) => (id) => {
       return this.#sendDatagram(to, { id, data: small }, ended.signal);
@@ -133,7 +155,7 @@ export class Probes {
       return await event();
     } finally {
       ended.abort();
-      await Promise.all([open, blocked]);
+      await Promise.all([open, flows, blocked]);
     }
   }
 

@@ -6,7 +6,7 @@ import type { Deployment } from "./deployment.ts";
 import { request, roles } from "./hosts.ts";
 import { partnerName } from "./layout.ts";
 import { isLogged, verdictOf } from "./model.ts";
-import { type Path, pathsOf, protocolsOf } from "./paths.ts";
+import { isHairpin, type Path, pathsOf, protocolsOf } from "./paths.ts";
 
 /** The paths' connections by the names that users know them by, each once. */
 function connectionsOf(paths: readonly Path[], deployment: Deployment) {
@@ -15,7 +15,9 @@ function connectionsOf(paths: readonly Path[], deployment: Deployment) {
   const all = paths.flatMap((path) =>
     protocolsOf(path).map((protocol) => {
       const from = path.from.kind === "outside" ? outsideClients[path.from.subnet][path.family] : named[path.from.kind];
-      const [to, port] = [named[path.to], `${path.targetPort}/${protocol}`];
+      const [to, port] = isHairpin(path)
+        ? [path.address, `${path.port}/${protocol}`]
+        : [named[path.to], `${path.targetPort}/${protocol}`];
       return [`${from} -> ${to}:${port}`, { from, to, port, verdict: verdictOf(path, deployment) }] as const;
     }),
   );
@@ -34,8 +36,10 @@ export async function comparePolicyCheck(deployment: Deployment): Promise<readon
 /** @param sinceMs is when the probes began. */
 export async function compareFlows(deployment: Deployment, sinceMs: number): Promise<readonly string[]> {
   const { flows } = await request<FlowsReport>(deployment.hosts.manager, "/weft/flows");
+  // A task's call to a published port is compared by the caller's row, which has the node's address.
+  const rows = flows.filter(({ from, side }) => side !== "clients" || from.kind !== "service");
   const recent = Map.groupBy(
-    flows.filter(({ lastSeenMs }) => lastSeenMs >= sinceMs),
+    rows.filter(({ lastSeenMs }) => lastSeenMs >= sinceMs),
     ({ from, to, port, protocol }) => `${from.name} -> ${to.name}:${port}/${protocol}`,
   );
   const logged = pathsOf(deployment).filter((path) => isLogged(path, deployment));
