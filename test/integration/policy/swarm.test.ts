@@ -92,7 +92,7 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
         await setLabel("db", `weft.allow.from=api:80,label:k${last}=v:80`);
         await eventually("the container reaches db", 20_000, () => gets(1, "labelled", "http://db"));
         await lab.ok(1, "rm", "-f", "labelled");
-        await setLabel("db", "weft.allow.from=api:80,container:tool:80");
+        await setLabel("db", "weft.allow.from=api:80");
       });
 
       await t.test("a forged address does not leave the caller's host", async () => {
