@@ -25,7 +25,7 @@ export const systemRandom: Random = {
   },
 };
 
-/** A deterministic source (xorshift128 seeded by splitmix). It is only for tests and simulations, never for keys. */
+/** A deterministic source (SplitMix32). It is only for tests and simulations, never for keys. */
 export function seededRandom(seed: number): Random {
   let mix = seed >>> 0;
   const next = () => {

@@ -4,14 +4,14 @@ import type { Log } from "../../base/log.ts";
 const retryMs = 1000;
 
 /**
- * A loop that runs one round after any number of `ring`s. Those that come during a round wait for the next. A failed
+ * A loop that runs one round after any number of triggers. Those that come during a round wait for the next. A failed
  * round is logged and repeated after a second. Disposing it does not wait, because each round's write is atomic.
  */
 export class ReconcileLoop implements Disposable {
   readonly #round: () => Promise<void>;
   readonly #options: { readonly name: string; readonly clock: Clock; readonly log: Log };
   #isRunning = false;
-  #isRung = false;
+  #isTriggered = false;
   #isClosed = false;
   #retry: Disposable | undefined;
 
@@ -24,7 +24,7 @@ export class ReconcileLoop implements Disposable {
   }
 
   trigger(): void {
-    this.#isRung = true;
+    this.#isTriggered = true;
     if (this.#isRunning || this.#isClosed) return;
     this.#isRunning = true;
     void this.#run(); // never rejects: failures are logged below
@@ -39,8 +39,8 @@ export class ReconcileLoop implements Disposable {
     const { name, clock, log } = this.#options;
     // This waits for one tick, so that changes of one burst are handled together.
     await Promise.resolve();
-    while (this.#isRung && !this.#isClosed) {
-      this.#isRung = false;
+    while (this.#isTriggered && !this.#isClosed) {
+      this.#isTriggered = false;
       try {
         await this.#round();
       } catch (error) {

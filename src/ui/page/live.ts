@@ -7,8 +7,8 @@ const maxWaitMs = 10_000;
 export type Link = "opening" | "open" | "away" | "refused";
 
 /**
- * Keeps a stream of messages open for ever. `heard` gets all messages that arrived together, and `said` the state of
- * the connection.
+ * Keeps a stream of messages open for ever. `applyMessage` gets all messages that arrived together, and `output` the
+ * state of the connection.
  * @param key the key that `weft dashboard` has printed
  */
 export async function listen(
