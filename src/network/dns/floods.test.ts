@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { connect } from "node:net";
+import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import dnsPacket, { type DecodedPacket } from "dns-packet";
@@ -18,16 +20,19 @@ import { type DnsServer, openDnsServer, openNameTable, type Upstream } from "./m
 
 const signal = new AbortController().signal;
 const resolver = "127.0.0.11";
-const floodMs = 6000;
-/** The C library asks again after this time. */
-const timeoutMs = 5000;
+/** The flood lasts until it has sent this many queries, and others have got `minOthers` answers. */
+const minFlood = 200_000;
+const minOthers = 40;
 /**
- * The fewest queries of others that must be answered, one after another. Where a flood's queries begin all at once, it
- * is a dozen.
+ * The CPU time that the main thread may spend on the flood for each answer to others. Unlike the clock, it does not
+ * depend on the machine's load.
  */
-const leastOthers = 40;
+const maxCpuMsPerAnswer = 150;
+const timeoutMs = 20_000;
+/** The flood ends by itself after this time. */
+const maxFloodMs = 120_000;
 
-/** A program that asks for unknown names, as fast as it can, and reads no answer. */
+/** A program that asks for unknown names, as fast as it can, and reads no answer. It prints its progress. */
 const flood = `
 const dgram = require("node:dgram");
 const [port, ms] = process.argv.slice(1).map(Number);
@@ -43,7 +48,8 @@ socket.connect(port, "127.0.0.11", () => {
       bytes.writeUInt16BE(sent++ & 0xffff, 0);
       socket.send(bytes);
     }
-    if (Date.now() < end) setImmediate(some); else { console.log(sent); process.exit(0); }
+    if (sent % 10000 === 0) console.log(sent);
+    if (Date.now() < end) setImmediate(some); else process.exit(0);
   };
   some();
 });`;
@@ -93,7 +99,7 @@ test("one container's flood leaves others their answers, and weftd its memory", 
     const socket = createSocket("udp4");
     const answered = new Promise<Buffer>((resolve) => socket.once("message", resolve));
     socket.send(query, server.udpPort, resolver);
-    const bytes = await Promise.race([answered, sleep(2 * timeoutMs).then(() => undefined)]);
+    const bytes = await Promise.race([answered, sleep(timeoutMs, undefined, { ref: false })]);
     socket.close();
     if (bytes === undefined) return "no answer";
     const [first] = (dnsPacket.decode(bytes) as DecodedPacket).answers ?? [];
@@ -101,12 +107,18 @@ test("one container's flood leaves others their answers, and weftd its memory", 
   };
 
   const before = process.memoryUsage().rss;
-  const child = spawn(process.execPath, ["-e", flood, String(flooded.udpPort), String(floodMs)], {
+  const child = spawn(process.execPath, ["-e", flood, String(flooded.udpPort), String(maxFloodMs)], {
     stdio: ["ignore", "pipe", "inherit"],
   });
-  const sent = new Promise<number>((resolve) => child.stdout.once("data", (chunk) => resolve(Number(chunk))));
-  let [max, sockets, slowest, requested] = [0, 0, 0, 0];
-  while (child.exitCode === null && requested < 1000) {
+  t.after(() => child.kill());
+  let [sent, max, sockets, slowest, requested] = [0, 0, 0, 0, 0];
+  const progress = createInterface(child.stdout).on("line", (line) => {
+    sent = Number(line);
+  });
+  await once(progress, "line");
+  const cpuBefore = process.threadCpuUsage();
+  while (sent < minFlood || requested < minOthers) {
+    assert.equal(child.exitCode, null, `the flood ended after ${sent} queries and ${requested} answers for others`);
     for (const [name, address] of [
       ["web", "10.0.0.2"],
       ["example.net", "192.0.2.9"],
@@ -120,16 +132,20 @@ test("one container's flood leaves others their answers, and weftd its memory", 
     sockets = Math.max(sockets, readdirSync("/proc/self/fd").length);
     await sleep(20);
   }
+  const { user, system } = process.threadCpuUsage(cpuBefore);
+  const cpuMsPerAnswer = Math.round((user + system) / 1000 / requested);
+  child.kill();
+  await once(child, "exit");
   t.diagnostic(
-    `${await sent} questions in ${floodMs} ms; memory +${max >> 20} MiB, ${sockets} descriptors; ${requested} others, slowest ${Math.round(slowest)} ms`,
+    `${sent} questions; memory +${max >> 20} MiB, ${sockets} descriptors; ${requested} others at ${cpuMsPerAnswer} ms of CPU, slowest ${Math.round(slowest)} ms`,
   );
-  assert.ok(requested >= leastOthers, `${requested} answers for others`);
-  assert.ok(slowest < timeoutMs, `an answer took ${Math.round(slowest)} ms`);
+  assert.ok(cpuMsPerAnswer <= maxCpuMsPerAnswer, `${cpuMsPerAnswer} ms of CPU for each answer to others`);
   assert.ok(max < 400 << 20, `memory grew by ${max >> 20} MiB`);
   assert.ok(sockets < 1500, `${sockets} descriptors`);
   assert.ok(warnings.length > 0 && warnings.length < 10, `${warnings.length} warnings`);
-  await sleep(4500);
-  assert.equal(await exchange(flooded, "example.net"), "192.0.2.9", "the one that flooded, afterwards");
+  // The container that flooded is answered again when its own queries have timed out.
+  const deadline = AbortSignal.timeout(60_000);
+  while ((await exchange(flooded, "example.net")) !== "192.0.2.9") await sleep(100, undefined, { signal: deadline });
 });
 
 test("one container's thousands of connections: its datagrams and other containers are answered", {

@@ -122,3 +122,23 @@ test("more than 1024 at once wait, then are refused", async () => {
   await Promise.all(running);
   assert.equal(await forward(), "failed");
 });
+
+test("waiting queries begin a few in each turn of the event loop, however many places become free", async () => {
+  const answer = Promise.withResolvers<Uint8Array | undefined>();
+  let begun = 0;
+  const withoutTimeouts: Clock = { ...systemClock, after: () => new DisposableStack() };
+  const forwarder = new Forwarder(withoutTimeouts, () => {
+    begun += 1;
+    return answer.promise;
+  });
+  const forward = () => forwarder.forward(query, upstreams.slice(0, 1), "udp", new AbortController().signal);
+  const all = Array.from({ length: 1024 + 100 }, forward);
+
+  answer.resolve(says("10.0.0.1").answer);
+  await Promise.all(all.slice(0, 1024));
+  await new Promise(setImmediate);
+  assert.equal(begun, 1024 + 16);
+
+  await Promise.all(all);
+  assert.equal(begun, all.length);
+});

@@ -5,7 +5,7 @@ import { createServer, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { promisify } from "node:util";
 import { systemClock } from "../../base/clock.ts";
@@ -61,7 +61,7 @@ async function serverPair(name: string): Promise<{ readonly key: string; readonl
   return { key: await readFile(key, "utf8"), cert: await readFile(crt, "utf8") };
 }
 
-before(async () => {
+async function setUp(): Promise<void> {
   directory = await mkdtemp(join(tmpdir(), "weft-external-"));
   authority = await createAuthority(sources);
   own = await issue(authority);
@@ -83,7 +83,10 @@ before(async () => {
   );
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/api/v1/cfssl/sign`;
-});
+}
+
+// A `before` hook would not do: if a name filter matches no test, `after` runs while that hook is still at work.
+await setUp();
 after(async () => {
   await new Promise((resolve) => server.close(resolve));
   await rm(directory, { recursive: true, force: true });
