@@ -71,6 +71,7 @@ need_packages() {
     esac
   done
   [ -n "$missing" ] || return 0
+  [ "$(id -u)" = 0 ] || fail "packages are missing, and only root can install them: sudo apt-get install --no-install-recommends$missing"
   say "installing Debian packages:$missing"
   mkdir -p "$home/.weft"
   {
