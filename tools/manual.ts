@@ -6,7 +6,7 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { helpOf } from "../src/cli/command.ts";
-import { commands } from "../src/cli/commands.ts";
+import { commands, sections } from "../src/cli/commands.ts";
 import { helpText } from "../src/daemon/help.ts";
 import { dataPlanePage } from "./data-plane-page.ts";
 
@@ -15,10 +15,13 @@ const generated = Object.entries({ "docs/commands.md": commandsPage, "docs/data-
 
 /** All commands with their help texts, as Markdown. */
 function commandsPage(): string {
-  const rows = commands.map(
-    ({ name, summary }) => `| [\`weft ${name}\`](#weft-${name.replace(" ", "-")}) | ${summary} |`,
-  );
-  const sections = commands.map((command) => `## weft ${command.name}\n\n\`\`\`text\n${helpOf(command)}\`\`\`\n`);
+  const rows = sections.flatMap((section) => [
+    `| **${section.title}** | ${section.needsCheckout === true ? "Only in a checkout" : ""} |`,
+    ...section.commands.map(
+      ({ name, summary }) => `| [\`weft ${name}\`](#weft-${name.replace(" ", "-")}) | ${summary} |`,
+    ),
+  ]);
+  const helps = commands.map((command) => `## weft ${command.name}\n\n\`\`\`text\n${helpOf(command)}\`\`\`\n`);
   // The user's own home directory is replaced, so that the page is the same whoever writes it.
   const daemon = helpText().trim().replaceAll(`${homedir()}/.docker`, "~/.docker");
   return `# All commands and flags
@@ -28,9 +31,10 @@ This page is made from the help texts: \`weft COMMAND --help\` prints the same. 
 | command | what it does |
 |---|---|
 ${rows.join("\n")}
-| [\`weftd\`](#weftd) | The daemon. \`weft up\` starts it |
+| **The daemon** | |
+| [\`weftd\`](#weftd) | \`weft up\` starts it |
 
-${sections.join("\n")}
+${helps.join("\n")}
 ## weftd
 
 \`\`\`text

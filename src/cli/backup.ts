@@ -12,6 +12,7 @@ import { shell } from "../base/foreign-text.ts";
 import { formatContents, formatTaken } from "./backup-contents.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { callDaemon, responseOf, restartOf, sendToDaemon } from "./daemon.ts";
+import { print } from "./output.ts";
 
 const passphrase = {
   "passphrase-file": {
@@ -41,6 +42,7 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
         about: "show what FILE contains and whether it is complete; write nothing",
         excludes: ["volumes", "images"],
       },
+      json: { about: "print JSON", requires: ["list"] },
       ...passphrase,
     },
     example: "weft backup --volumes /backups/host1.weft",
@@ -57,6 +59,7 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
     takes: [{ name: "FILE", about: "a file from weft backup; - for standard input" }],
     options: {
       "dry-run": { about: "show what FILE contains and whether it can be restored here; change nothing" },
+      json: { about: "print the contents as JSON", requires: ["dry-run"] },
       volume: { value: "NAME", about: "restore only this volume, which must not exist here", excludes: ["dry-run"] },
       as: { value: "NAME", about: "give the volume this name", requires: ["volume"] },
       ...passphrase,
@@ -127,7 +130,8 @@ async function removeAbandonedParts(file: string): Promise<void> {
 }
 
 async function list(given: ParsedArguments, signal: AbortSignal): Promise<void> {
-  process.stdout.write(formatContents(await read(given, signal)));
+  const contents = await read(given, signal);
+  print(formatContents(contents), contents, given.has("json"));
 }
 
 async function read({ words: [file = ""], value }: ParsedArguments, signal: AbortSignal): Promise<BackupContents> {
@@ -136,13 +140,14 @@ async function read({ words: [file = ""], value }: ParsedArguments, signal: Abor
 }
 
 async function tryOut(given: ParsedArguments, signal: AbortSignal): Promise<void> {
-  process.stdout.write(formatContents(await read(given, signal)));
+  await list(given, signal);
   const { occupants } = (await callDaemon("/weft/restore", process.env, signal)) as {
     readonly occupants: readonly string[];
   };
   if (occupants.length > 0)
     throw new Error(`it cannot be restored here, because this host is not empty: it has ${occupants.join(", ")}`);
-  process.stdout.write("\nThe file is complete and can be restored here. Nothing was changed.\n");
+  if (!given.has("json"))
+    process.stdout.write("\nThe file is complete and can be restored here. Nothing was changed.\n");
 }
 
 async function restore({ words: [file = ""], value }: ParsedArguments, signal: AbortSignal): Promise<void> {

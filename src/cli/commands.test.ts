@@ -20,7 +20,7 @@ for (const command of commands) {
       assert.ok(other === command || !help.includes(`${other.summary}\n`), `it tells of ${other.name} too`);
     }
     assert.ok(help.includes(example));
-    assert.ok(overview().includes(`  ${name} `));
+    assert.ok(overview({ isCheckout: true }).includes(`  ${name} `));
     // The example ends at a redirection. In `eval "$(…)"` only the command inside counts.
     const [, words = ""] = /weft ([^<)]+)/.exec(example) ?? [];
     const found = findCommand(words.trim().split(/\s+/));
@@ -102,5 +102,19 @@ test("options that contradict or need each other are refused before anything run
   }
   for (const line of ["take-over --check --json --leave", "take-over --back --leave", "backup --volumes file a b"]) {
     parse(line);
+  }
+});
+
+test("an installed weft lists all commands but those that need the sources", () => {
+  const help = overview({ isCheckout: false });
+  for (const { name } of commands)
+    assert.equal(help.includes(`\n  ${name}  `), !/^(test|bench|package)\b/.test(name), name);
+});
+
+test("every command that lists something has --json", () => {
+  for (const { name, summary, options = {} } of commands) {
+    const isListing =
+      / (ls|status)$/.test(name) || /\blist\b/i.test(summary) || "list" in options || "dry-run" in options;
+    assert.ok(!isListing || "json" in options, name);
   }
 });

@@ -5,6 +5,7 @@ import { bugReportCommand } from "./bugreport.ts";
 import { type Command, columns } from "./command.ts";
 import { dashboardCommand } from "./dashboard.ts";
 import { dataCommands } from "./data.ts";
+import { demoCommands } from "./demo.ts";
 import { doctorCommands } from "./doctor.ts";
 import { firewallCommand } from "./firewall.ts";
 import { flowsCommand } from "./flows.ts";
@@ -22,30 +23,26 @@ import { takeOverCommand } from "./take-over.ts";
 import { underlayCommands } from "./underlay.ts";
 import { volumeCommands } from "./volume.ts";
 
-/** All commands, in the order of `weft help`. */
-export const commands: readonly Command[] = [
-  ...scriptCommands,
-  ...labCommands,
-  ...hostCommands,
-  takeOverCommand,
-  ...backupCommands,
-  dashboardCommand,
-  firewallCommand,
-  forwardCommand,
-  ...peerCommands,
-  ...addressCommands,
-  ...policyCommands,
-  flowsCommand,
-  ...underlayCommands,
-  ...httpCommands,
-  rebalanceCommand,
-  ...volumeCommands,
-  ...dataCommands,
-  ...registryCommands,
-  rotateKeysCommand,
-  ...doctorCommands,
-  bugReportCommand,
+interface Section {
+  readonly title: string;
+  readonly commands: readonly Command[];
+  /** Whether its commands need Weft's sources. An installed `weft help` leaves it out. */
+  readonly needsCheckout?: boolean;
+}
+
+/** The commands by what an operator wants to do, in the order of `weft help`. */
+export const sections: readonly Section[] = [
+  { title: "Run this host", commands: [...hostCommands, takeOverCommand, ...backupCommands] },
+  { title: "Find problems", commands: [...doctorCommands, dashboardCommand, firewallCommand, bugReportCommand] },
+  { title: "Manage services", commands: [rebalanceCommand, ...volumeCommands, ...dataCommands, ...registryCommands] },
+  { title: "Publish services", commands: [...httpCommands, ...addressCommands] },
+  { title: "Protect traffic", commands: [...policyCommands, flowsCommand, rotateKeysCommand] },
+  { title: "Connect hosts and laptops", commands: [...underlayCommands, forwardCommand, ...peerCommands] },
+  { title: "Try Weft on one machine", commands: [...demoCommands, ...labCommands] },
+  { title: "Develop Weft", commands: scriptCommands, needsCheckout: true },
 ];
+
+export const commands: readonly Command[] = sections.flatMap((section) => section.commands);
 
 export interface Found {
   readonly command: Command;
@@ -98,19 +95,32 @@ function commandOf(name: string): Command {
   return found;
 }
 
-/** The text of `weft help`, or of a group, such as `weft lab --help`. Pure. */
-export function overview(some: readonly Command[] = commands): string {
-  const rows = some.map(({ name, summary }) => [name, summary] as const);
-  const own = [
-    ["help", "Show this list, or the help of a command"],
-    ["version", "Show Weft's version and commit"],
-  ] as const;
-  const all = some === commands ? [...rows, ...own] : rows;
-  const about = "Weft: one network for containers on many Linux hosts, driven by the docker command.\n\n";
-  return `${some === commands ? about : ""}Usage:  weft COMMAND [OPTIONS] [ARGUMENTS]
+/** The text of `weft help`. Pure. */
+export function overview({ isCheckout }: { readonly isCheckout: boolean }): string {
+  const shown = sections.filter(({ needsCheckout }) => isCheckout || needsCheckout !== true);
+  const builtIn = [
+    { name: "help", summary: "Show this list, or the help of a command" },
+    { name: "version", summary: "Show Weft's version and commit" },
+  ];
+  const list = listSections([...shown, { title: "About Weft", commands: builtIn }]);
+  return `Weft: one network for containers on many Linux hosts, driven by the docker command.\n\n${list}`;
+}
 
-Commands:
-${columns(all)}
+/** The help of a group, such as `weft lab --help`. Pure. */
+export function groupOverview(group: readonly Command[]): string {
+  return listSections([{ title: "Commands", commands: group }]);
+}
+
+function listSections(
+  shown: readonly { title: string; commands: readonly Pick<Command, "name" | "summary">[] }[],
+): string {
+  const width = Math.max(...shown.flatMap((section) => section.commands.map(({ name }) => name.length)));
+  const blocks = shown.map((section) => {
+    return `${section.title}:\n${columns(section.commands.map(({ name, summary }) => [name.padEnd(width), summary]))}`;
+  });
+  return `Usage:  weft COMMAND [OPTIONS] [ARGUMENTS]
+
+${blocks.join("\n\n")}
 
 'weft COMMAND --help' shows the options of a command. The daemon has its own: 'weftd --help'.
 `;

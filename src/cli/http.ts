@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import type { Command, ParsedArguments } from "./command.ts";
 import { callDaemon } from "./daemon.ts";
 import { isPort, listOf, networks, oneOf, partsOf, portNumber } from "./option-values.ts";
+import { print } from "./output.ts";
 
 const asks = "Run it on a manager, or name one in DOCKER_HOST.";
 
@@ -89,9 +90,11 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
     name: "http status",
     summary: "List the routes, and why one is not served",
     details: asks,
+    options: { json: { about: "print JSON" } },
     example: "weft http status",
-    run: async (_given, signal) => {
-      process.stdout.write(formatStatus((await callDaemon("/weft/http", process.env, signal)) as HttpStatus));
+    run: async ({ has }, signal) => {
+      const status = (await callDaemon("/weft/http", process.env, signal)) as HttpStatus;
+      print(formatStatus(status), status, has("json"));
       return 0;
     },
   },

@@ -1,7 +1,7 @@
 import { EngineError } from "../base/errors.ts";
 import { labDown, labEnv, labStatus, labUp, openLabPaths } from "../lab/mod.ts";
 import type { Command } from "./command.ts";
-import { printLine } from "./output.ts";
+import { print, printLine } from "./output.ts";
 
 /**
  * The commands for labs: hosts in network namespaces of this machine, each with its own weftd. WEFT_LAB selects another
@@ -49,12 +49,18 @@ export const labCommands: readonly Command[] = [
   {
     name: "lab status",
     summary: "List the lab's hosts and whether they answer",
+    options: { json: { about: "print JSON" } },
     example: "weft lab status",
-    run: async () => {
-      for (const { host, pid, answering } of await labStatus(openLabPaths(process.env))) {
+    run: async ({ has }) => {
+      const hosts = (await labStatus(openLabPaths(process.env))).map(({ host, pid, answering }) => {
+        const { hostname, address, socket, logFile } = host;
         const state = answering ? "up" : pid === undefined ? "down" : "not answering";
-        printLine(`${host.hostname}  ${host.address}  ${state}  ${host.socket}  log ${host.logFile}`);
-      }
+        return { hostname, address, state, socket, logFile };
+      });
+      const lines = hosts.map(
+        (host) => `${host.hostname}  ${host.address}  ${host.state}  ${host.socket}  log ${host.logFile}\n`,
+      );
+      print(lines.join(""), hosts, has("json"));
       return 0;
     },
   },

@@ -1,8 +1,8 @@
 import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { messageOf } from "../base/errors.ts";
-import { packageVersion, sourceCommit } from "../base/installation.ts";
+import { isCheckout, packageVersion, sourceCommit } from "../base/installation.ts";
 import { helpOf, parseArguments, UsageError, usageOf } from "./command.ts";
-import { findCommand, groupOf, isCommand, overview } from "./commands.ts";
+import { findCommand, groupOf, groupOverview, isCommand, overview } from "./commands.ts";
 import { printLine } from "./output.ts";
 
 async function main(args: readonly string[], signal: AbortSignal): Promise<number> {
@@ -28,8 +28,8 @@ function printHelp(words: readonly string[]): number {
   const [first = ""] = words;
   const group = words.length === 1 && !isCommand(first) ? groupOf(first) : [];
   const [only, another] = group;
-  if (first === "") process.stdout.write(overview());
-  else if (another !== undefined) process.stdout.write(overview(group));
+  if (first === "") process.stdout.write(overview({ isCheckout }));
+  else if (another !== undefined) process.stdout.write(groupOverview(group));
   else process.stdout.write(helpOf(only ?? findCommand(words).command));
   return 0;
 }

@@ -1,6 +1,7 @@
 import type { RebalanceReport } from "../api/mod.ts";
 import type { Command } from "./command.ts";
 import { callDaemon } from "./daemon.ts";
+import { print } from "./output.ts";
 
 export const rebalanceCommand: Command = {
   name: "rebalance",
@@ -9,12 +10,12 @@ export const rebalanceCommand: Command = {
   takes: [
     { name: "SERVICE", about: "move only tasks of these services (default all)", isOptional: true, isRepeated: true },
   ],
-  options: { "dry-run": { about: "show what would move; change nothing" } },
+  options: { "dry-run": { about: "show what would move; change nothing" }, json: { about: "print JSON" } },
   example: "weft rebalance --dry-run web",
   run: async ({ words: services, has }, signal) => {
     const dryRun = has("dry-run");
     const report = (await callDaemon("/weft/rebalance", process.env, signal, { services, dryRun })) as RebalanceReport;
-    process.stdout.write(formatRebalance(report, dryRun));
+    print(formatRebalance(report, dryRun), report, has("json"));
     return 0;
   },
 };

@@ -1,6 +1,6 @@
 import type { Command } from "./command.ts";
 import { callDaemon } from "./daemon.ts";
-import { table } from "./output.ts";
+import { print, table } from "./output.ts";
 
 const server = { name: "SERVER[/PATH]", about: "the registry, or a part of it such as registry.example.com/team" };
 
@@ -41,10 +41,11 @@ export const registryCommands: readonly Command[] = [
   {
     name: "registry ls",
     summary: "List the registries with stored credentials",
+    options: { json: { about: "print JSON" } },
     example: "weft registry ls",
-    run: async (_given, signal) => {
+    run: async ({ has }, signal) => {
       const rows = (await callDaemon("/weft/registries", process.env, signal)) as readonly RegistryLoginRow[];
-      process.stdout.write(formatRegistries(rows));
+      print(formatRegistries(rows), rows, has("json"));
       return 0;
     },
   },
