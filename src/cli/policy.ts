@@ -212,7 +212,10 @@ export function formatCheck({ verdict, network, steps }: CheckReport, connection
 }
 
 /** A part of a stack file or compose file. Pure. */
-export function formatSuggestion({ members, sinceMs, gaps, unwatched = [] }: Suggestion, nowMs: number): string {
+export function formatSuggestion(
+  { members, sinceMs, gaps, notes = [], unwatched = [] }: Suggestion,
+  nowMs: number,
+): string {
   const watched =
     sinceMs === undefined
       ? "No flow has been recorded yet, so these labels allow nothing."
@@ -228,6 +231,7 @@ export function formatSuggestion({ members, sinceMs, gaps, unwatched = [] }: Sug
   const comments = [
     watched,
     ...gaps.map((gap) => `Incomplete: ${gap}.`),
+    ...notes.map((note) => `Note: ${note}.`),
     ...unwatched.map((name) => `${name} is not audited, and gets no labels.`),
   ];
   return [...comments.map((text) => `# ${text}`), "services:", ...services, ""].join("\n");

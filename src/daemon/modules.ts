@@ -88,7 +88,16 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   const images = stack.use(await openImageStore(context, containerd.client, signal));
 
   const flowsDirectory = join(options.weftRoot, "flows");
-  const hostFlows = stack.use(new HostFlows({ directory: flowsDirectory, clock, random, meter, log: log("flows") }));
+  const hostFlows = stack.use(
+    new HostFlows({
+      directory: flowsDirectory,
+      clock,
+      random,
+      meter,
+      log: log("flows"),
+      current: (name, until) => network.policy.currentFlows(name, until),
+    }),
+  );
 
   // The node needs modules that are opened after it, and gets them by these.
   const engine = Promise.withResolvers<TaskEngine>();

@@ -2,7 +2,8 @@ import { createSocket, type Socket as DatagramSocket } from "node:dgram";
 import { Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import { anyAddress, type IpAddress } from "../base/ip.ts";
-import { giveToDgram, type Kernel, type Netns } from "../kernel/mod.ts";
+import { giveToDgram, type Kernel, type Netns, setHopLimit } from "../kernel/mod.ts";
+import { probeHopLimit } from "../network/mod.ts";
 
 type Sockets = Pick<Kernel, "openSocket" | "openUnbound">;
 
@@ -66,6 +67,7 @@ export async function sendProbes(
     if (answered.size === sizes.length) all.resolve();
   });
   const fd = kernel.openSocket(ns, { type: "udp", address: anyAddress[4], portHostOrder: 0 });
+  setHopLimit(fd, probeHopLimit);
   giveToDgram(socket, fd);
   const over = new AbortController();
   const until = AbortSignal.any([signal, over.signal]);
@@ -100,7 +102,9 @@ export async function tryConnection(
   ns: Netns,
   to: { readonly address: IpAddress; readonly port: number },
 ): Promise<"open" | "refused" | "silent" | "crowded"> {
-  const socket = new Socket({ fd: kernel.openUnbound(ns, "tcp4") });
+  const fd = kernel.openUnbound(ns, "tcp4");
+  setHopLimit(fd, probeHopLimit);
+  const socket = new Socket({ fd });
   try {
     return await new Promise((resolve) => {
       socket.setTimeout(connectMs, () => resolve("silent"));

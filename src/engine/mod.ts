@@ -53,7 +53,7 @@ export { checkSettings } from "./containers/check-settings.ts";
 export type { ContainersOptions } from "./containers/components.ts";
 export type { HostContainers } from "./containers/host-containers.ts";
 export { findMissingFiles, type MissingFiles } from "./containers/missing-files.ts";
-export { generateName, parseContainerName } from "./containers/names.ts";
+export { generateName, isGeneratedName, parseContainerName } from "./containers/names.ts";
 export { openContainers } from "./containers/open.ts";
 export { WrittenLayers, type WrittenLayersDeps } from "./containers/written-layers.ts";
 export type * from "./engine.ts";

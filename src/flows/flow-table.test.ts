@@ -25,6 +25,27 @@ test("a port scan costs other senders no row, and the scanner keeps its busy one
   assert.equal(rows.find(({ to }) => to.kind === "many")?.from.name, "scanner");
 });
 
+test("a crawler keeps its quiet calls to services, and the port and class of its other destinations", () => {
+  const sites = Array.from({ length: 5000 }, (_, index) =>
+    flow("crawler", "", { to: { kind: "domain", name: `${index}.example`, addressClass: "internet" }, connections: 2 }),
+  );
+  const quiet = flow("crawler", "db");
+  const rows = new FlowTable(2000).add([quiet, ...sites]).rows();
+  assert.ok(rows.includes(quiet));
+  const joined = rows.filter(({ to }) => to.kind === "many");
+  assert.deepEqual([joined.map(({ to, port }) => [to.addressClass, port]), total(rows)], [[["internet", 80]], 10_001]);
+});
+
+test("a row needs a rule as soon as one of its connections does", () => {
+  const [probe, call] = [flow("a", "b", { needsNoRule: true }), flow("a", "b")];
+  const sums = [
+    [probe, probe],
+    [probe, call],
+    [call, probe],
+  ].map((flows) => new FlowTable(9).add(flows).rows()[0]?.needsNoRule);
+  assert.deepEqual(sums, [true, undefined, undefined]);
+});
+
 test("clients from many addresses become one row for the port that they call", () => {
   const clients = Array.from({ length: 5000 }, (_, index) =>
     flow({ kind: "client", name: `2001:db8::${index}` }, "web"),

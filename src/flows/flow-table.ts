@@ -1,4 +1,5 @@
-import { type Flow, many } from "./model.ts";
+import { maxAliases } from "../network/mod.ts";
+import { type Flow, many, type Peer } from "./model.ts";
 
 /** The most rows for one sender and verdict, or for the clients of one port. */
 const maxRowsPerGroup = 500;
@@ -34,18 +35,45 @@ function limitFlows(flows: readonly Flow[], maxRows: number): readonly Flow[] {
   if (flows.length <= Math.min(maxRows, maxRowsPerGroup)) return flows;
   const busiestFirst = flows.toSorted((a, b) => b.connections - a.connections || a.firstSeenMs - b.firstSeenMs);
   const groups = [...Map.groupBy(busiestFirst, (flow) => keyOf(summaryOf(flow))).values()];
-  const rowsWith = (quota: number) => groups.reduce((sum, { length }) => sum + Math.min(length, quota + 1), 0);
-  let quota = maxRowsPerGroup;
-  while (quota > 0 && rowsWith(quota) > maxRows) quota = Math.floor(quota * 0.75);
+  const quota = quotaFor(groups, maxRows);
 
   const rows = new Map<string, Flow>();
   // If even one row for each group is too much, the quietest groups share one row for each verdict and side.
   const namedGroups = groups.length > maxRows ? maxRows - 10 : groups.length;
-  for (const [groupIndex, group] of groups.entries()) {
+  for (const [groupIndex, whole] of groups.entries()) {
+    const group = whole.length > quota ? limitOutsidePeers(whole, quota) : whole;
     for (const [index, flow] of group.entries()) {
       if (groupIndex >= namedGroups) addTo(rows, { ...flow, from: many, to: many, protocol: "", port: 0 });
       else addTo(rows, index < quota || group.length === 1 ? flow : summaryOf(flow));
     }
+  }
+  return [...rows.values()];
+}
+
+/** How many rows each group may keep, beside one for its other rows. */
+function quotaFor(groups: readonly (readonly Flow[])[], maxRows: number): number {
+  const rowsWith = (quota: number) => groups.reduce((sum, { length }) => sum + Math.min(length, quota + 1), 0);
+  let quota = maxRowsPerGroup;
+  while (quota > 0 && rowsWith(quota) > maxRows) quota = Math.floor(quota * 0.75);
+  return quota;
+}
+
+/**
+ * Joins a sender's quietest outside peers by port and class of address. That keeps its calls to other containers, and
+ * enough to tell whether a rule such as `internet:443` covers the rest.
+ */
+function limitOutsidePeers(flows: readonly Flow[], maxRows: number): readonly Flow[] {
+  const joined = (flow: Flow): Flow => {
+    const { addressClass } = flow.to;
+    if (flow.protocol === "dns") return { ...flow, to: many };
+    return addressClass === undefined ? flow : { ...flow, to: { ...many, addressClass } };
+  };
+  const groups = [...Map.groupBy(flows, (flow) => keyOf(joined(flow))).values()];
+  if (groups.length > maxRows) return flows;
+  const quota = quotaFor(groups, maxRows);
+  const rows = new Map<string, Flow>();
+  for (const group of groups) {
+    for (const [index, flow] of group.entries()) addTo(rows, index < quota || group.length === 1 ? flow : joined(flow));
   }
   return [...rows.values()];
 }
@@ -63,6 +91,8 @@ function addTo(rows: Map<string, Flow>, flow: Flow): void {
   else {
     rows.set(key, {
       ...sum,
+      to: flow.lastSeenMs < sum.lastSeenMs ? mergePeers(flow.to, sum.to) : mergePeers(sum.to, flow.to),
+      ...(sum.needsNoRule === true && { needsNoRule: flow.needsNoRule }),
       connections: sum.connections + flow.connections,
       firstSeenMs: Math.min(sum.firstSeenMs, flow.firstSeenMs),
       lastSeenMs: Math.max(sum.lastSeenMs, flow.lastSeenMs),
@@ -70,8 +100,19 @@ function addTo(rows: Map<string, Flow>, flow: Flow): void {
   }
 }
 
+/** A name can lead to several addresses. It only counts as `internet` if all of them do. */
+function mergePeers(earlier: Peer, later: Peer): Peer {
+  const { aliases, addressClass = "internet" } = earlier;
+  return {
+    ...later,
+    ...(addressClass !== "internet" && { addressClass }),
+    ...(aliases && { aliases: [...new Set([...aliases, ...(later.aliases ?? [])])].slice(-maxAliases) }),
+  };
+}
+
 function keyOf({ from, to, protocol, port, side, verdict }: Flow): string {
-  return `${side} ${verdict} ${protocol} ${port} ${from.kind} ${to.kind} ${from.name.length} ${from.name} ${to.name}`;
+  const callee = to.kind === "many" ? to.addressClass : to.name;
+  return `${side} ${verdict} ${protocol} ${port} ${from.kind} ${to.kind} ${from.name.length} ${from.name} ${callee}`;
 }
 
 /** Reduces the flows until they take at most `maxBytes` as JSON. Long names leave space for fewer rows. */

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { flowSides, flowVerdicts } from "../network/mod.ts";
+import { addressClasses, flowSides, flowVerdicts, maxAliases } from "../network/mod.ts";
 
 /** The longest DNS name has 253 characters. */
 export const maxNameLength = 255;
@@ -14,6 +14,10 @@ const peerSchema = z.object({
   /** The stack or Compose project, and the service's name in it. */
   stack: z.string().max(maxNameLength).optional(),
   service: z.string().max(maxNameLength).optional(),
+  /** `FlowEnd` explains these. Earlier releases do not record them. */
+  addressClass: z.enum(addressClasses).optional(),
+  aliases: z.array(z.string().max(maxNameLength)).max(maxAliases).readonly().optional(),
+  mayHaveName: z.boolean().optional(),
 });
 export type Peer = z.infer<typeof peerSchema>;
 
@@ -23,7 +27,7 @@ const timeMs = z.int().min(0).max(8.64e15);
 export const flowSchema = z.object({
   from: peerSchema,
   to: peerSchema,
-  /** `tcp`, `udp`, `sctp`, `icmp` or a number; `dns` for the lookup of a name; empty if a peer is `many`. */
+  /** `tcp`, `udp`, `sctp`, `icmp` or a number; `dns` for the lookup of a name; empty if the row stands for several. */
   protocol: z.string().max(8),
   /** 0 if there is none. */
   port: z.int().min(0).max(65535),
@@ -35,6 +39,11 @@ export const flowSchema = z.object({
   connections: z.number().min(0),
   firstSeenMs: timeMs,
   lastSeenMs: timeMs,
+  /**
+   * Set if the row has only probes of `weft doctor`, multicast for a group that the callee is not known to have joined,
+   * or dropped records that rules have decided.
+   */
+  needsNoRule: z.boolean().optional(),
 });
 export type Flow = z.infer<typeof flowSchema>;
 
@@ -85,4 +94,12 @@ export interface MissingNode {
 export interface FlowsReport {
   readonly flows: readonly Flow[];
   readonly missingNodes: readonly MissingNode[];
+}
+
+/** All that rules are suggested from. `flows` has a row for each side that has judged a connection. */
+export interface AuditReport extends FlowsReport {
+  /** The open connections and remembered lookups of audited containers, which may be older than the log. */
+  readonly current: readonly Flow[];
+  /** The nodes whose release does not report `current`. */
+  readonly olderNodes: readonly string[];
 }

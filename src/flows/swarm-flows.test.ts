@@ -22,7 +22,14 @@ function call(from: string): FlowEvent {
 function setUp() {
   const clock = manualClock();
   const newHost = () =>
-    new HostFlows({ directory: "/nonexistent", clock, log: silentLog, random: systemRandom, meter: noMeter });
+    new HostFlows({
+      directory: "/nonexistent",
+      clock,
+      log: silentLog,
+      random: systemRandom,
+      meter: noMeter,
+      current: async () => [],
+    });
   const [manager, worker] = [newHost(), newHost()];
   const responders = new Map([
     ["worker", async (text: string) => (await worker.handleText(text, new AbortController().signal)) ?? ""],

@@ -7,14 +7,14 @@ import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import { combineSides } from "./combine-sides.ts";
 import { FlowTable } from "./flow-table.ts";
 import { type FlowsRequest, type FlowsResponse, type HostFlows, responseSchema } from "./host-flows.ts";
-import type { FlowFilter, FlowsReport, MissingNode } from "./model.ts";
+import type { AuditReport, FlowFilter, FlowsReport, MissingNode } from "./model.ts";
 
 /** The flows of all nodes on a manager, and those of this host elsewhere. */
 export interface Flows {
   /** The newest come last. */
   query(filter: FlowFilter, signal: AbortSignal): Promise<FlowsReport>;
-  /** The same with a row for each side that has judged a connection. */
-  queryBySide(filter: FlowFilter, signal: AbortSignal): Promise<FlowsReport>;
+  /** Includes the flows that the kernel has not reported yet. */
+  audit(filter: FlowFilter, signal: AbortSignal): Promise<AuditReport>;
   /**
    * Publishes new flows, with a row for each side that has judged, until the signal aborts. The first report has no flows, and means that all nodes listen. A
    * node is reported as missing once for each outage. While `publish` is pending, the nodes hold their flows back.
@@ -48,18 +48,26 @@ export class SwarmFlows implements Flows {
   }
 
   async query(filter: FlowFilter, signal: AbortSignal): Promise<FlowsReport> {
-    const { flows, missingNodes } = await this.queryBySide(filter, signal);
+    const { flows, missingNodes } = await this.#queryNodes({ kind: "flows.query", filter }, signal);
     return { flows: combineSides(flows).toSorted((a, b) => a.lastSeenMs - b.lastSeenMs), missingNodes };
   }
 
-  async queryBySide(filter: FlowFilter, signal: AbortSignal): Promise<FlowsReport> {
-    const table = new FlowTable(maxReportRows);
+  audit(filter: FlowFilter, signal: AbortSignal): Promise<AuditReport> {
+    return this.#queryNodes({ kind: "flows.query", filter, withCurrent: true }, signal);
+  }
+
+  async #queryNodes(request: FlowsRequest, signal: AbortSignal): Promise<AuditReport> {
+    const [table, current] = [new FlowTable(maxReportRows), new FlowTable(maxReportRows)];
+    const olderNodes: string[] = [];
     const missingNodes: MissingNode[] = [];
     const waiting = (await this.#nodes()).values();
     const work = async () => {
       for (const node of waiting) {
         try {
-          table.add((await node.call({ kind: "flows.query", filter }, signal)).flows);
+          const response = await node.call(request, signal);
+          table.add(response.flows);
+          if (response.current === undefined) olderNodes.push(node.name);
+          else current.add(response.current);
         } catch (error) {
           missingNodes.push({ node: node.name, reason: messageOf(error) });
         }
@@ -67,7 +75,7 @@ export class SwarmFlows implements Flows {
     };
     await Promise.all(Array.from({ length: maxParallelQueries }, work));
     signal.throwIfAborted();
-    return { flows: table.rows(), missingNodes };
+    return { flows: table.rows(), current: current.rows(), missingNodes, olderNodes };
   }
 
   async follow(

@@ -86,7 +86,7 @@ export interface Kernel {
   watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable;
   /**
    * Calls `listener` with the packets that rules in the namespace log to an NFLOG group. The listener keeps the
-   * namespace alive until it is disposed.
+   * namespace alive until it is disposed, and then gets the packets that the kernel still had.
    * @throws {KernelError}
    */
   watchPacketLog(ns: Netns, group: number, listener: PacketLogListener): Disposable;
@@ -222,7 +222,14 @@ export interface LoggedPacket {
   /** Both are 0 for protocols without ports. */
   readonly sourcePort: number;
   readonly destinationPort: number;
+  /** The time to live in IPv4. */
+  readonly hopLimit: number;
+  /** When the packet passed, in milliseconds since 1970. Older kernels only say so while a program captures packets. */
+  readonly atMs?: number;
 }
+
+/** The kernel collects logged packets for this long, so that a busy network wakes the process twenty times a second. */
+export const packetLogDelayMs = 50;
 
 export type PacketLogListener = (batch: {
   readonly packets: readonly LoggedPacket[];

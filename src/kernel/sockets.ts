@@ -80,6 +80,13 @@ export function giveToDgram(socket: Socket, fd: number): void {
   setSocketOption("keep a UDP port from other programs", fd, SO_REUSEADDR, 0);
 }
 
+const IP_TTL = [0, 2] as const;
+
+/** Sets the time to live of an IPv4 socket's packets. */
+export function setHopLimit(fd: number, hopLimit: number): void {
+  setSocketOption("set the time to live", fd, IP_TTL, hopLimit);
+}
+
 export function openUnboundSocket(type: UnboundSocket | "udp4" | "udp6"): number {
   const domain = type.endsWith("4") ? AF.inet : AF.inet6;
   const kind = type.startsWith("tcp") ? SOCK.stream : SOCK.datagram;

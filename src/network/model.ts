@@ -267,6 +267,8 @@ export interface Endpoint {
   readonly serving?: "starting" | "active" | "draining";
   /** Absent for this node's own endpoints, and in records of earlier releases. */
   readonly owner?: Owner;
+  /** Absent if an earlier release has created it, which did not remember lookups without a policy. */
+  readonly recordsLookups?: true;
 }
 
 export interface Sandbox {

@@ -9,7 +9,7 @@ import type { NetworksConfig } from "./config.ts";
 import type { DnsServer, DnsServerOptions } from "./dns/dns.ts";
 import type { FileWatchOptions } from "./dns/watch-resolv-conf.ts";
 import type { ForwardingState } from "./firewall/forwarding.ts";
-import type { FlowEvent } from "./flows/reporter.ts";
+import type { FlowEvent } from "./flows/model.ts";
 import type { PluginDirectories } from "./plugins/mod.ts";
 import type { BridgeModule } from "./policy/support.ts";
 import type { PeerTable, SwarmNetworks } from "./swarm.ts";

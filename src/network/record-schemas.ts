@@ -83,6 +83,7 @@ export const endpointSchema = schemaOf<model.Endpoint>({
   dnsNames: strings,
   interfaceName: string,
   attachmentId: string.optional(),
+  recordsLookups: z.literal(true).exactOptional(),
   ports: z.array(
     schemaOf<model.PortBinding>({ protocol: stringAs(), containerPort: number, hostAddress: ip, hostPort: number }),
   ),

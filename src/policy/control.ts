@@ -13,6 +13,7 @@ import {
 } from "../network/mod.ts";
 import { isProxyService } from "../swarm/mod.ts";
 import { affectsVerdicts } from "./affects-verdicts.ts";
+import { type AuditSources, suggestFromAudit } from "./audit.ts";
 import {
   type LockReport,
   labelNetwork,
@@ -26,7 +27,7 @@ import { type CheckReport, checkConnection, type End } from "./check.ts";
 import { type ListFilter, listPolicy, type PolicyList } from "./list.ts";
 import { findContainer } from "./node-queries.ts";
 import { confirmOnNodes, findOnNodes, type NodeStatus } from "./nodes.ts";
-import { type Suggestion, suggestLabels } from "./suggest.ts";
+import type { Suggestion } from "./suggest.ts";
 import {
   type ContainerReview,
   type NewContainer,
@@ -34,10 +35,10 @@ import {
   type ServiceChange,
   serviceWarnings,
 } from "./warnings.ts";
-import { listServices, type WorkloadSources } from "./workloads.ts";
+import { listServices } from "./workloads.ts";
 
-export interface PolicyControlOptions extends WorkloadSources {
-  readonly flows: Pick<Flows, "query" | "queryBySide">;
+export interface PolicyControlOptions extends AuditSources {
+  readonly flows: Pick<Flows, "query" | "audit">;
 }
 
 export interface CheckRequest {
@@ -99,19 +100,16 @@ export class PolicyControl {
 
   /** @throws {EngineError} `conflict` if the flows of a member are not recorded. */
   async suggest(name: string, sinceMs: number, signal: AbortSignal): Promise<Suggestion> {
-    const { flows, host } = this.#options;
     const all = await this.#members(name);
     const members = all.filter(needsPolicy);
-    const [first] = members;
-    if (first === undefined) {
+    if (members.length === 0) {
       const how =
         all[0]?.identity.kind === "service"
           ? `run "weft policy audit ${name}"`
           : `set the label ${policyLabels.mode}=audit`;
       throw new EngineError("conflict", `no flows of ${name} are recorded: ${how}, and let it work for a while`);
     }
-    const filter = { name: first.identity.stack ?? first.identity.name, sinceMs, onlyRefused: false };
-    const suggestion = suggestLabels(members, await flows.queryBySide(filter, signal), host.exists);
+    const suggestion = await suggestFromAudit(this.#options, { name, members, sinceMs }, signal);
     return { ...suggestion, unwatched: all.filter((one) => !needsPolicy(one)).map(({ identity }) => identity.name) };
   }
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { parseCidr } from "../base/ip.ts";
 import type { Flow, Peer } from "../flows/mod.ts";
-import { containerWorkload, type Labels, serviceWorkload } from "../network/mod.ts";
+import { containerWorkload, type Labels, serviceWorkload, type Workload } from "../network/mod.ts";
 import { suggestLabels } from "./suggest.ts";
 
 const api: Peer = { kind: "service", name: "shop_api", stack: "shop", service: "api" };
@@ -22,12 +23,25 @@ function flow(change: Partial<Flow>): Flow {
   };
 }
 
-function suggested(flows: readonly Partial<Flow>[], labels: Labels = {}) {
-  const member = {
-    ...serviceWorkload("1", "shop_api", { "com.docker.stack.namespace": "shop", ...labels }),
-    networks: [],
-  };
-  const { members, gaps } = suggestLabels([member], { flows: flows.map(flow), missingNodes: [] }, () => true);
+function suggestFor(
+  workloads: readonly Workload[],
+  flows: readonly Partial<Flow>[],
+  olderNodes: readonly string[] = [],
+) {
+  const members = workloads.map((one) => ({
+    ...one,
+    subnets: [parseCidr("10.0.1.0/24")],
+    isGateway: false,
+    hasRouter: false,
+  }));
+  const exists = (key: string) => key === "local shop api";
+  const audit = { members, flows: flows.map(flow), current: [], olderNodes, exists, runningUnnamed: new Set<string>() };
+  return suggestLabels(audit, { gaps: new Set(), notes: new Set() });
+}
+
+function suggested(flows: readonly Partial<Flow>[], labels: Labels = {}, olderNodes: readonly string[] = []) {
+  const member = serviceWorkload("1", "shop_api", { "com.docker.stack.namespace": "shop", ...labels });
+  const { members, gaps } = suggestFor([member], flows, olderNodes);
   const { "weft.allow.from": from, "weft.allow.to": to, "weft.allow.clients": clients } = members[0]?.labels ?? {};
   return { from, to, clients, gaps };
 }
@@ -45,7 +59,10 @@ test("present rules stay, what they would refuse is added, and what has been ref
 
 test("a name that shares its address with another one is allowed too", () => {
   const lookups = ["a.example", "b.example"].map((name) => ({ to: domain(name), protocol: "dns", port: 0 }));
-  assert.equal(suggested([{ to: domain("b.example") }, ...lookups]).to, "a.example:443, b.example:443");
+  assert.equal(
+    suggested([{ to: { ...domain("b.example"), aliases: ["a.example"] } }, ...lookups]).to,
+    "a.example:443, b.example:443",
+  );
 });
 
 test("clients get a label only if hosts or containers have used the published port", () => {
@@ -59,8 +76,8 @@ test("clients get a label only if hosts or containers have used the published po
 
 test("a name that a container has chosen cannot add other entries", () => {
   const { to, gaps } = suggested(["x.example,any", "internet", "*.com"].map((name) => ({ to: domain(name) })));
-  assert.equal(to, "none");
-  assert.equal(gaps.length, 3);
+  assert.equal(to, "internet.:443");
+  assert.equal(gaps.length, 2);
 });
 
 test("dropped records are a gap", () => {
@@ -72,20 +89,55 @@ test("dropped records are a gap", () => {
 
 test("the containers of a compose service get one set of labels", () => {
   const labels = { "com.docker.compose.project": "shop", "com.docker.compose.service": "db" };
-  const members = ["shop-db-1", "shop-db-2"].map((name) => ({
-    ...containerWorkload(name, name, labels),
-    networks: [],
-  }));
+  const members = ["shop-db-1", "shop-db-2"].map((name) => containerWorkload(name, name, labels));
   const to = { kind: "container", name: "shop-db-1", stack: "shop", service: "db" } as const;
   const from = { ...to, name: "shop-web-1", service: "web" };
-  const suggestion = suggestLabels(
-    members,
-    { flows: [flow({ from, to, side: "from" })], missingNodes: [] },
-    () => true,
-  );
+  const suggestion = suggestFor(members, [{ from, to, side: "from" }]);
   assert.deepEqual(
     suggestion.members.map(({ name, labels: own }) => [name, own["weft.allow.from"]]),
     [["db", "web:443"]],
   );
   assert.equal(suggestion.sinceMs, 5);
+});
+
+test("a name that was only looked up gets no port of another, and reverse lookups get no rule", () => {
+  const lookups = ["rare.example", "9.113.0.203.in-addr.arpa", "?"].map((name) => ({
+    to: domain(name),
+    protocol: "dns",
+  }));
+  const { to, gaps } = suggested([{ to: domain("db.example"), port: 5432 }, ...lookups]);
+  assert.deepEqual([to, gaps], ["db.example:5432, rare.example:icmp", []]);
+});
+
+test("a name without a dot is a gap while a node could not read its rule", () => {
+  assert.deepEqual(suggested([{ to: domain("nas") }]).gaps, []);
+  assert.match(suggested([{ to: domain("nas") }], {}, ["host2"]).gaps.join(), /host2 .* upgrade it/);
+});
+
+test("an address of a container network is never suggested, and is a gap unless a present rule covers it", () => {
+  const name = "10.0.1.22";
+  const flows = [{ from: { kind: "client", name }, side: "from" }, { to: { kind: "address", name } }] as const;
+  const { from, to, gaps } = suggested(flows, { "weft.allow.to": "private" });
+  assert.deepEqual([from, to, gaps.length], ["none", "private", 2]);
+  assert.deepEqual(suggested(flows, { "weft.allow.from": "any:443", "weft.allow.to": name }).gaps, []);
+});
+
+test("an outside address is a gap if the caller may have got it for a name", () => {
+  const to = { kind: "address", name: "203.0.113.1" } as const;
+  assert.equal(suggested([{ to }]).to, "203.0.113.1:443");
+  assert.match(suggested([{ to: { ...to, mayHaveName: true } }]).gaps.join(), /restart shop_api/);
+});
+
+test("internet covers many public destinations at its port, but no name with a private address", () => {
+  const labels = { "weft.allow.to": "internet:443" };
+  const many = { kind: "many", name: "*", addressClass: "internet" } as const;
+  const { to, gaps } = suggested([{ to: many }, { to: { ...domain("db.corp"), addressClass: "private" } }], labels);
+  assert.deepEqual([to, gaps], ["internet:443, db.corp:443", []]);
+  assert.match(suggested([{ to: many, port: 80 }], labels).gaps.join(), /add internet:80 to weft.allow.to/);
+});
+
+test("a job that has ended keeps its one rule, and a container is told from the service of its name", () => {
+  const job = { kind: "container", name: "shop-job-1", stack: "shop", service: "job" } as const;
+  const flows = [job, { kind: "container", name: "api" } as const].map((from) => ({ from, side: "from" }) as const);
+  assert.equal(suggested(flows, { "weft.allow.from": "job:443" }).from, "job:443, container:api:443");
 });

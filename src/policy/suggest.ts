@@ -1,28 +1,14 @@
-import { isDeepStrictEqual } from "node:util";
-import { tryParseIp } from "../base/ip.ts";
-import type { Flow, FlowsReport, Peer } from "../flows/mod.ts";
+import type { AuditReport, Peer } from "../flows/mod.ts";
 import {
-  acceptedPolicy,
-  classOf,
-  decide,
-  effectivePolicy,
-  formatRule,
   formatRules,
   fullServiceName,
   type Identity,
-  type KeyExists,
   type Labels,
-  matchesName,
-  type Participant,
-  type Party,
-  parseRules,
   policyLabels,
-  portProtocols,
-  type Rule,
-  ruleFor,
-  type Side,
-  type Target,
+  sides,
+  type Workload,
 } from "../network/mod.ts";
+import { type Findings, identityOf, isWorkload, repeatAudit, type SideFlows, suggestRules } from "./suggest-rules.ts";
 
 export interface SuggestedLabels {
   /** The name in the stack file, or of a container that is in no stack. */
@@ -37,133 +23,54 @@ export interface Suggestion {
   readonly sinceMs?: number;
   /** Why the rules may lack something that has happened. */
   readonly gaps: readonly string[];
+  /** These say what was left out on purpose, or deserves a check. They do not keep the rules from being applied. */
+  readonly notes?: readonly string[];
   /** Members whose flows are not recorded. They get no labels. */
   readonly unwatched?: readonly string[];
 }
 
-/**
- * The labels that allow all that has passed, and what the present labels allow. What has been refused stays so. Pure.
- * @param members services, or containers. Those of one compose service share their labels.
- */
-export function suggestLabels(members: readonly Participant[], report: FlowsReport, exists: KeyExists): Suggestion {
-  const gaps = new Set(report.missingNodes.map(({ node, reason }) => `the flows of ${node} are missing: ${reason}`));
-  const passed = report.flows.filter(({ verdict }) => verdict !== "refused");
-  const byName = new Map(members.map((member) => [nameOf(member.identity), member]));
+export interface AuditedMember extends Workload, Pick<SideFlows, "subnets" | "hasRouter"> {
+  /** Whether it is the `weft.egress` of another service. */
+  readonly isGateway: boolean;
+}
+
+export interface Audit extends Omit<AuditReport, "missingNodes">, Pick<SideFlows, "exists" | "runningUnnamed"> {
+  /** Services, or containers. Those of one compose service share their labels. */
+  readonly members: readonly AuditedMember[];
+}
+
+/** The labels that allow all that has passed, and what the present labels allow. What has been refused stays so. Pure. */
+export function suggestLabels(audit: Audit, findings: Findings): Suggestion {
+  const passed = [...audit.flows, ...audit.current].filter(({ verdict }) => verdict !== "refused");
+  const nameOfPeer = (peer: Peer) => (isWorkload(peer) ? memberName(identityOf(peer)) : "");
+  const bySide = Map.groupBy(passed, ({ side, from, to }) => `${side} ${nameOfPeer(side === "to" ? from : to)}`);
+  const byName = new Map(audit.members.map((member) => [memberName(member.identity), member]));
   const suggested = [...byName].map(([name, member]): SuggestedLabels => {
-    const isMember = (peer: Peer) => isWorkload(peer) && nameOf(identityOf(peer)) === name;
-    const rulesOf = (side: Side) => {
-      const flows = passed.filter((flow) => flow.side === side && isMember(side === "to" ? flow.from : flow.to));
-      return sideRules({ member, side, flows, exists }, gaps);
-    };
     const labels: Record<string, string> = {};
-    for (const side of ["from", "to", "clients"] as const) {
-      const rules = rulesOf(side);
+    for (const side of sides) {
+      const flows = bySide.get(`${side} ${name}`) ?? [];
+      const rules = suggestRules({ ...audit, ...member, side, flows }, findings);
       if (rules !== undefined) labels[policyLabels[side]] = formatRules(rules);
     }
     // Without this, the labels would inherit the mode of an audited network.
     labels[policyLabels.mode] = "enforce";
+    if (member.isGateway) labels[policyLabels.router] = "true";
     const { kind, id, service } = member.identity;
     return { name: service ?? name, identity: { kind, id }, labels };
   });
-  if (passed.some(({ from, to }) => from.kind === "many" && to.kind === "many")) gaps.add("some records were dropped");
-  const sinceMs = report.flows.reduce((first, { firstSeenMs }) => Math.min(first, firstSeenMs), Infinity);
+  if (passed.some(({ from, to }) => from.kind === "many" && to.kind === "many")) {
+    findings.gaps.add(`some records were dropped: ${repeatAudit}`);
+  }
+  const sinceMs = audit.flows.reduce((first, { firstSeenMs }) => Math.min(first, firstSeenMs), Infinity);
   return {
     members: suggested.sort((a, b) => a.name.localeCompare(b.name)),
     ...(sinceMs !== Infinity && { sinceMs }),
-    gaps: [...gaps],
+    gaps: [...findings.gaps],
+    notes: [...findings.notes],
   };
 }
 
-interface SideFlows {
-  readonly member: Participant;
-  readonly side: Side;
-  readonly flows: readonly Flow[];
-  readonly exists: KeyExists;
-}
-
-/** Undefined if the side needs no label. */
-function sideRules({ member, side, flows, exists }: SideFlows, gaps: Set<string>): readonly Rule[] | undefined {
-  const { identity } = member;
-  const present = acceptedPolicy(member.labels)[side];
-  // With weft.allow.from, clients have a default. Outside clients seen in the audit do not belong in a rule.
-  const labels = { [policyLabels.from]: "none", [policyLabels.to]: "none", ...member.labels };
-  const policy = effectivePolicy({ identity, labels }, [], undefined);
-  const added = new Map<string, Rule>();
-  const add = (rule: Rule | undefined, seen: string) => {
-    if (rule !== undefined && isExpressible(side, rule)) added.set(formatRule(rule), rule);
-    else gaps.add(`no rule for ${identity.name} can name ${seen}`);
-  };
-  for (const flow of flows) {
-    const other = side === "to" ? flow.to : flow.from;
-    if (flow.protocol === "dns" || (side === "clients" && !isInside(other))) continue;
-    if (other.kind === "many") {
-      gaps.add(`records of ${identity.name} were dropped: it has too many different peers or ports`);
-      continue;
-    }
-    const connection = { side, party: partyOf(other, side), target: targetOf(flow) };
-    if (decide(policy, connection, exists).verdict !== "allowed") add(ruleFor(identity, connection), other.name);
-  }
-  const known = [...(present ?? []), ...added.values()];
-  for (const { to } of flows.filter(({ protocol }) => protocol === "dns")) {
-    if (known.some(({ peer }) => matchesName(peer, to.name) || peer.kind === "any" || peer.kind === "internet"))
-      continue;
-    // An address is recorded under one of its names only, so this one gets the ports of the others.
-    const ports = known.flatMap((rule) => (rule.peer.kind === "dns" ? [rule.ports] : []));
-    for (const one of ports.length === 0 ? [{ protocol: "icmp" } as const] : ports) {
-      add(
-        { peer: { kind: "dns", name: to.name, isWildcard: false }, ...(one !== undefined && { ports: one }) },
-        to.name,
-      );
-    }
-  }
-  const sorted = [...added].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true })).map(([, rule]) => rule);
-  if (side !== "clients") return [...(present ?? []), ...sorted];
-  return sorted.length === 0 ? present : [...(policy?.clients.flatMap(({ rules }) => rules) ?? []), ...sorted];
-}
-
-/** Containers choose the names that they look up, so a name may not fit into the grammar, or mean something else there. */
-function isExpressible(side: Side, rule: Rule): boolean {
-  try {
-    return isDeepStrictEqual(parseRules(side, formatRule(rule)), [rule]);
-  } catch (error) {
-    if (error instanceof SyntaxError) return false;
-    throw error;
-  }
-}
-
-function isWorkload({ kind }: Peer): boolean {
-  return kind === "service" || kind === "container";
-}
-
-function isInside(peer: Peer): boolean {
-  return isWorkload(peer) || peer.kind === "host";
-}
-
-function nameOf(identity: Identity): string {
+/** The same for all containers of a compose service. */
+export function memberName(identity: Identity): string {
   return fullServiceName(identity) ?? identity.name;
-}
-
-function identityOf({ kind, name, stack, service }: Peer): Identity {
-  return {
-    kind: kind === "service" ? "service" : "container",
-    id: "",
-    name,
-    labels: [],
-    ...(stack !== undefined && { stack }),
-    ...(service !== undefined && { service }),
-  };
-}
-
-function partyOf(peer: Peer, side: Side): Party {
-  const address = isWorkload(peer) ? undefined : tryParseIp(peer.name);
-  if (peer.kind === "host" || side === "clients") return { kind: "outside", class: "host", address, names: [] };
-  if (isWorkload(peer)) return { kind: "member", identity: identityOf(peer), address };
-  if (address === undefined) return { kind: "outside", class: "internet", address, names: [peer.name] };
-  if (side === "from") return { kind: "member", identity: undefined, address };
-  return { kind: "outside", class: classOf(address, () => false), address, names: [] };
-}
-
-function targetOf({ protocol, port }: Flow): Target {
-  const withPorts = portProtocols.find((one) => one === protocol);
-  return withPorts === undefined ? { protocol: protocol === "icmp" ? "icmp" : "other" } : { protocol: withPorts, port };
 }

@@ -32,6 +32,7 @@ export type { NodeResources } from "./resources/table.ts";
 export { labelWarnings } from "./service-labels.ts";
 export {
   edgeLabelWarnings,
+  egressOf,
   supportsEdge,
   unknownGatewayWarnings,
   unsupportedNodesWarning,

@@ -23,6 +23,12 @@ export function generateName(random: Random, isTaken: (name: string) => boolean)
   }
 }
 
+/** Whether `generateName` can return this name. */
+export function isGeneratedName(name: string): boolean {
+  const [, adjective = "", surname = ""] = /^([a-z]+)_([a-z]+)\d*$/.exec(name) ?? [];
+  return adjectives.includes(adjective) && surnames.includes(surname);
+}
+
 const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/;
 
 /** Removes the slash that old clients send. @throws {EngineError} `invalid` in Docker's words. */

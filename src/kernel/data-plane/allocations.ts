@@ -177,6 +177,9 @@ export const nftTables = {
     prerouting: { hook: "prerouting", priority: -400, purpose: "Restores ARP from other hosts" },
     postrouting: { hook: "postrouting", priority: 0, purpose: "Carries ARP past the VXLAN device" },
   } },
+  audit: { name: "weft-audit", where: ["container"], when: "with `weft.policy=audit`", chains: {
+    input: { hook: "input", priority: filter + 1, purpose: "Reports calls to the container's own addresses, and the multicast that it takes in" },
+  } },
   dns: { name: "weft-dns", where: ["container"], when: "with user-defined networks", chains: {
     output: { hook: "output", priority: raw, purpose: "Redirects 127.0.0.11:53 to weftd" },
   } },

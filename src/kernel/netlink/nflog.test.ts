@@ -22,6 +22,7 @@ test("the ports are found behind IPv4 options and IPv6 extension headers", () =>
       destination: "10.0.0.2",
       sourcePort: 40_000,
       destinationPort: 5432,
+      hopLimit: 64,
     },
     {
       prefix: "rule",
@@ -30,6 +31,7 @@ test("the ports are found behind IPv4 options and IPv6 extension headers", () =>
       destination: "fd00::2",
       sourcePort: 40_000,
       destinationPort: 53,
+      hopLimit: 64,
     },
   ]);
 });

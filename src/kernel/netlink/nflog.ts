@@ -1,10 +1,10 @@
 import { DecodeError } from "../../base/errors.ts";
 import { ipFromBytes } from "../../base/ip.ts";
 import { raiseDescriptor } from "../ffi/descriptors.ts";
-import { AF, bindSocket, closeFd, openSocketFd, receive, SOCK, setSocketOption } from "../ffi/libc.ts";
+import { AF, bindSocket, closeFd, openSocketFd, receive, SOCK, sendBytes, setSocketOption } from "../ffi/libc.ts";
 import { droppedDatagrams, noOverrunErrors } from "../ffi/messages.ts";
 import { watchReadable } from "../ffi/poll.ts";
-import type { LoggedPacket, PacketLogListener } from "../kernel.ts";
+import { type LoggedPacket, type PacketLogListener, packetLogDelayMs } from "../kernel.ts";
 import { decodeMessages, MessageBuilder, splitPayload } from "./codec.ts";
 import { flags, NetlinkSocket, netlinkAddress, protocols } from "./socket.ts";
 
@@ -15,15 +15,15 @@ const NFULA_CFG_CMD = 1;
 const NFULA_CFG_MODE = 2;
 const NFULA_CFG_TIMEOUT = 4;
 const NFULNL_CFG_CMD_BIND = 1;
+const NFULNL_CFG_CMD_UNBIND = 2;
 const NFULNL_COPY_PACKET = 2;
+const NFULA_TIMESTAMP = 3;
 const NFULA_PAYLOAD = 9;
 const NFULA_PREFIX = 10;
 const SO_RCVBUFFORCE: readonly [number, number] = [1, 33];
 
 /** Enough for the headers. */
 const copyBytes = 128;
-/** The kernel collects packets for this long, so that a busy network wakes the process only twenty times a second. */
-const batchHundredths = 5;
 /** The rest waits for the next turn of the event loop. */
 const maxDatagramsPerTurn = 16;
 
@@ -54,17 +54,26 @@ export function listenToPacketLog(group: number, listener: PacketLogListener): D
     dropped = droppedDatagrams(fd);
     listener({ packets, hasLostPackets: dropped !== before });
   };
+  stack.defer(() => {
+    // Unbinding makes the kernel send its unfinished batch.
+    sendBytes(step, fd, configure(group, flags.request).u8(NFULA_CFG_CMD, NFULNL_CFG_CMD_UNBIND).finish(0));
+    read();
+  });
   stack.use(watchReadable(fd, read));
   return stack.move();
 }
 
 /** struct nfgenmsg: 0 u8 family, 1 u8 version, 2 be16 group. Numbers in attributes are in network order. */
+function configure(group: number, messageFlags: number): MessageBuilder {
+  return new MessageBuilder(NFULNL_MSG_CONFIG, messageFlags).raw(Uint8Array.of(0, 0, group >> 8, group & 0xff));
+}
+
+/** The timeout is in hundredths of a second. */
 function bindGroup(group: number): MessageBuilder {
-  return new MessageBuilder(NFULNL_MSG_CONFIG, flags.request | flags.acknowledge)
-    .raw(Uint8Array.of(0, 0, group >> 8, group & 0xff))
+  return configure(group, flags.request | flags.acknowledge)
     .u8(NFULA_CFG_CMD, NFULNL_CFG_CMD_BIND)
     .bytes(NFULA_CFG_MODE, Uint8Array.of(0, 0, 0, copyBytes, NFULNL_COPY_PACKET, 0))
-    .bytes(NFULA_CFG_TIMEOUT, Uint8Array.of(0, 0, 0, batchHundredths));
+    .bytes(NFULA_CFG_TIMEOUT, Uint8Array.of(0, 0, 0, packetLogDelayMs / 10));
 }
 
 /** The packets in one datagram. Those with damaged headers are left out, because any container can send them. */
@@ -74,12 +83,20 @@ export function decodeLoggedPackets(datagram: Uint8Array): readonly LoggedPacket
     const { attributes } = splitPayload(message, "logged packet", 4);
     try {
       const headers = decodeHeaders(attributes.bytes(NFULA_PAYLOAD) ?? new Uint8Array(0));
-      return [{ ...headers, prefix: attributes.string(NFULA_PREFIX) ?? "" }];
+      const time = attributes.bytes(NFULA_TIMESTAMP);
+      return [{ ...headers, prefix: attributes.string(NFULA_PREFIX) ?? "", ...(time && { atMs: decodeTime(time) }) }];
     } catch (error) {
       if (error instanceof DecodeError) return [];
       throw error;
     }
   });
+}
+
+/** struct nfulnl_msg_packet_timestamp: 0 be64 seconds, 8 be64 microseconds. */
+function decodeTime(bytes: Uint8Array): number {
+  if (bytes.length < 16) throw new DecodeError("timestamp", 0, `only ${bytes.length} bytes`);
+  const view = new DataView(bytes.buffer, bytes.byteOffset);
+  return Number(view.getBigUint64(0)) * 1000 + Number(view.getBigUint64(8)) / 1000;
 }
 
 /** TCP, UDP and SCTP begin with the two ports. */
@@ -88,8 +105,8 @@ const protocolsWithPorts = new Set([6, 17, 132]);
 const ipv6Extensions = new Set([0, 43, 60]);
 
 /**
- * IPv4:  0 version and header length   9 protocol      12 source   16 destination
- * IPv6:  0 version                     6 next header    8 source   24 destination
+ * IPv4:  0 version and header length   8 time to live   9 protocol    12 source   16 destination
+ * IPv6:  0 version                     6 next header    7 hop limit    8 source   24 destination
  * TCP:   0 be16 source port   2 be16 destination port
  *
  * Connection tracking has joined fragments before a rule sees them.
@@ -121,5 +138,6 @@ export function decodeHeaders(bytes: Uint8Array): Omit<LoggedPacket, "prefix"> {
     destination: address(sourceAt + addressBytes),
     sourcePort: port(at),
     destinationPort: port(at + 2),
+    hopLimit: byte(version === 4 ? 8 : 7),
   };
 }

@@ -53,7 +53,6 @@ export interface Zone {
 /** Decides which queries of a container leave the host, and learns the addresses of the answers. */
 export interface QueryFilter {
   mayForward(name: string): boolean;
-  needsAddresses(): boolean;
   /** The answer waits for this. It is called for answers with records, also if none is an address. */
   learn(name: string, addresses: readonly IpAddress[]): Promise<void>;
 }

@@ -218,7 +218,7 @@ class Resolver implements DnsServer {
       const signal = anySignal(this.#stop.signal, until);
       const answer = await this.#forwarder.forward(query, upstreams, transport, signal);
       if (answer === "failed") return encodeEmpty(query, rcode.serverFailure);
-      if (answer !== "busy" && filter?.needsAddresses() === true) {
+      if (answer !== "busy" && filter !== undefined) {
         const addresses = resolvedAddresses(query, answer);
         if (addresses !== undefined) await filter.learn(name, addresses);
       }

@@ -28,9 +28,16 @@ export type FlowReport =
       readonly weight: number;
       /** `reply`: the packet goes from the server to the client. */
       readonly direction: "original" | "reply";
+      /** Set for a bridge's copy of a packet to a group, which its receiver may not have joined. */
+      readonly isMulticast?: true;
     }
   /** The sender has called more different ports and addresses than are reported. */
-  | { readonly kind: "overflow"; readonly direction: "original" | "reply" };
+  | {
+      readonly kind: "overflow";
+      readonly verdict: FlowVerdict;
+      readonly side: FlowSide;
+      readonly direction: "original" | "reply";
+    };
 
 const sampling = 32;
 const weights = [1, sampling, sampling * sampling] as const;
@@ -75,7 +82,7 @@ function inBothDirections(statement: (direction: "original" | "reply") => string
 
 function reportChains({ verdict, side, name, isMulticast }: Outcome, index: number): readonly string[] {
   const logged = (weight: number, direction: "original" | "reply" = "original") =>
-    log({ kind: "connection", verdict, side, weight, direction });
+    log({ kind: "connection", verdict, side, weight, direction, ...(isMulticast && { isMulticast }) });
   const chains = [
     chain(
       `${name}_open`,
@@ -98,7 +105,7 @@ function reportChains({ verdict, side, name, isMulticast }: Outcome, index: numb
     const receiver = `${isMulticast === true ? "" : "ct original "}${header} daddr`;
     const key = `meta priority . ${sender} . ${receiver} . meta l4proto . ct original proto-dst`;
     const hasPorts = "meta l4proto { tcp, udp, sctp }";
-    const withinLimit = `update @report_senders${set} { ${sender} limit rate 20/second burst 500 packets }`;
+    const withinLimit = `update @report_senders${set} { meta priority . ${sender} limit rate 20/second burst 500 packets }`;
     return {
       test: `${hasPorts} ${key} != @report_seen${set} goto ${name}_unseen`,
       note: `${hasPorts} ${withinLimit} add @report_seen${set} { ${key} } goto ${name}_first`,
@@ -107,7 +114,10 @@ function reportChains({ verdict, side, name, isMulticast }: Outcome, index: numb
   return [
     ...chains,
     chain(`${name}_first`, [`${isNew} ${logged(1)} return`, `goto ${name}_open`]),
-    chain(`${name}_unseen`, [...byFamily.map(({ note }) => note), "goto report_overflow"]),
+    chain(`${name}_unseen`, [
+      ...byFamily.map(({ note }) => note),
+      ...inBothDirections((direction) => `limit rate 10/second ${log({ kind: "overflow", verdict, side, direction })}`),
+    ]),
     chain(name, [`meta priority set ${index + 1}`, ...byFamily.map(({ test }) => test), further, portless]),
   ];
 }
@@ -132,12 +142,8 @@ const outcomes: readonly Outcome[] = flowVerdicts.flatMap((verdict): readonly Ou
 export const flowReportRules: string = [
   ...families.flatMap(({ set, type }) => [
     `set report_seen${set} { type classid . ${type} . ${type} . inet_proto . inet_service; size 32768; flags dynamic,timeout; timeout 1m; }`,
-    `set report_senders${set} { type ${type}; size 4096; flags dynamic,timeout; timeout 1m; }`,
+    `set report_senders${set} { type classid . ${type}; size 16384; flags dynamic,timeout; timeout 1m; }`,
   ]),
-  chain(
-    "report_overflow",
-    inBothDirections((direction) => `limit rate 10/second ${log({ kind: "overflow", direction })}`),
-  ),
   ...outcomes.flatMap(reportChains),
 ].join("\n");
 

@@ -1,27 +1,34 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { systemClock } from "../../base/clock.ts";
 import { parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import type { PacketLogListener } from "../../kernel/mod.ts";
-import { type FlowDirectory, type FlowEvent, FlowReporter } from "./reporter.ts";
+import type { FlowDirectory, FlowEvent, FlowWorkload } from "./model.ts";
+import { FlowReporter } from "./reporter.ts";
 
-const web = { kind: "service", id: "1", name: "web" } as const;
-const db = { kind: "service", id: "2", name: "db" } as const;
+const db: FlowWorkload = { kind: "service", name: "db", lookups: new Map(), hasAllLookups: true, limitsCalls: false };
+const web = { ...db, name: "web", lookups: new Map([[parseIp("203.0.113.1"), ["api.example.com"]]]) };
 const directory: FlowDirectory = {
-  identityAt: (address) => ({ "10.0.0.1": web, "10.0.0.2": db })[address as string],
+  workloadAt: (address) => ({ "10.0.0.1": web, "10.0.0.2": db })[address as string],
+  formerWorkloadAt: () => undefined,
+  isReused: () => false,
   publisherOf: (_protocol, _address, hostPort) => (hostPort === 8080 ? { identity: web, targetPort: 80 } : undefined),
-  nameOf: (id, address) => (id === web.id && address === "203.0.113.1" ? "api.example.com" : undefined),
-  isHost: (address) => address === "192.168.0.1",
+  classOf: (address) => (address.startsWith("10.") ? undefined : address === "192.168.0.1" ? "host" : "internet"),
 };
 
-/** The event for a TCP packet from `ADDRESS:PORT` to `ADDRESS:PORT`, as text. */
-function reported(prefix: string, from: string, to: string): string {
+/**
+ * The event for a TCP packet from `ADDRESS:PORT` to `ADDRESS:PORT`, as text.
+ * @param later the directory after the packet has come.
+ */
+function reported(prefix: string, from: string, to: string, later = directory): string {
   const events: FlowEvent[] = [];
   const [source = "", sourcePort] = from.split(":");
   const [destination = "", destinationPort] = to.split(":");
   const packet = {
     prefix,
     protocol: 6,
+    hopLimit: 64,
     source: parseIp(source),
     destination: parseIp(destination),
     sourcePort: Number(sourcePort),
@@ -32,7 +39,11 @@ function reported(prefix: string, from: string, to: string): string {
     return new DisposableStack();
   };
   const onFlows = (batch: readonly FlowEvent[]) => events.push(...batch);
-  new FlowReporter({ kernel: { watchPacketLog }, onFlows, log: silentLog }).watch("host", () => directory);
+  const reporter = new FlowReporter({ kernel: { watchPacketLog }, onFlows, clock: systemClock, log: silentLog });
+  let current = directory;
+  reporter.watch({ path: "overlay" }, () => current);
+  current = later;
+  reporter[Symbol.dispose]();
   return events
     .map((event) =>
       event.kind === "dropped"
@@ -61,6 +72,16 @@ test("a client of a published port calls the container's port", () => {
 });
 
 test("a sender over its limit is named, and the packets of other rules are ignored", () => {
-  assert.equal(reported("overflow original", "10.0.0.1:1", "10.0.0.2:9"), "dropped web");
+  assert.equal(reported("overflow allowed to original", "10.0.0.1:1", "10.0.0.2:9"), "dropped web");
   assert.equal(reported("somebody's rule", "10.0.0.1:1", "10.0.0.2:9"), "");
+});
+
+test("a caller whose record comes after its packet is named, and one without a record has its address", () => {
+  const packet = ["connection allowed from 1 original", "10.0.0.9:1", "10.0.0.2:5432"] as const;
+  const later: FlowDirectory = {
+    ...directory,
+    workloadAt: (...at) => directory.workloadAt(...at) ?? { ...db, name: "job" },
+  };
+  assert.equal(reported(...packet, later), "service job > service db:5432 x1");
+  assert.equal(reported(...packet), "client 10.0.0.9 > service db:5432 x1");
 });

@@ -1,66 +1,34 @@
-import type { IpAddress } from "../../base/ip.ts";
+import { withSignal } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
-import { flowLogGroup, type Kernel, type LoggedPacket, type Netns } from "../../kernel/mod.ts";
-import { type FlowSide, type FlowVerdict, parseFlowPrefix } from "./report-rules.ts";
-
-/** One end of a connection. `domain` is the name by which a container found an address. */
-export interface FlowEnd {
-  readonly kind: "service" | "container" | "host" | "domain" | "address" | "client";
-  readonly name: string;
-  /** The stack or Compose project, and the service's name in it. */
-  readonly stack?: string | undefined;
-  readonly service?: string | undefined;
-}
-
-export type FlowEvent =
-  | {
-      readonly kind: "connection";
-      readonly from: FlowEnd;
-      readonly to: FlowEnd;
-      /** `dns` for the lookup of a name. */
-      readonly protocol: string;
-      readonly port: number;
-      readonly side: FlowSide;
-      readonly verdict: FlowVerdict;
-      readonly connections: number;
-    }
-  /** Connections went unreported; those of `from`, if it is known. */
-  | { readonly kind: "dropped"; readonly from?: FlowEnd };
-
-export interface FlowWorkload extends FlowEnd {
-  readonly id: string;
-}
-
-/** Network policy names the addresses of one namespace through this interface. */
-export interface FlowDirectory {
-  identityAt(address: IpAddress): FlowWorkload | undefined;
-  publisherOf(
-    protocol: string,
-    hostAddress: IpAddress,
-    hostPort: number,
-  ): { readonly identity: FlowWorkload; readonly targetPort: number } | undefined;
-  /** The DNS name for which a workload got this address. */
-  nameOf(workloadId: string, address: IpAddress): string | undefined;
-  isHost(address: IpAddress): boolean;
-}
+import { flowLogGroup, type Kernel, type Netns, packetLogDelayMs } from "../../kernel/mod.ts";
+import { type FlowDirectory, type FlowEnd, type FlowEvent, lookupEvent } from "./model.ts";
+import {
+  type AuditedContainer,
+  containerEventsOf,
+  eventsOf,
+  isUnknown,
+  lacksRecord,
+  type TimedPacket,
+} from "./packet-events.ts";
+import type { FlowVerdict } from "./report-rules.ts";
 
 interface FlowReporterDependencies {
   readonly kernel: Pick<Kernel, "watchPacketLog">;
   readonly onFlows: (events: readonly FlowEvent[]) => void;
+  readonly clock: Clock;
   readonly log: Log;
 }
 
-const protocolNames = new Map([
-  [1, "icmp"],
-  [6, "tcp"],
-  [17, "udp"],
-  [58, "icmp"],
-  [132, "sctp"],
-]);
+/** A new container's first packet is faster than the gossip about it. */
+const lateRecordMs = 5000;
+const maxWaitingPackets = 4096;
 
-/** Turns the kernel's reports into events with names. It names them at once, because addresses change their owners. */
-export class FlowReporter {
+/** Turns the kernel's reports into events, with the names that the addresses had when the packet passed. */
+export class FlowReporter implements Disposable {
   readonly #deps: FlowReporterDependencies;
+  /** The packets that wait for a record, as the functions that report them. */
+  readonly #waiting = new Map<() => void, Promise<void>>();
 
   constructor(deps: FlowReporterDependencies) {
     this.#deps = deps;
@@ -71,55 +39,74 @@ export class FlowReporter {
    * throws, because policy must hold without a flow log too.
    */
   watch(ns: Netns, directory: () => FlowDirectory): Disposable {
-    const { kernel, onFlows, log } = this.#deps;
+    return this.#listen({ ns }, (packet) => {
+      const events = () => eventsOf(packet, { ns, directory: directory() });
+      return ns !== "host" && lacksRecord(packet, directory()) ? this.#defer(events) : events();
+    });
+  }
+
+  /** The same for `auditTable` in a container. */
+  watchContainer(ns: Netns, container: AuditedContainer): Disposable {
+    return this.#listen({ ns, from: container.self }, (packet) => {
+      const events = () => containerEventsOf(packet, container);
+      return isUnknown(packet.source, packet.atMs, container.directory()) ? this.#defer(events) : events();
+    });
+  }
+
+  /** Reports the lookup of a name. */
+  lookup(from: FlowEnd, name: string, verdict: FlowVerdict): void {
+    this.#deps.onFlows([lookupEvent(from, name, verdict)]);
+  }
+
+  /** Records that the flows of a namespace are missing. */
+  reportFailure(error: unknown, { ns, from }: Source): void {
+    this.#deps.log.error("cannot record flows", { namespace: ns, error });
+    this.#deps.onFlows([{ kind: "dropped", ...(from && { from }) }]);
+  }
+
+  /** Resolves when the packets that have passed so far are reported. */
+  async settle(signal: AbortSignal): Promise<void> {
+    await this.#deps.clock.sleep(2 * packetLogDelayMs, signal);
+    await withSignal(Promise.all(this.#waiting.values()), signal);
+  }
+
+  [Symbol.dispose](): void {
+    for (const report of this.#waiting.keys()) report();
+  }
+
+  #listen({ ns, from }: Source, toEvents: (packet: TimedPacket) => readonly FlowEvent[]): Disposable {
+    const { kernel, onFlows, clock } = this.#deps;
     try {
       return kernel.watchPacketLog(ns, flowLogGroup, ({ packets, hasLostPackets }) => {
-        const events = packets.flatMap((packet) => this.#eventOf(ns, directory(), packet) ?? []);
-        if (hasLostPackets) events.push({ kind: "dropped" });
+        const atMs = clock.wall().getTime() - packetLogDelayMs;
+        const events = packets.flatMap((packet) => toEvents({ atMs, ...packet }));
+        if (hasLostPackets) events.push({ kind: "dropped", ...(from && { from }) });
         if (events.length > 0) onFlows(events);
       });
     } catch (error) {
-      log.error("cannot record flows", { namespace: ns, error });
-      onFlows([{ kind: "dropped" }]);
+      this.reportFailure(error, { ns, from });
       return new DisposableStack();
     }
   }
 
-  /** Reports the lookup of a name. */
-  lookup(from: FlowWorkload, name: string, verdict: FlowVerdict): void {
-    const to = { kind: "domain", name } as const;
-    this.#deps.onFlows([
-      { kind: "connection", from, to, protocol: "dns", port: 0, side: "to", verdict, connections: 1 },
-    ]);
+  /** Reports the events later, or returns them if too many wait. */
+  #defer(events: () => readonly FlowEvent[]): readonly FlowEvent[] {
+    if (this.#waiting.size >= maxWaitingPackets) return events();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const report = () => {
+      timer[Symbol.dispose]();
+      this.#waiting.delete(report);
+      this.#deps.onFlows(events());
+      resolve();
+    };
+    const timer = this.#deps.clock.after(lateRecordMs, report);
+    this.#waiting.set(report, promise);
+    return [];
   }
+}
 
-  #eventOf(ns: Netns, directory: FlowDirectory, packet: LoggedPacket): FlowEvent | undefined {
-    const report = parseFlowPrefix(packet.prefix);
-    if (report === undefined) return undefined;
-    const [source, destination, port] =
-      report.direction === "reply"
-        ? [packet.destination, packet.source, packet.sourcePort]
-        : [packet.source, packet.destination, packet.destinationPort];
-    const unknown = (address: IpAddress, kind: "client" | "address"): FlowEnd => ({
-      kind: directory.isHost(address) ? "host" : kind,
-      name: address,
-    });
-    const sender = directory.identityAt(source);
-    if (report.kind === "overflow")
-      return sender === undefined ? { kind: "dropped" } : { kind: "dropped", from: sender };
-
-    const { verdict, weight: connections } = report;
-    // Who routes directly to a container on the host's bridge is judged by the rules for clients.
-    const side = report.side === "from" && ns === "host" && sender === undefined ? "clients" : report.side;
-    const protocol = protocolNames.get(packet.protocol) ?? `${packet.protocol}`;
-    const from = sender ?? unknown(source, "client");
-    const connection = { kind: "connection", from, protocol, side, verdict, connections } as const;
-    const publisher = report.side === "clients" ? directory.publisherOf(protocol, destination, port) : undefined;
-    if (publisher !== undefined) return { ...connection, to: publisher.identity, port: publisher.targetPort };
-
-    const callee = directory.identityAt(destination);
-    const domain = callee === undefined && sender !== undefined ? directory.nameOf(sender.id, destination) : undefined;
-    const to = callee ?? (domain === undefined ? unknown(destination, "address") : { kind: "domain", name: domain });
-    return { ...connection, to, port };
-  }
+/** A namespace, and the container if it is one's own. */
+interface Source {
+  readonly ns: Netns;
+  readonly from?: FlowEnd | undefined;
 }

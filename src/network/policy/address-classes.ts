@@ -1,7 +1,7 @@
 import { type Cidr, contains, type IpAddress, parseCidr } from "../../base/ip.ts";
+import type { AddressClass } from "../flows/model.ts";
 
-/** Every address outside a workload's networks is in one class. No word of the grammar stands for `special`. */
-export type AddressClass = "host" | "private" | "internet" | "special";
+export type { AddressClass };
 
 /** RFC 1918, shared address space (RFC 6598) and unique local addresses (RFC 4193). */
 export const privateRanges: readonly Cidr[] = [

@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import { withSignal } from "../../base/async.ts";
 import type { IpAddress } from "../../base/ip.ts";
+import { ipv6For } from "../drivers/overlay/mod.ts";
+import type { FlowEvent } from "../flows/model.ts";
 import type { Endpoint } from "../model.ts";
 import type { Workload } from "../owner.ts";
 import type { ServiceSettings } from "../service-settings.ts";
@@ -26,6 +28,8 @@ export interface HostPolicy {
   hostAddresses(): ReadonlySet<IpAddress>;
   watchHostAddresses(listener: () => void): Disposable;
   clientSources(proxyContainerId: string): ClientSources;
+  /** See `FlowAudit.current`. */
+  currentFlows(name: string, signal: AbortSignal): Promise<readonly FlowEvent[]>;
   /** Resolves when the overlays with these ids have these policy labels. `inForce` then waits for the kernel. */
   settleNetworks(rules: Readonly<Record<string, Labels>>, signal: AbortSignal): Promise<void>;
   /**
@@ -81,6 +85,17 @@ export function hostPolicy(components: {
     exists: policy.members.exists,
     clientSources: (id) =>
       clientSources(id, { networks: catalogue.networks(), members: policy.members, hosts: policy.hostAddresses() }),
+    currentFlows(name, signal) {
+      const services = new Map(
+        [...settings.all()].flatMap(({ serviceId, virtualIps }) =>
+          Object.entries(virtualIps).flatMap(([id, address]) => {
+            const network = catalogue.network(id);
+            return [address, network && ipv6For(network, address)?.address].map((one) => [`${id} ${one}`, serviceId]);
+          }),
+        ),
+      );
+      return policy.audit.current(name, (id, address) => services.get(`${id} ${address}`), signal);
+    },
     settleNetworks: (rules, signal) => components.shared.rules.settle(rules, signal),
     hostAddresses: policy.hostAddresses,
     watchHostAddresses: (listener) => policy.hostsChanged.listen(listener),

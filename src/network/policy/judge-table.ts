@@ -13,6 +13,7 @@
 import type { IpFamily } from "../../base/ip.ts";
 import { addMark, baseChain, chain, hasMark, marks, type NftTable, nftTables } from "../../kernel/mod.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
+import { firstEphemeralPort } from "../flows/open-connections.ts";
 import { flowReportRules, silentReportRules } from "../flows/report-rules.ts";
 import { portProtocols, type Side, sides } from "./rules.ts";
 
@@ -27,8 +28,6 @@ type Check = Side | "multicast";
 
 const families = [4, 6] as const;
 const tuples = ["original", "reply"] as const;
-/** Linux takes clients' ports from here on. */
-const firstEphemeralPort = 32768;
 
 const tables = new Map<TableKind, NftTable>();
 
@@ -81,6 +80,8 @@ function body(kind: TableKind): string {
       ...hookRules("forward"),
       "meta pkttype { broadcast, multicast } ct direction original jump multicast",
       "ct state new tcp flags & syn == 0 jump pickUp",
+      // Tracking may have begun before the element was there, so this is not only for the first packet.
+      ...isOlder("original").map((match) => `${match} ${addMark("ct", marks.reversed)}`),
       `${hasMark("ct", marks.reversed)} goto reversed`,
       ...byFamily((family) => `goto original${family}`),
     ]),
@@ -143,6 +144,7 @@ function sets(kind: TableKind): readonly string[] {
       const { address } = nftKeywords(family);
       return [
         `set subjects${family} { type ${address}; }`,
+        `set older${family} { type ${address} . inet_service . inet_service; }`,
         `set enforced${family} { type ${address}; }`,
         `set hosts${family} { type ${address}; }`,
         `map to${family} { type ${address} : classid; }`,
@@ -333,6 +335,7 @@ function pickUpChain(kind: TableKind): string {
   const mark = addMark("ct", marks.reversed);
   return chain("pickUp", [
     ...(kind === "host" ? ["iifname . oifname != @filtered return", "ct status dnat return"] : []),
+    ...isOlder("reply").map((match) => `${match} return`),
     `tcp sport >= ${firstEphemeralPort} return`,
     `tcp dport < ${firstEphemeralPort} return`,
     ...families.flatMap((family) => {
@@ -340,4 +343,17 @@ function pickUpChain(kind: TableKind): string {
       return [`${ip} saddr @subjects${family} ${mark}`, `${ip} daddr @subjects${family} ${mark}`];
     }),
   ]);
+}
+
+/**
+ * Matches a connection that a subject had before its policy, if this tuple leads from the server to the client. The sets
+ * have the subject's address, the server's port and the client's, as its sockets showed them.
+ */
+function isOlder(tuple: Tuple): readonly string[] {
+  const ports = `ct ${tuple} proto-src . ct ${tuple} proto-dst`;
+  return families.flatMap((family) =>
+    ["saddr", "daddr"].map(
+      (end) => `meta l4proto tcp ct ${tuple} ${nftKeywords(family).ip} ${end} . ${ports} @older${family}`,
+    ),
+  );
 }

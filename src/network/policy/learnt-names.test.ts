@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { systemClock } from "../../base/clock.ts";
 import { nthAddress, parseCidr, parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
@@ -7,7 +8,12 @@ import { freedPairs, LearntNames, maxLearntPairs } from "./learnt-names.ts";
 import { parseRules } from "./rules.ts";
 
 const database = parseIp("192.0.2.1");
-const dependencies = () => ({ store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)), log: silentLog });
+const dependencies = () => ({
+  store: new MemoryStore(),
+  seal: aesSeal(new Uint8Array(32)),
+  clock: systemClock,
+  log: silentLog,
+});
 
 test("a name with ever new addresses pushes out only its own oldest", async () => {
   await using names = new LearntNames(dependencies());
@@ -48,4 +54,10 @@ test("names outlast a restart only for workloads that are still there", async ()
     assert.deepEqual([...names.of("api"), ...names.of("gone")], [[database, ["db.example"]]]);
   }
   assert.equal((await deps.store.list("policy-name/")).length, 1);
+});
+
+test("a name without addresses is remembered, unless it is a reverse lookup", async () => {
+  await using names = new LearntNames(dependencies());
+  for (const name of ["_mongodb._tcp.db.example", "1.2.0.192.in-addr.arpa"]) names.add("api", name, []);
+  assert.deepEqual(names.lookedUp("api"), ["_mongodb._tcp.db.example"]);
 });

@@ -1,8 +1,9 @@
 import * as z from "zod";
+import type { Clock } from "../../base/clock.ts";
 import { valueFor } from "../../base/groups.ts";
-import { type IpAddress, parseIp } from "../../base/ip.ts";
+import { anyAddress, type IpAddress, parseIp } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
-import { type Change, Collection, type Seal, type Store } from "../../store/mod.ts";
+import { Collection, type Seal, type Store } from "../../store/mod.ts";
 import { indexByName } from "./name-index.ts";
 import type { RuleList } from "./verdict.ts";
 
@@ -12,6 +13,11 @@ export const maxLearntPairs = 4096;
 export const freedPairs = 256;
 /** A name with more addresses than this keeps changing them, so its oldest are the least likely to be in use. */
 const stableAddresses = 64;
+
+/** Names that no rule needs yet are stored in batches. A crash loses those of at most this time. */
+const saveDelayMs = 5000;
+/** Stands for an answer without addresses, such as an SRV record. No rule for a name opens it. */
+const noAddress = anyAddress[4];
 
 const pairSchema = z.object({ workloadId: z.string(), name: z.string(), address: z.string().transform(parseIp) });
 type Pair = z.infer<typeof pairSchema>;
@@ -26,20 +32,22 @@ interface Learnt {
 interface LearntNamesDependencies {
   readonly store: Store;
   readonly seal: Seal;
+  readonly clock: Clock;
   readonly log: Log;
 }
 
 const none: ReadonlyMap<IpAddress, readonly string[]> = new Map();
 
 /**
- * The addresses that workloads got for DNS names. They have no time to live, because programs keep addresses for as long
- * as they run. They are stored, so that a restart of weftd cuts nothing.
+ * The addresses that workloads got for DNS names, with or without a policy. They have no time to live, because programs
+ * keep addresses for as long as they run. They are stored, so that a restart of weftd cuts nothing.
  */
 export class LearntNames implements AsyncDisposable {
   readonly #deps: LearntNamesDependencies;
   readonly #records: Collection<Pair>;
   readonly #workloads = new Map<string, Learnt>();
-  readonly #unsaved = new Map<string, Change>();
+  readonly #unsaved = new Map<string, { readonly pair: Pair; readonly kind: "put" | "delete" }>();
+  #saveTimer: Disposable | undefined;
   #saving: Promise<void> = Promise.resolve();
 
   constructor(deps: LearntNamesDependencies) {
@@ -59,18 +67,30 @@ export class LearntNames implements AsyncDisposable {
     return this.#workloads.get(workloadId)?.byAddress ?? none;
   }
 
+  lookedUp(workloadId: string): readonly string[] {
+    return [...(this.#workloads.get(workloadId)?.byName.keys() ?? [])];
+  }
+
+  /** Whether some of the workload's names may have been evicted. */
+  isFull(workloadId: string): boolean {
+    return (this.#workloads.get(workloadId)?.size ?? 0) >= maxLearntPairs - freedPairs;
+  }
+
   /**
    * @param lists the rules for the workload's calls, which decide what is evicted.
    * @returns whether any of the addresses is new for the name.
    */
   add(workloadId: string, name: string, addresses: readonly IpAddress[], lists: readonly RuleList[] = []): boolean {
-    const added = addresses.map((address) => ({ workloadId, name, address })).filter((pair) => this.#insert(pair));
+    // A server may look up the name of each of its clients.
+    const kept = addresses.length > 0 || name.endsWith(".arpa") ? addresses : [noAddress];
+    const added = kept.map((address) => ({ workloadId, name, address })).filter((pair) => this.#insert(pair));
     for (const pair of added) this.#save(pair, "put");
     const learnt = this.#workloads.get(workloadId);
     if (learnt !== undefined && learnt.size > maxLearntPairs) {
       const evicted = evictionOrder(learnt, lists).slice(0, learnt.size - maxLearntPairs + freedPairs);
       for (const pair of evicted) this.#evict(learnt, { workloadId, ...pair });
     }
+    if (added.length > 0 && lists.length > 0) this.#flush();
     return added.length > 0;
   }
 
@@ -82,6 +102,7 @@ export class LearntNames implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#flush();
     await this.#saving;
   }
 
@@ -111,13 +132,22 @@ export class LearntNames implements AsyncDisposable {
 
   #save(pair: Pair, kind: "put" | "delete"): void {
     const id = `${pair.workloadId}/${pair.address}/${pair.name}`;
-    this.#unsaved.set(id, kind === "put" ? this.#records.putChange(id, pair) : this.#records.deleteChange(id));
+    // A pair's changes alternate, so the second undoes the first. Short-lived containers thus write nothing.
+    if (!this.#unsaved.delete(id)) this.#unsaved.set(id, { pair, kind });
+    this.#saveTimer ??= this.#deps.clock.after(saveDelayMs, () => this.#flush());
+  }
+
+  #flush(): void {
+    this.#saveTimer?.[Symbol.dispose]();
+    this.#saveTimer = undefined;
     this.#saving = this.#saving.then(() => this.#commit());
   }
 
   /** Never rejects. What cannot be written is learnt again with the next lookup after a restart. */
   async #commit(): Promise<void> {
-    const changes = [...this.#unsaved.values()];
+    const changes = [...this.#unsaved].map(([id, { pair, kind }]) =>
+      kind === "put" ? this.#records.putChange(id, pair) : this.#records.deleteChange(id),
+    );
     this.#unsaved.clear();
     if (changes.length === 0) return;
     try {

@@ -45,6 +45,7 @@ export class Members {
   readonly #catalogue: KnownRecords;
   readonly #byId = new Map<string, Member>();
   readonly #byNetwork = new Map<string, Set<Member>>();
+  readonly #byAddress = new Map<string, Set<Member>>();
   readonly #bySandbox = new Map<string, Set<LocalMember>>();
   /** By the id of a service or container. */
   readonly #byOwner = new Map<string, Set<Member>>();
@@ -68,6 +69,11 @@ export class Members {
 
   on(networkId: string): Iterable<Member> {
     return this.#byNetwork.get(networkId) ?? [];
+  }
+
+  /** Several networks can have the same address. */
+  at(address: IpAddress): readonly Member[] {
+    return [...(this.#byAddress.get(address) ?? [])];
   }
 
   ofSandbox(sandboxId: string): readonly LocalMember[] {
@@ -175,6 +181,7 @@ export class Members {
   #index(member: Member, change: <M>(groups: Map<string, Set<M>>, key: string, member: M) => void): void {
     const owner = ownerOf(member);
     change(this.#byNetwork, member.networkId, member);
+    for (const address of member.addresses) change(this.#byAddress, address, member);
     if (member.kind === "local") change(this.#bySandbox, member.endpoint.sandboxId, member);
     if (owner === undefined) return;
     change(this.#byOwner, owner.kind === "service" ? owner.id : owner.identity.id, member);

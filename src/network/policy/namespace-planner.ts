@@ -1,8 +1,9 @@
 import { valueFor } from "../../base/groups.ts";
-import { familyOf, formatCidr, type IpAddress, isUnspecified } from "../../base/ip.ts";
+import { contains, familyOf, formatCidr, type IpAddress, isUnspecified } from "../../base/ip.ts";
 import type { KernelObject, Netns, NftElement, NftTable } from "../../kernel/mod.ts";
 import { vethName } from "../drivers/bridge/desired.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
+import type { OpenConnection } from "../flows/open-connections.ts";
 import type { Network } from "../model.ts";
 import type { Workload } from "../owner.ts";
 import { ingressSandboxId } from "../scope.ts";
@@ -41,6 +42,8 @@ export interface NamespaceState {
   readonly published: readonly PortWithPolicy[];
   /** The addresses of this host and of the swarm's other nodes. */
   readonly hosts: () => ReadonlySet<IpAddress>;
+  /** The connections that a sandbox had when it got its policy. */
+  readonly olderConnections: (sandboxId: string) => readonly OpenConnection[];
   readonly namesOf: (workloadId: string) => Surroundings["names"];
 }
 
@@ -67,6 +70,7 @@ export class NamespacePlanner {
   #identityNumbers = new Map<string, number>();
   /** Stands for a list of rules in the key of a subject. Parsed rules are the same object while their label is. */
   readonly #ruleNumbers = new WeakMap<object, number>();
+  readonly #olderElements = new WeakMap<readonly OpenConnection[], Map<string, readonly NftElement[]>>();
 
   constructor(ns: Netns) {
     this.#ns = ns;
@@ -170,6 +174,14 @@ export class NamespacePlanner {
         inside: policy.from,
         outside: this.#ns === "host" ? policy.clients : policy.from,
       });
+      const older = state.olderConnections(member.endpoint.sandboxId);
+      if (older.length > 0) {
+        const byEndpoint = valueFor(this.#olderElements, older, () => new Map());
+        parts.set(
+          `older ${member.id}`,
+          valueFor(byEndpoint, member.id, () => olderElements(older, network)),
+        );
+      }
       for (const address of member.addresses) {
         const family = familyOf(address);
         byAddress.set(address, [
@@ -289,6 +301,17 @@ interface Draft {
 interface Judged<Policy = EffectivePolicy> {
   readonly member: LocalMember;
   readonly policy: Policy;
+}
+
+/** The elements that say which end of a container's older connections on a network is the server. */
+function olderElements(connections: readonly OpenConnection[], { pools }: Network): readonly NftElement[] {
+  const elements = connections.flatMap(({ local, remote, isServer }) => {
+    const isInside = pools.some(({ subnet }) => contains(subnet, local.address) && contains(subnet, remote.address));
+    if (!isInside || local.port === remote.port) return [];
+    const [server, client] = isServer ? [local, remote] : [remote, local];
+    return judgeElement(`older${familyOf(local.address)}`, joined(local.address, server.port, client.port));
+  });
+  return [...new Map(elements.map((element) => [element.key, element])).values()];
 }
 
 function localMembers(members: Members, network: Network): readonly LocalMember[] {

@@ -7,12 +7,15 @@ import { KeyedLoop } from "../../base/reconcile.ts";
 import type { Kernel, Netns } from "../../kernel/mod.ts";
 import type { Seal, Store } from "../../store/mod.ts";
 import { ipv6For, type OverlayPolicy, unfilteredBridges } from "../drivers/overlay/mod.ts";
-import { type FlowDirectory, type FlowEvent, FlowReporter } from "../flows/reporter.ts";
+import type { FlowDirectory, FlowEvent } from "../flows/model.ts";
+import { FlowReporter } from "../flows/reporter.ts";
 import type { Endpoint, Network, ServicePort } from "../model.ts";
 import type { Owner } from "../owner.ts";
 import { ingressSandboxId } from "../scope.ts";
 import type { OverlayPeer } from "../swarm.ts";
-import { flowDirectory } from "./directory.ts";
+import { type DirectorySources, flowDirectory, flowWorkload } from "./directory.ts";
+import { FlowAudit } from "./flow-audit.ts";
+import { FormerMembers } from "./former-members.ts";
 import { HostAddresses } from "./host-addresses.ts";
 import { announcedOwner, type ServiceWorkload } from "./identity.ts";
 import { LearntNames } from "./learnt-names.ts";
@@ -32,7 +35,7 @@ import { matchesName, mayLookUp } from "./verdict.ts";
 export interface NetworkPolicyDependencies {
   readonly kernel: Pick<
     Kernel,
-    "reconcile" | "tableError" | "tableMismatch" | "watchPacketLog" | "links" | "watchAddresses"
+    "reconcile" | "tableError" | "tableMismatch" | "watchPacketLog" | "links" | "watchAddresses" | "tcpConnections"
   >;
   readonly catalogue: KnownRecords;
   /** The bridge of a network of this host. */
@@ -66,12 +69,14 @@ const hostKey = "host";
 export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   /** Emitted when `hostAddresses` or a proxy's `clientSources` may have changed. */
   readonly hostsChanged = new Hub<void>();
+  readonly audit: FlowAudit;
   readonly #deps: NetworkPolicyDependencies;
   readonly #members: Members;
   readonly #names: LearntNames;
   readonly #meshPorts = new MeshPorts();
   readonly #ownAddresses: HostAddresses;
   readonly #reporter: FlowReporter;
+  readonly #sources: DirectorySources;
   /** By the id of the overlay, or `hostKey`. */
   readonly #namespaces = new Map<string, Namespace>();
   readonly #loop: KeyedLoop<string>;
@@ -83,6 +88,14 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     this.#members = new Members(deps.catalogue);
     this.#names = new LearntNames(deps);
     this.#reporter = new FlowReporter(deps);
+    this.#sources = {
+      members: this.#members,
+      names: this.#names,
+      former: new FormerMembers(),
+      lastStartMs: () => this.audit.lastStartMs,
+      hosts: this.hostAddresses,
+    };
+    this.audit = new FlowAudit({ ...deps, ...this.#sources, reporter: this.#reporter });
     this.#ownAddresses = new HostAddresses(deps.kernel, () => this.#noteHosts());
     this.#loop = new KeyedLoop({
       clock: deps.clock,
@@ -141,8 +154,8 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   /** Call it after the endpoint's link is gone. Idempotent. */
   leave({ id, sandboxId, owner }: Endpoint): void {
     const concerned = this.#members.ofSandbox(sandboxId).flatMap((member) => this.#concerned(member));
-    this.#members.delete(id);
-    const ownerId = owner?.kind === "service" ? owner.id : owner?.identity.id;
+    this.#remove(id);
+    const ownerId = idOf(owner);
     if (ownerId !== undefined && !this.#isPresent(ownerId)) this.#names.forget(ownerId);
     this.#loop.mark(concerned);
   }
@@ -173,7 +186,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     const before = this.#members.get(endpointId);
     if (before?.kind === "local") return;
     if (before !== undefined) this.#loop.mark(this.#concerned(before));
-    if (peer === undefined) this.#members.delete(endpointId);
+    if (peer === undefined) this.#remove(endpointId);
     else {
       const { address } = peer.address;
       const addresses = [address, ipv6For(network, address)?.address].filter((one) => one !== undefined);
@@ -186,7 +199,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   }
 
   forgetPeers(networkId: string): void {
-    for (const { kind, id } of [...this.#members.on(networkId)]) if (kind === "remote") this.#members.delete(id);
+    for (const { kind, id } of [...this.#members.on(networkId)]) if (kind === "remote") this.#remove(id);
     if (this.#deps.catalogue.network(networkId)?.spec.ingress === true) this.#noteHosts();
   }
 
@@ -255,17 +268,23 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   mayForward(sandboxId: string, name: string): boolean {
     const subject = this.#subjectOf(sandboxId);
     if (subject === undefined || mayLookUp(subject.policy, name)) return true;
-    const isAudited = subject.policy.mode === "audit";
-    this.#reporter.lookup(subject.identity, name, isAudited ? "audited" : "refused");
-    return isAudited;
+    // An audit records the names that have an answer. Search domains make many that have none.
+    if (subject.policy.mode === "audit") return true;
+    this.#reporter.lookup(subject.identity, name, "refused");
+    return false;
   }
 
   /** Resolves when the sandbox may call the addresses that it is about to get for a name, if its rules allow that. */
   async learn(sandboxId: string, name: string, addresses: readonly IpAddress[]): Promise<void> {
     const subject = this.#subjectOf(sandboxId);
-    if (subject === undefined) return;
+    if (subject === undefined) {
+      // A container can get a policy while it runs, and its programs keep the addresses that they have.
+      const ownerId = idOf(this.#members.ofSandbox(sandboxId)[0]?.endpoint.owner);
+      if (ownerId !== undefined) this.#names.add(ownerId, name, addresses);
+      return;
+    }
     const { identity, policy } = subject;
-    if (mayLookUp(policy, name)) this.#reporter.lookup(identity, name, "allowed");
+    this.#reporter.lookup(identity, name, mayLookUp(policy, name) ? "allowed" : "audited");
     const isNew = this.#names.add(identity.id, name, addresses, policy.to);
     if (!policy.to.some(({ rules }) => rules.some(({ peer }) => matchesName(peer, name)))) return;
     // Another task of the service may have learnt the address a moment ago, so this waits in any case.
@@ -285,6 +304,8 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     await this.#loop.stop();
     this.#ownAddresses[Symbol.dispose]();
     for (const { flows } of this.#namespaces.values()) flows?.watch[Symbol.dispose]();
+    this.audit[Symbol.dispose]();
+    this.#reporter[Symbol.dispose]();
     await this.#names[Symbol.asyncDispose]();
   }
 
@@ -308,6 +329,16 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     await this.#loop.ready(key);
     const reason = mismatch();
     if (reason !== undefined) throw new EngineError("unavailable", this.problem ?? reason);
+  }
+
+  #remove(endpointId: string): void {
+    const member = this.#members.get(endpointId);
+    if (member === undefined) return;
+    const { networkId, addresses } = member;
+    const [workload, leftAtMs] = [flowWorkload(this.#sources, member), this.#deps.clock.wall().getTime()];
+    const { flows } = this.#namespaces.get(networkId) ?? this.#namespaces.get(hostKey) ?? {};
+    if (flows !== undefined) this.#sources.former.add({ networkId, addresses, workload, leftAtMs });
+    this.#members.delete(endpointId);
   }
 
   #isPresent(ownerId: string): boolean {
@@ -352,6 +383,15 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   async #apply(key: string, signal: AbortSignal): Promise<void> {
     const namespace = this.#namespaces.get(key);
     if (namespace === undefined) return;
+    const { catalogue } = this.#deps;
+    const networks =
+      key === hostKey
+        ? catalogue.networks().filter(({ spec }) => spec.driver === "bridge")
+        : [catalogue.network(key) ?? []].flat();
+    await this.audit.follow(
+      networks.flatMap(({ id }) => [...this.#members.on(id)]),
+      signal,
+    );
     const state = this.#stateOf(key, namespace);
     const plan = namespace.planner.plan(state);
     namespace.seen = new Set(state.networks.map(({ network }) => network.id));
@@ -366,7 +406,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     }
     if (plan.isJudging) {
       await this.#loadBridgeModule(signal);
-      const directory = flowDirectory(state);
+      const directory = flowDirectory(this.#sources, { networks, published: state.published });
       const current = () => namespace.flows?.directory ?? directory;
       namespace.flows = { directory, watch: namespace.flows?.watch ?? this.#reporter.watch(namespace.ns, current) };
     }
@@ -389,6 +429,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
       members: this.#members,
       published: bridges === undefined ? publishedPorts(this.#members, networks, this.#meshPorts) : [],
       hosts: this.hostAddresses,
+      olderConnections: (id) => this.audit.olderConnections(id),
       namesOf: (id) => this.#names.of(id),
     };
   }
@@ -410,6 +451,10 @@ function newNamespace(ns: Netns, bridges: readonly string[] | undefined): Namesp
 
 function localMember(endpoint: Endpoint): Member {
   return { kind: "local", id: endpoint.id, networkId: endpoint.networkId, addresses: addressesOf(endpoint), endpoint };
+}
+
+function idOf(owner: Owner | undefined): string | undefined {
+  return owner?.kind === "service" ? owner.id : owner?.identity.id;
 }
 
 function unitOf(key: string): string {

@@ -136,7 +136,10 @@ function checkedName(name: string): string {
 
 function parseDnsName(text: string): Peer {
   const isWildcard = text.startsWith("*.");
-  const name = text.slice(isWildcard ? 2 : 0).toLowerCase();
+  const name = text
+    .slice(isWildcard ? 2 : 0)
+    .replace(/\.$/, "")
+    .toLowerCase();
   if (name.length > 253 || !dnsPattern.test(name)) {
     throw new SyntaxError("expected an address, a range, or a DNS name such as example.com or *.example.com");
   }
@@ -184,7 +187,9 @@ function formatPeer(peer: Peer): string {
     case "label":
       return `label:${peer.key}=${peer.value}`;
     case "dns":
-      return peer.isWildcard ? `*.${peer.name}` : peer.name;
+      if (peer.isWildcard) return `*.${peer.name}`;
+      // Without a dot it would be the name of a service.
+      return peer.name.includes(".") ? peer.name : `${peer.name}.`;
     case "cidr":
       return peer.cidr.prefix === bitsOf(familyOf(peer.cidr.address)) ? peer.cidr.address : formatCidr(peer.cidr);
     case "any":

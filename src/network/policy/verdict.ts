@@ -5,7 +5,7 @@ import type { Identity, Workload } from "../owner.ts";
 import type { AddressClass } from "./address-classes.ts";
 import { identityKeys, type KeyExists, peerFor, peerKeys, stackOf } from "./identity.ts";
 import { acceptedPolicy, hasPolicy, type Labels, type Mode } from "./labels.ts";
-import { type Peer, type PortProtocol, type Ports, parseRules, type Rule, type Side } from "./rules.ts";
+import { type Peer, type PortProtocol, type Ports, parseRules, portProtocols, type Rule, type Side } from "./rules.ts";
 
 export interface PolicyNetwork {
   readonly name: string;
@@ -79,6 +79,12 @@ export type Party =
 export type Target =
   | { readonly protocol: PortProtocol; readonly port: number }
   | { readonly protocol: "icmp" | "other" };
+
+/** The target of a flow. */
+export function targetOf({ protocol, port }: { readonly protocol: string; readonly port: number }): Target {
+  const withPorts = portProtocols.find((one) => one === protocol);
+  return withPorts === undefined ? { protocol: protocol === "icmp" ? "icmp" : "other" } : { protocol: withPorts, port };
+}
 
 export type Decision = { readonly side: Side } & (
   | { readonly verdict: "allowed"; readonly by: { readonly list: RuleList; readonly rule: Rule } | undefined }

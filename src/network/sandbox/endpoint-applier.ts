@@ -100,6 +100,7 @@ export class EndpointApplier implements Disposable {
         { isTakenOver },
         signal,
       );
+      await this.#deps.policy.audit.enter(live, signal);
     } else for (const { endpoint } of next) live.applied.set(endpoint.id, endpoint);
     await this.#updateExternalConnectivity(live, next, signal);
     if (live.kind === "container") writeContainerFiles(live.request.filesDirectory, live.id, files);

@@ -208,6 +208,7 @@ export class SandboxEndpoints {
       dnsNames: this.#dnsNames(live, item),
       interfaceName,
       attachmentId: attachment === undefined || attachment.id === "" ? undefined : attachment.id,
+      recordsLookups: true,
       ports: [],
     };
     catalogue.reserve(endpoint);

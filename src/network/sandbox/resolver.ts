@@ -44,7 +44,6 @@ export async function settleResolver(
       upstreams: () => (policy.isJudged(live.id) ? upstreamsUnderPolicy(deps, live) : live.upstreams),
       filter: {
         mayForward: (name) => policy.mayForward(live.id, name),
-        needsAddresses: () => policy.isJudged(live.id),
         learn: (name, addresses) => policy.learn(live.id, name, addresses),
       },
       searchesFirst: () => live.searchesFirst,

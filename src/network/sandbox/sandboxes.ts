@@ -381,6 +381,7 @@ export class Sandboxes {
       async () => {
         await live?.dns?.[Symbol.asyncDispose]();
       },
+      () => this.#deps.policy.audit.leave(sandboxId, signal),
       () => this.#deps.egress.leave(sandboxId, signal),
       () => this.#applier.leave({ live, endpoints }, signal),
       () => (isHost ? undefined : kernel.reconcile(`sandbox/${sandboxId}`, [], signal)),
