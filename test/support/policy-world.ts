@@ -233,8 +233,13 @@ async function exchange(
   }
 }
 
-/** A name server at `outsideIp` that answers with these records, and notes the names that it is asked for. */
-export function nameServer(kernel: Kernel, ns: Netns, records: Readonly<Record<string, readonly dnsPacket.Answer[]>>) {
+/** A name server that answers with these records, and notes the names that it is asked for. */
+export function nameServer(
+  kernel: Kernel,
+  ns: Netns,
+  records: Readonly<Record<string, readonly dnsPacket.Answer[]>>,
+  address = outsideIp,
+) {
   const queried: string[] = [];
   const socket = createSocket("udp4");
   socket.on("message", (bytes, from) => {
@@ -244,7 +249,7 @@ export function nameServer(kernel: Kernel, ns: Netns, records: Readonly<Record<s
     const answer = dnsPacket.encode({ type: "response", id, questions, answers: [...(records[name] ?? [])] });
     socket.send(answer, from.port, from.address);
   });
-  socket.bind({ fd: kernel.openSocket(ns, { type: "udp", address: outsideIp, portHostOrder: 53 }) });
+  socket.bind({ fd: kernel.openSocket(ns, { type: "udp", address, portHostOrder: 53 }) });
   return { queried, [Symbol.dispose]: () => void socket.close() };
 }
 
