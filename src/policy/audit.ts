@@ -1,6 +1,6 @@
 // Collects what a suggestion needs from the swarm: flows, networks, gateways and the nodes that ran the tasks.
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
-import { type ContainerRecord, userLabelsOf } from "../engine/mod.ts";
+import { userLabelsOf } from "../engine/mod.ts";
 import type { AuditReport, Flow, Flows } from "../flows/mod.ts";
 import { acceptedPolicy, containerWorkload, type Network, type Participant, policyLabels } from "../network/mod.ts";
 import { egressOf } from "../swarm/mod.ts";
@@ -13,7 +13,6 @@ import { listServices, type ServiceParticipant, type WorkloadSources } from "./w
 
 export interface AuditSources extends WorkloadSources {
   readonly flows: Pick<Flows, "audit">;
-  readonly containers: { list(): readonly ContainerRecord[] };
 }
 
 interface AuditRequest {

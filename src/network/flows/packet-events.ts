@@ -10,6 +10,7 @@ import {
   outsideEnd,
   probeHopLimit,
 } from "./model.ts";
+import { firstEphemeralPort } from "./open-connections.ts";
 import { type FlowVerdict, parseFlowPrefix } from "./report-rules.ts";
 
 const protocolNames = new Map([
@@ -89,6 +90,8 @@ export function eventsOf(
 
   const isOngoing = report.weight === 0 && protocolOf(packet) === "tcp" && verdict !== "refused";
   if (isOngoing && [source, destination].some((address) => directory.isReused(address, atMs))) return [];
+  // A connection that is under way while the table is being loaded can be tracked from its server's side.
+  if (isOngoing && client.port < firstEphemeralPort && server.port >= firstEphemeralPort) return [];
 
   const clientClass = client.workload === undefined ? directory.classOf(client.address) : undefined;
   const protocol = protocolOf(packet);

@@ -59,6 +59,12 @@ test("a packet of the server is reported as its client's connection", () => {
   assert.equal(reported("connection refused from 0 reply", "10.0.0.2:5432", "10.0.0.1:40000"), expected);
 });
 
+test("a server's answer to a client's port is no call, but a new connection to such a port is", () => {
+  const ends = ["10.0.0.2:5432", "10.0.0.1:46014"] as const;
+  assert.equal(reported("connection allowed to 0 original", ...ends), "");
+  assert.equal(reported("connection allowed to 1 original", ...ends), "service db > service web:46014 x1");
+});
+
 test("an outside address has the name by which the caller itself has found it", () => {
   const prefix = "connection allowed to 1 original";
   assert.equal(reported(prefix, "10.0.0.1:1", "203.0.113.1:443"), "service web > domain api.example.com:443 x1");
