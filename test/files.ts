@@ -9,6 +9,7 @@
 export const firstTier: readonly string[] = [
   "installed/first-install",
   "conformance/walkthrough",
+  "integration/network/connectivity-sample",
   "integration/daemon/live-restore",
   "integration/node/dockerd-joins",
   "integration/network/portmapping/published-ports",

@@ -1,7 +1,6 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { weft } from "../support/doctor.ts";
-import { command, succeeds } from "../support/lab.ts";
 import { type Hosts, request, runIn } from "./hosts.ts";
 import type { Layout } from "./layout.ts";
 import { outsideNamespace } from "./outside.ts";
@@ -16,7 +15,7 @@ export async function connectPeer(hosts: Hosts, { names }: Layout): Promise<Conn
   await using stack = new AsyncDisposableStack();
   const { Name: via } = await request<{ readonly Name: string }>(worker, "/info");
   const add = [...weft, "peer", "add", names.peer, "--network", names.network, "--via", via];
-  const file = await succeeds("weft peer add", () => command(["env", `DOCKER_HOST=unix://${manager.socket}`, ...add]));
+  const file = await runIn(outsideNamespace(hosts), "env", `DOCKER_HOST=unix://${manager.socket}`, ...add);
   stack.defer(() => request(manager, "/weft/peers/remove", { name: names.peer }));
   const directory = stack.adopt(await mkdtemp(`${tmpdir()}/weft-peer-`), (path) => rm(path, { recursive: true }));
   const path = `${directory}/${hosts.name}pc.conf`;

@@ -17,7 +17,7 @@ import {
   verdictOnUnlisted,
 } from "./model.ts";
 import { outsideNamespace } from "./outside.ts";
-import { formatPath, type Path, pathsOf, protocolsOf } from "./paths.ts";
+import { formatPath, isHairpin, type Path, pathsOf, protocolsOf } from "./paths.ts";
 import { type Attempt, answerTimeoutMs, type Results } from "./results.ts";
 import { noAnswer } from "./servers.ts";
 import { connectTcp, type LocalEnd, openUdp } from "./sockets.ts";
@@ -27,7 +27,7 @@ const small = randomBytes(20);
 const megabytes = Array.from({ length: 16 }, () => randomBytes(128 * 1024));
 /** The first fits a container's interface but not every path, and the second fits neither. */
 const [fullDatagram, largeDatagram] = [randomBytes(1360), randomBytes(4000)];
-/** It is below the ports that the kernel chooses. */
+/** It is below the ports of all other probes. */
 const sharedSourcePort = 20_000;
 
 export class Probes {
@@ -47,7 +47,11 @@ export class Probes {
 
   /** A path MTU that one probe has learnt would hide that another cannot learn it, so all are forgotten in between. */
   async large(): Promise<void> {
-    const groups = Map.groupBy(this.#paths, ({ via, entry }) => via === "task address" || entry === "worker");
+    const groups = Map.groupBy(this.#paths, (path) => {
+      // br_netfilter drops their fragments once a relay has taught the host a smaller MTU (docs/networks.md).
+      if (isHairpin(path)) return "hairpin";
+      return path.via === "task address" || path.entry === "worker" ? "second address" : "first address";
+    });
     for (const paths of groups.values()) {
       await this.#forgetPathMtus();
       await this.#transfer(paths);
@@ -225,7 +229,11 @@ export class Probes {
 
   async #forgetPathMtus(): Promise<void> {
     const { hosts, server, clients } = this.#deployment;
-    const namespaces = [outsideNamespace(hosts), server.namespace, ...roles.map((role) => clients[role].namespace)];
+    const namespaces = [
+      outsideNamespace(hosts),
+      server.namespace,
+      ...roles.flatMap((role) => [clients[role].namespace, hosts[role].namespace]),
+    ];
     await Promise.all(
       namespaces.map((one) => runIn(one, "sh", "-c", "ip route flush cache && ip -6 route flush cache")),
     );

@@ -9,7 +9,7 @@ import { giveToDgram, openBoundSocket, openUnboundSocket } from "../../src/kerne
 export interface LocalEnd {
   readonly namespace: string;
   readonly address: string;
-  /** 0 lets the kernel choose. */
+  /** 0 stands for any. */
   readonly port: number;
 }
 
@@ -27,9 +27,13 @@ export function bind(type: "tcp" | "udp", { namespace, address, port }: LocalEnd
   return openIn(namespace, () => openBoundSocket({ type, address: parseIp(address), portHostOrder: port }));
 }
 
+/** Ports for UDP clients are taken in turn. With random ones, a probe would now and then continue another's flow. */
+const clientPorts = { first: 21_000, count: 11_000, taken: 0 };
+
 export function openUdp(local: LocalEnd): UdpSocket {
   const socket = createSocket(isIPv6(local.address) ? "udp6" : "udp4");
-  giveToDgram(socket, bind("udp", local));
+  const port = local.port || clientPorts.first + (clientPorts.taken++ % clientPorts.count);
+  giveToDgram(socket, bind("udp", { ...local, port }));
   return socket;
 }
 

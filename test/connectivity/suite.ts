@@ -36,7 +36,7 @@ export async function testCombinations(
 }
 
 /** Only the waits repeat anything. A probe that counts has one attempt. */
-export async function examine(
+async function examine(
   before: Deployment,
 ): Promise<{ readonly probeCount: number; readonly mismatches: readonly string[] }> {
   const results = new Results(before.servers);
