@@ -25,6 +25,7 @@ test("an entry that names nothing gets the nearest name", () => {
     ANY: "any",
     "postgres:5432": "db:5432",
     "db.internal": "db",
+    "tasks.db:5432": "db:5432",
     feed: "blog_feed",
     "container:api": "api",
     "stack:blgo": "stack:blog",

@@ -39,7 +39,10 @@ export function mistakeFinder(
   const keys = new Set(known.flatMap(({ identity }) => identityKeys(identity)));
   const exists: KeyExists = (key) => keys.has(key) || existsElsewhere(key);
   const byAlias = Map.groupBy(
-    known.flatMap(({ identity, aliases = [] }) => aliases.map((alias) => ({ alias, identity }))),
+    known.flatMap(({ identity, aliases = [] }) => {
+      const ofTasks = identity.kind === "service" ? [identity.name, ...aliases].map((name) => `tasks.${name}`) : [];
+      return [...aliases, ...ofTasks].map((alias) => ({ alias, identity }));
+    }),
     ({ alias }) => alias,
   );
   return (owner, labels) => {

@@ -41,6 +41,10 @@ const changes: readonly (readonly [what: string, before: ServiceSpec, after: Ser
   ["removing one side", db({ ...rules, [to]: "none" }), db(rules), "to"],
   ["an audit", db(rules), db({ ...rules, [mode]: "audit" }), "from"],
   ["any", db(rules), db({ [from]: "api:5432, any" }), "from"],
+  ["any with a port", db(rules), db({ [from]: "any:5432" }), "from"],
+  ["all addresses", db(rules), db({ [from]: "0.0.0.0/0" }), "from"],
+  ["a longer list beside any with a port", db({ [from]: "any:80" }), db({ [from]: "any:80, api" })],
+  ["limiting any to a port", db({ [from]: "any" }), db({ [from]: "any:80" })],
   ["the default for clients", db({ ...rules, [clients]: "192.0.2.1" }), db(rules), "clients"],
   ["containers as clients", db(rules), db({ ...rules, [clients]: "any" }), "clients"],
   ["an open network", db({}, { networks: ["closed"] }), db({}, { networks: ["closed", "open"] }), "from"],
@@ -84,6 +88,13 @@ test("a change of policy keeps the rollback and a paused update, and the rollbac
   await services.updatePolicy([{ id: failed.id, add: { [mode]: "audit" }, remove: [] }]);
   assert.deepEqual((await update(db(rules, { image: "db:2" }))).updateStatus, updateStatus);
   assert.deepEqual(await rolledBack(), db(rules));
+});
+
+test("a rollback after the rules were removed brings them back, with the same version", async () => {
+  await services.createService(db(rules));
+  await update(db(rules, { image: "db:2" }));
+  await update(db({}, { image: "db:2" }));
+  assert.deepEqual(await rolledBack(), db(rules, { image: "db:2" }));
 });
 
 test("rules that came with a version go with it, unless the stack is locked", async () => {

@@ -4,6 +4,7 @@ import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { openedSides } from "../../network/mod.ts";
 import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import { checkNamedPorts } from "../../swarm/state/named-ports.ts";
@@ -102,10 +103,13 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   checkServicePolicy(draft, nextSpec, service);
   checkIngressIsThere(draft, nextSpec);
   checkVersion(service, update.version);
+  const [before, after] = [workloadIn(draft, service), workloadIn(draft, { ...service, spec: nextSpec })];
+  checkLock(draft, before, after);
   const isPolicyChange =
     update.rollback === "" && service.spec !== undefined && differsInPolicyAlone(service.spec, nextSpec);
-  const written = isPolicyChange && !isJob(nextSpec) ? withNewPolicy(service, nextSpec) : { ...next, spec: nextSpec };
-  checkLock(draft, workloadIn(draft, service), workloadIn(draft, written));
+  // A change that opens a side is an ordinary update, so that a rollback undoes the deploy of an old file.
+  const keepsRollback = isPolicyChange && !isJob(nextSpec) && openedSides(before, after).length === 0;
+  const written = keepsRollback ? withNewPolicy(service, nextSpec) : { ...next, spec: nextSpec };
   if (!isJob(update.spec)) draft.put("service", written);
   else {
     const iteration = (service.jobStatus?.jobIteration?.index ?? 0n) + 1n;

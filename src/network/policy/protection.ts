@@ -2,7 +2,7 @@
 import { getOwn } from "../../base/records.ts";
 import type { Participant } from "./host-policy.ts";
 import { hasPolicy, isPolicyLabel, type Labels, policyLabels, policyLabelsIn } from "./labels.ts";
-import { type Peer, type Side, sides } from "./rules.ts";
+import { formatRule, type Peer, type Side, sides } from "./rules.ts";
 import { effectivePolicy, type PolicyNetwork } from "./verdict.ts";
 
 export type Protection = "open" | "audited" | "enforced";
@@ -40,10 +40,21 @@ export function protectionOf(workload: Participant): Protection {
   return isAudited ? "audited" : "open";
 }
 
-/** The sides that rules have limited, and that a change opens to all on some network. A longer list opens nothing. */
+/** The entries that match every address, if only for some ports or one family, such as `any:5432` and `0.0.0.0/0`. */
+function entriesForAll(workload: Participant, side: Side): ReadonlySet<string> {
+  const rules = [undefined, ...workload.networks]
+    .flatMap((on) => effectivePolicy(workload, workload.networks, on)?.[side] ?? [])
+    .flatMap((list) => list.rules)
+    .filter(({ peer }) => peer.kind === "any" || (peer.kind === "cidr" && peer.cidr.prefix === 0));
+  return new Set(rules.map(formatRule));
+}
+
+/** The sides that rules have limited, and that a change opens to all on some network or port. */
 export function openedSides(before: Participant, after: Participant): readonly Side[] {
   const opened = sides.filter((side) => {
     const former = admittedByNetwork(before, side);
+    const wasLimited = Math.min(...former.values()) > admitted.everybody;
+    if (wasLimited && !entriesForAll(after, side).isSubsetOf(entriesForAll(before, side))) return true;
     return [...admittedByNetwork(after, side)].some(
       ([id, now]) => now < (former.get(id) ?? Math.min(...former.values())),
     );
