@@ -56,6 +56,8 @@ export function taskObjects(task: MeshTask, tracking: Tracking): readonly Kernel
     // The check of the source address is loose, because a client's address is reached through another interface than it
     // came from.
     { kind: "sysctl", ns, key: `net.ipv4.conf.${link}.rp_filter`, value: "2" },
+    // Linux 6.1 would pick the socket before a clashing source port is changed (task-zones.ts). This holds for IPv6 too.
+    { kind: "sysctl", ns, key: "net.ipv4.ip_early_demux", value: "0" },
   ];
   if (ipv6 === undefined) return objects;
   return [
