@@ -31,6 +31,11 @@ inOwnMachine(import.meta.filename, () => {
     const first = [await connect(other.address, 20_000), await connect(other.ipv6, 20_000)];
     // The task sees the node's address for these.
     const lines = [...first, await connect(other.address, 0, other.ns), await connect(other.ipv6, 0, other.ns)];
+    // The UDP flows must not expire, however long a restart takes.
+    const timeout = "net.netfilter.nf_conntrack_udp_timeout";
+    for (const path of [other.ns.path, `${other.directory}/netns/ingress_sbox`, task.ns.path]) {
+      shell(`nsenter --net=${path} sysctl -w ${timeout}=900 ${timeout}_stream=900`);
+    }
     const flows = [];
     for (const [family, ip] of [
       [4, other.address],
