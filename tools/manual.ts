@@ -8,10 +8,17 @@ import { fileURLToPath } from "node:url";
 import { helpOf } from "../src/cli/command.ts";
 import { commands, sections } from "../src/cli/commands.ts";
 import { helpText } from "../src/daemon/help.ts";
+import { openApiFile } from "./api/openapi.ts";
+import { apiPage } from "./api/reference-page.ts";
 import { dataPlanePage } from "./data-plane-page.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
-const generated = Object.entries({ "docs/commands.md": commandsPage, "docs/data-plane.md": dataPlanePage });
+const generated = Object.entries({
+  "docs/commands.md": commandsPage,
+  "docs/data-plane.md": dataPlanePage,
+  "docs/api.md": apiPage,
+  "docs/openapi.yaml": openApiFile,
+});
 
 /** All commands with their help texts, as Markdown. */
 function commandsPage(): string {

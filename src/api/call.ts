@@ -57,10 +57,11 @@ export type Route = {
   readonly method: "GET" | "HEAD" | "POST" | "PUT" | "DELETE";
   /** A path such as `/containers/{id}/json`. `{name...}` also matches slashes. */
   readonly path: string;
-} & (
+} & RouteHandler;
+
+export type RouteHandler =
   | { readonly handle: Handler; readonly hijack?: undefined }
-  | { readonly hijack: HijackHandler; readonly handle?: undefined }
-);
+  | { readonly hijack: HijackHandler; readonly handle?: undefined };
 
 export function json(value: unknown, status = 200): Reply {
   return { kind: "json", status, value };

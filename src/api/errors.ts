@@ -1,7 +1,7 @@
 import { EngineError, type ErrorCode, messageOf } from "../base/errors.ts";
 
 /** The only table from kinds of errors to HTTP status codes. */
-const statuses: Readonly<Record<ErrorCode, number>> = {
+export const statuses: Readonly<Record<ErrorCode, number>> = {
   invalid: 400,
   unauthenticated: 401,
   forbidden: 403,
@@ -17,6 +17,7 @@ const statuses: Readonly<Record<ErrorCode, number>> = {
 
 interface ErrorResponse {
   readonly status: number;
+  readonly code: ErrorCode;
   readonly message: string;
   /** Whether this is a problem of weftd and not of the client, so that it is logged. */
   readonly isInternal: boolean;
@@ -24,9 +25,17 @@ interface ErrorResponse {
 
 export function errorResponse(error: unknown): ErrorResponse {
   if (error instanceof EngineError) {
-    return { status: statuses[error.code], message: error.message, isInternal: false };
+    return { status: statuses[error.code], code: error.code, message: error.message, isInternal: false };
   }
-  return { status: 500, message: messageOf(error), isInternal: true };
+  return { status: 500, code: "internal", message: messageOf(error), isInternal: true };
+}
+
+/** Only errors below `/weft` have a code, because Docker's have nothing but a message. */
+export function errorBody(
+  url: string | undefined,
+  { message, code }: { readonly message: string; readonly code?: ErrorCode },
+): object {
+  return /^(?:\/v[\d.]+)?\/weft\//.test(url ?? "") ? { message, code } : { message };
 }
 
 export function invalid(message: string): EngineError {

@@ -9,7 +9,7 @@ import type { Server as NetServer } from "node:net";
 import { Duplex, Readable } from "node:stream";
 import type { TlsOptions } from "node:tls";
 import { discardBody } from "../base/discard.ts";
-import { EngineError, messageOf } from "../base/errors.ts";
+import { EngineError, type ErrorCode, messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { SocketFiles } from "../kernel/mod.ts";
 import { acceptHijack, type Hijacked, openFront, readUpgradeBody, refuseHijack } from "../wire/http/mod.ts";
@@ -17,7 +17,7 @@ import { type Authorizers, authorized } from "./authorization.ts";
 import { isJsonType, jsonBytes, maximumJsonBytes, parseJson, readBody } from "./body.ts";
 import { browserRefusal } from "./browsers.ts";
 import type { Call, Reply, Route } from "./call.ts";
-import { errorResponse } from "./errors.ts";
+import { errorBody, errorResponse, invalid } from "./errors.ts";
 import { type Listener, type Listening, listenAll } from "./listener.ts";
 import type { ApiModules } from "./modules.ts";
 import { Query } from "./query.ts";
@@ -254,15 +254,12 @@ class ApiServer {
         socket.destroy();
         return;
       }
-      const response =
-        error instanceof SyntaxError
-          ? { status: 400, message: `invalid JSON: ${error.message}`, isInternal: false }
-          : errorResponse(error);
+      const response = errorResponse(error instanceof SyntaxError ? invalid(`invalid JSON: ${error.message}`) : error);
       if (response.isInternal) this.#log.error("a request failed", { method: request.method, url: request.url, error });
       refuseHijack(socket, {
         status: response.status,
         reason: STATUS_CODES[response.status] ?? "Error",
-        body: JSON.stringify({ message: response.message }),
+        body: JSON.stringify(errorBody(request.url, response)),
       });
     }
   }
@@ -325,14 +322,14 @@ class ApiServer {
   async #refuse(
     request: IncomingMessage,
     response: ServerResponse,
-    { status, message }: { readonly status: number; readonly message: string },
+    { status, ...error }: { readonly status: number; readonly message: string; readonly code?: ErrorCode },
   ): Promise<void> {
     const first = await drain(request, this.#maxDiscardedBytes, respondAfterPauseMs);
     if (first === "done") {
-      sendJson(response, status, { message });
+      sendJson(response, status, errorBody(request.url, error));
       return;
     }
-    const body = jsonBytes({ message });
+    const body = jsonBytes(errorBody(request.url, error));
     response.writeHead(status, { "Content-Type": "application/json", "Content-Length": body.length });
     response.write(body);
     // A client that is still sending needs a moment to read the answer before its connection ends.

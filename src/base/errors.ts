@@ -1,7 +1,7 @@
 /** The kind of an `EngineError`. Only `api/errors.ts` translates these to HTTP status codes. */
 export type ErrorCode = (typeof errorCodes)[number];
 
-const errorCodes = [
+export const errorCodes = [
   "invalid",
   "unauthenticated",
   "forbidden",

@@ -1,7 +1,7 @@
-import type { AddedAddress, AddressStatus } from "../api/mod.ts";
+import type { AddressStatus } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon, responseOf, sendToDaemon } from "./daemon.ts";
 import { print, printLine, table } from "./output.ts";
+import { callWeft, noTimeout } from "./weft-api.ts";
 
 /** The commands for addresses that move between the swarm's nodes. */
 export const addressCommands: readonly Command[] = [
@@ -21,10 +21,8 @@ Run it on a manager, or name one in DOCKER_HOST.`,
     },
     example: "weft address add 192.0.2.50",
     run: async ({ words: [address = ""], value }, signal) => {
-      const json = { address, link: value("interface"), program: value("on-move") };
-      const added = (await responseOf(
-        await sendToDaemon({ path: "/weft/addresses", json }, process.env, signal),
-      )) as AddedAddress;
+      const body = { address, link: value("interface"), program: value("on-move") };
+      const added = await callWeft("POST /weft/addresses", { body, timeoutMs: noTimeout }, signal);
       printLine(`Added ${added.address}. Node ${added.holder} holds it.`);
       for (const warning of added.warnings) process.stderr.write(`Warning: ${warning}\n`);
       return 0;
@@ -36,7 +34,7 @@ Run it on a manager, or name one in DOCKER_HOST.`,
     options: { json: { about: "print JSON" } },
     example: "weft address ls",
     run: async ({ has }, signal) => {
-      const addresses = (await callDaemon("/weft/addresses", process.env, signal)) as readonly AddressStatus[];
+      const addresses = await callWeft("GET /weft/addresses", {}, signal);
       print(formatAddresses(addresses), addresses, has("json"));
       return 0;
     },
@@ -47,7 +45,7 @@ Run it on a manager, or name one in DOCKER_HOST.`,
     takes: [{ name: "ADDRESS", about: "the address" }],
     example: "weft address rm 192.0.2.50",
     run: async ({ words: [address = ""] }, signal) => {
-      await callDaemon("/weft/addresses/remove", process.env, signal, { address });
+      await callWeft("POST /weft/addresses/remove", { body: { address } }, signal);
       printLine(`Removed ${address}.`);
       return 0;
     },

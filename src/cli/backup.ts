@@ -1,18 +1,18 @@
 import { randomBytes } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
 import { open, readdir, readFile, rm, stat } from "node:fs/promises";
-import type { IncomingMessage } from "node:http";
 import { basename, dirname, join } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { BackupContents, RestoreReport, VolumeRestoreReport } from "../api/mod.ts";
+import type { BackupContents } from "../api/mod.ts";
 import { writeFileAtomic } from "../base/atomic-file.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
 import { formatContents, formatTaken } from "./backup-contents.ts";
 import type { Command, ParsedArguments } from "./command.ts";
-import { callDaemon, responseOf, restartOf, sendToDaemon } from "./daemon.ts";
+import { restartOf } from "./daemon.ts";
 import { print } from "./output.ts";
+import { callWeft, noTimeout, openWeft } from "./weft-api.ts";
 
 const passphrase = {
   "passphrase-file": {
@@ -80,19 +80,19 @@ async function backup(
 ): Promise<void> {
   const key = await keyOf(value("passphrase-file"));
   const body = {
-    volumes: has("volumes") ? (names.length > 0 ? names : "all") : [],
+    volumes: has("volumes") ? (names.length > 0 ? names : ("all" as const)) : [],
     images: has("images"),
     ...(key === undefined ? {} : { passphrase: key }),
   };
   let id = "";
   async function* download(until: AbortSignal): AsyncIterable<Uint8Array> {
-    const reply = await sendToDaemon({ path: "/weft/backup", json: body }, process.env, until);
+    const { reply } = await openWeft("POST /weft/backup", { body }, until);
     id = String(reply.headers["weft-backup"]);
     yield* addAbortSignal(until, reply);
   }
   if (file === "-") await pipeline(download(signal), process.stdout, { signal });
   else await writeWhole(file, download, signal);
-  const contents = (await callDaemon(`/weft/backup/${id}`, process.env, signal)) as BackupContents;
+  const contents = await callWeft("GET /weft/backup/{id}", { id }, signal);
   const bytes = file === "-" ? undefined : (await stat(file)).size;
   // This is written to standard error, because standard output may carry the backup.
   process.stderr.write(formatTaken(contents, { file, bytes, isSealed: contents.swarm.isLocked || key !== undefined }));
@@ -134,40 +134,35 @@ async function list(given: ParsedArguments, signal: AbortSignal): Promise<void> 
   print(formatContents(contents), contents, given.has("json"));
 }
 
-async function read({ words: [file = ""], value }: ParsedArguments, signal: AbortSignal): Promise<BackupContents> {
-  const wanted = { path: "/weft/backup/read", file, key: await keyOf(value("passphrase-file")) };
-  return (await responseOf(await upload(wanted, signal))) as BackupContents;
+async function read(given: ParsedArguments, signal: AbortSignal): Promise<BackupContents> {
+  return await callWeft("POST /weft/backup/read", await uploadOf(given), signal);
 }
 
 async function tryOut(given: ParsedArguments, signal: AbortSignal): Promise<void> {
   await list(given, signal);
-  const { occupants } = (await callDaemon("/weft/restore", process.env, signal)) as {
-    readonly occupants: readonly string[];
-  };
+  const { occupants } = await callWeft("GET /weft/restore", {}, signal);
   if (occupants.length > 0)
     throw new Error(`it cannot be restored here, because this host is not empty: it has ${occupants.join(", ")}`);
   if (!given.has("json"))
     process.stdout.write("\nThe file is complete and can be restored here. Nothing was changed.\n");
 }
 
-async function restore({ words: [file = ""], value }: ParsedArguments, signal: AbortSignal): Promise<void> {
-  const key = await keyOf(value("passphrase-file"));
-  const reply = await upload({ path: "/weft/restore", file, key }, signal);
+async function restore(given: ParsedArguments, signal: AbortSignal): Promise<void> {
+  const { reply, json } = await openWeft("POST /weft/restore", await uploadOf(given), signal);
   // The socket is kept in a variable, because the response has none any more when it was read.
   const { socket } = reply;
-  const report = (await responseOf(reply)) as RestoreReport;
+  const report = await json();
   process.stdout.write(formatContents(report.contents));
   for (const warning of report.warnings) process.stderr.write(`warning: ${warning}\n`);
   await restartOf(socket, process.env, restartTimeoutMs, signal);
   process.stdout.write(`\nRestored.${report.contents.swarm.role === "none" ? "" : nextSteps(report.contents)}\n`);
 }
 
-async function restoreVolume({ words: [file = ""], value }: ParsedArguments, signal: AbortSignal): Promise<void> {
-  const name = value("volume") ?? "";
-  const target = value("as") || name;
-  const path = `/weft/restore/volume?${new URLSearchParams({ name, as: target })}`;
-  const reply = await upload({ path, file, key: await keyOf(value("passphrase-file")) }, signal);
-  const { from, createdAt, node } = (await responseOf(reply)) as VolumeRestoreReport;
+async function restoreVolume(given: ParsedArguments, signal: AbortSignal): Promise<void> {
+  const name = given.value("volume") ?? "";
+  const target = given.value("as") || name;
+  const request = { ...(await uploadOf(given)), query: { name, as: target } };
+  const { from, createdAt, node } = await callWeft("POST /weft/restore/volume", request, signal);
   process.stdout.write(`Restored the volume ${target} from the backup of ${from}, made at ${createdAt}.\n`);
   if (node === null || target !== name) return;
   process.stdout.write(`To let services use this copy, run on a manager: ${shell`weft volume use ${name} ${node}`}\n`);
@@ -179,13 +174,11 @@ function nextSteps({ swarm }: BackupContents): string {
   return `${unlock}\nIf this host's address differs from the old one, run: docker swarm init --force-new-cluster --advertise-addr NEW`;
 }
 
-async function upload(
-  { path, file, key }: { readonly path: string; readonly file: string; readonly key: string | undefined },
-  signal: AbortSignal,
-): Promise<IncomingMessage> {
-  const source = file === "-" ? process.stdin : await opened(file);
+async function uploadOf({ words: [file = ""], value }: ParsedArguments) {
+  const key = await keyOf(value("passphrase-file"));
+  const upload = file === "-" ? process.stdin : await opened(file);
   const headers = key === undefined ? {} : { "weft-backup-key": Buffer.from(key).toString("base64") };
-  return await sendToDaemon({ path, body: source, headers }, process.env, signal);
+  return { upload, headers, timeoutMs: noTimeout };
 }
 
 async function opened(file: string): Promise<NodeJS.ReadableStream> {

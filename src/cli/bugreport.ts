@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { printLine } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 export const bugReportCommand: Command = {
   name: "bugreport",
@@ -14,7 +14,7 @@ commands, labels, secrets, configs, logins, keys or tokens.`,
   example: "weft bugreport",
   run: async ({ words: [path] }, signal) => {
     const id = randomBytes(4).toString("hex");
-    const report = (await callDaemon("/weft/bugreport", process.env, signal)) as object;
+    const report = await callWeft("GET /weft/bugreport", {}, signal);
     const file = path ?? `weft-bugreport-${id}.json`;
     // An existing file is never overwritten.
     await writeFile(file, `${JSON.stringify({ id, ...report }, undefined, 2)}\n`, { mode: 0o600, flag: "wx" });

@@ -3,13 +3,13 @@ import type { Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout } from "node:timers/promises";
-import { EngineError, messageOf } from "../base/errors.ts";
+import { EngineError, messageOf, toErrorCode } from "../base/errors.ts";
 import { allVisible, visible } from "../base/foreign-text.ts";
 import { parseJsonObject } from "../base/json.ts";
 import type { Environment } from "./context.ts";
 import { type Endpoint, endpointOf } from "./endpoint.ts";
 
-const responseTimeoutMs = 30_000;
+export const responseTimeoutMs = 30_000;
 const retryMs = 100;
 
 /**
@@ -78,14 +78,18 @@ function unreachable(endpoint: Endpoint, cause: unknown): EngineError {
 
 async function refusalIn(reply: IncomingMessage, request: { endpoint: Endpoint; path: string }): Promise<EngineError> {
   const text = await textOf(reply);
-  if (reply.statusCode === 404 && /page not found/.test(text)) {
+  const { message, code } = parseJsonObject(text);
+  // compat: dockerd and weftd report a path that they do not know by this text alone.
+  if (code === undefined && reply.statusCode === 404 && /page not found/.test(text)) {
     return new EngineError(
       "unsupported",
       `The daemon at ${request.endpoint.name} is not weftd, or is an older version without ${request.path}`,
     );
   }
-  const { message } = parseJsonObject(text);
-  return new EngineError("internal", visible(typeof message === "string" ? message : `status ${reply.statusCode}`));
+  return new EngineError(
+    toErrorCode(typeof code === "string" ? code : ""),
+    visible(typeof message === "string" ? message : `status ${reply.statusCode}`),
+  );
 }
 
 function reasonOf(error: unknown): string {

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import type { VersionReport } from "../api/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
+import { callWeft } from "./weft-api.ts";
 
 /** The commands for secrets and configs. */
 export const dataCommands: readonly Command[] = [commandFor("secret"), commandFor("config")];
@@ -19,8 +19,8 @@ function commandFor(kind: "secret" | "config"): Command {
     example: `weft ${kind} update site ./site.new`,
     run: async ({ words: [name = "", file = ""] }, signal) => {
       const data = file === "-" ? Buffer.concat(await Array.fromAsync(process.stdin)) : await readData(kind, file);
-      const path = `/weft/${kind}s/${encodeURIComponent(name)}/data`;
-      const report = (await callDaemon(path, process.env, signal, { data: data.toString("base64") })) as VersionReport;
+      const body = { data: data.toString("base64") };
+      const report = await callWeft(`POST /weft/${kind}s/{id}/data`, { id: name, body }, signal);
       process.stdout.write(formatVersion(name, report));
       return 0;
     },

@@ -1,10 +1,10 @@
-import type { DoctorReport, EncryptionResponse, Finding, PathReport } from "../api/mod.ts";
+import type { Finding } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { formatEncryption } from "./doctor-encryption.ts";
 import { formatPath, formatReport } from "./doctor-report.ts";
 import { portNumber } from "./option-values.ts";
 import { print } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 const requested =
   "Talks to the weftd in DOCKER_HOST, or to the one on this host. The exit status is 1 if something is wrong.";
@@ -30,12 +30,12 @@ found but no packets could be sent between them.`,
     example: "weft doctor web.1 db --port 5432",
     run: async ({ words: [from, to], has, value }, signal) => {
       if (from !== undefined && to !== undefined) {
-        const query = new URLSearchParams({ from, to, port: value("port") ?? "" });
-        const report = (await callDaemon(`/weft/doctor/path?${query}`, process.env, signal)) as PathReport;
+        const query = { from, to, port: has("port") ? Number(value("port")) : undefined };
+        const report = await callWeft("GET /weft/doctor/path", { query }, signal);
         print(formatPath(report, has("all")), report, has("json"));
         return report.findings.length > 0 ? 1 : report.untried === null ? 0 : 2;
       }
-      const report = (await callDaemon("/weft/doctor", process.env, signal)) as DoctorReport;
+      const report = await callWeft("GET /weft/doctor", { query: {} }, signal);
       print(formatReport(report, has("all")), report, has("json"));
       return report.findings.length === 0 ? 0 : 1;
     },
@@ -47,9 +47,9 @@ found but no packets could be sent between them.`,
     options: { json: { about: "print JSON" } },
     example: "weft doctor encryption",
     run: async ({ has }, signal) => {
-      const query = "/weft/doctor?check=swarm&check=encryption";
-      const { findings } = (await callDaemon(query, process.env, signal)) as DoctorReport;
-      const now = (await callDaemon("/weft/encryption", process.env, signal)) as EncryptionResponse;
+      const query = { check: ["swarm", "encryption"] };
+      const { findings } = await callWeft("GET /weft/doctor", { query }, signal);
+      const now = await callWeft("GET /weft/encryption", {}, signal);
       const problems = findings.filter(isAboutEncryption);
       print(formatEncryption(now, problems), { ...now, problems }, has("json"));
       return problems.length === 0 ? 0 : 1;

@@ -1,9 +1,7 @@
 import type { FirewallReport, HostTunnels, PortReport, Reach } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { print } from "./output.ts";
-
-type Report = FirewallReport & { readonly tunnels?: HostTunnels };
+import { callWeft } from "./weft-api.ts";
 
 export const firewallCommand: Command = {
   name: "firewall",
@@ -12,7 +10,7 @@ export const firewallCommand: Command = {
   options: { json: { about: "print JSON" } },
   example: "weft firewall",
   run: async ({ has }, signal) => {
-    const report = (await callDaemon("/weft/firewall", process.env, signal)) as Report;
+    const report = await callWeft("GET /weft/firewall", {}, signal);
     print(formatFirewall(report), report, has("json"));
     return 0;
   },
@@ -26,7 +24,7 @@ const callers: Readonly<Record<Reach["who"], string>> = {
 };
 
 /** The output of `weft firewall`. Pure. */
-export function formatFirewall(report: Report): string {
+export function formatFirewall(report: FirewallReport): string {
   const lines = report.ports.length === 0 ? ["No port is published on this host."] : report.ports.flatMap(formatPort);
   return `${[...lines, "", ...formatTunnels(report.tunnels), ...formatChains(report)].join("\n")}\n`;
 }

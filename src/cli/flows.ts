@@ -1,11 +1,10 @@
-import type { Flow, FlowsReport, Peer } from "../api/mod.ts";
+import type { Flow, FlowEnd, FlowsReport, InputOf } from "../api/mod.ts";
 import { EngineError } from "../base/errors.ts";
-import { allVisible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
 import type { Command } from "./command.ts";
-import { callDaemon, jsonLines, sendToDaemon } from "./daemon.ts";
 import type { OptionValue } from "./option-values.ts";
 import { print, printLine, table, warn } from "./output.ts";
+import { callWeft, openWeft } from "./weft-api.ts";
 
 /** Go's durations, and days. */
 function parseAge(text: string): number | undefined {
@@ -31,12 +30,12 @@ On a manager it shows the whole swarm, elsewhere this host.`,
   },
   example: "weft flows shop --refused --follow",
   run: async ({ words: [name = ""], has, value }, signal) => {
-    const path = `/weft/flows?${new URLSearchParams({ name, ...sinceParameter(value("since")), ...(has("refused") && { refused: "1" }) })}`;
+    const query = { name, ...sinceParameter(value("since")), refused: has("refused") };
     if (has("follow")) {
-      await follow(`${path}&follow=1`, { isJson: has("json") }, signal);
+      await follow(query, { isJson: has("json") }, signal);
       return 0;
     }
-    const report = (await callDaemon(path, process.env, signal)) as FlowsReport;
+    const report = await callWeft("GET /weft/flows", { query }, signal);
     print(formatFlows(report.flows, Date.now()), report, has("json"));
     for (const warning of warningsOf(report)) warn(warning);
     return 0;
@@ -49,12 +48,16 @@ export function sinceParameter(text: string | undefined): { readonly since?: str
   return ageMs === undefined ? {} : { since: new Date(Math.max(0, Date.now() - ageMs)).toISOString() };
 }
 
-async function follow(path: string, { isJson }: { readonly isJson: boolean }, signal: AbortSignal): Promise<void> {
+async function follow(
+  query: InputOf<"GET /weft/flows">["query"],
+  { isJson }: { readonly isJson: boolean },
+  signal: AbortSignal,
+): Promise<void> {
   const line = (cells: readonly string[]) => cells.map((cell, at) => cell.padEnd(liveWidths[at] ?? 0)).join("   ");
   let needsHeader = !isJson;
   try {
-    for await (const received of jsonLines(await sendToDaemon({ path }, process.env, signal))) {
-      const report = allVisible(received as FlowsReport);
+    const response = await openWeft("GET /weft/flows", { query: { ...query, follow: true } }, signal);
+    for await (const report of response.lines()) {
       if (needsHeader) printLine(line(["TIME", ...headings]));
       needsHeader = false;
       for (const flow of report.flows) {
@@ -88,7 +91,7 @@ function verdictText({ verdict, side }: Flow): string {
   return `${verdict === "audited" ? "would be refused" : verdict} by weft.allow.${side}`;
 }
 
-function peerText({ kind, name }: Peer): string {
+function peerText({ kind, name }: FlowEnd): string {
   return kind === "many" ? "(others)" : name;
 }
 

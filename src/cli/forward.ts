@@ -1,14 +1,15 @@
 import { once, setMaxListeners } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import type { ForwardTarget } from "../api/mod.ts";
+import { pathOf } from "../api/contract/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { formatHostPort, type IpAddress, isLoopback, parseIp, tryParseIp } from "../base/ip.ts";
 import { getOwn } from "../base/records.ts";
 import { splice } from "../base/splice.ts";
 import { type Command, UsageError } from "./command.ts";
-import { callDaemon, upgradeAtDaemon } from "./daemon.ts";
+import { upgradeAtDaemon } from "./daemon.ts";
 import { isPort } from "./option-values.ts";
 import { printLine } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 export const forwardCommand: Command = {
   name: "forward",
@@ -35,8 +36,7 @@ service's first healthy task.`,
   run: async ({ words: [term = "", ...words], value }, signal) => {
     const pairs = words.map(parsePortPair);
     const address = parseIp(value("address") ?? "127.0.0.1");
-    const path = `/weft/forward?target=${encodeURIComponent(term)}`;
-    const target = (await callDaemon(path, process.env, signal)) as ForwardTarget;
+    const target = await callWeft("GET /weft/forward", { query: { target: term } }, signal);
     // Each connection listens to the signal.
     setMaxListeners(0, signal);
     using stack = new DisposableStack();
@@ -45,9 +45,10 @@ service's first healthy task.`,
     });
     const lines: string[] = [];
     for (const pair of pairs) {
+      const path = pathOf("POST /weft/forward", { query: { target: term, port: pair.remote } });
       const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
         clients.add(client.once("close", () => clients.delete(client)));
-        void forward(client, `${path}&port=${pair.remote}`, signal); // never rejects
+        void forward(client, path, signal); // never rejects
       });
       stack.defer(() => server.close());
       const local = formatHostPort(address, await listen(server, { address, pair }));

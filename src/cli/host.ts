@@ -1,8 +1,8 @@
 import { hostDown, hostPaths, hostRestart, hostStatus, hostUp, isService, releaseDockerNames } from "../host/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
-import { formatStoppedRoutes, type HttpStatus } from "./http.ts";
+import { formatStoppedRoutes } from "./http.ts";
 import { printLine } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 /**
  * The exit status of `weft status`. It is the same as that of `systemctl status`: scripts expect 3 if weftd is stopped.
@@ -67,7 +67,7 @@ async function release(signal: AbortSignal): Promise<void> {
 async function stoppedRoutes(): Promise<string> {
   try {
     const environment = { DOCKER_HOST: `unix://${hostPaths.socket}` };
-    return formatStoppedRoutes((await callDaemon("/weft/http", environment, AbortSignal.timeout(5000))) as HttpStatus);
+    return formatStoppedRoutes(await callWeft("GET /weft/http", { environment }, AbortSignal.timeout(5000)));
   } catch {
     // Only managers know the routes.
     return "";

@@ -3,8 +3,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { HttpStatus } from "../api/mod.ts";
 import { type Command, parseArguments } from "./command.ts";
-import { formatEnabled, formatStatus, formatStoppedRoutes, type HttpStatus, httpCommands, settingsOf } from "./http.ts";
+import { formatEnabled, formatStatus, formatStoppedRoutes, httpCommands, settingsOf } from "./http.ts";
 
 const route = { route: "a.example/", service: "shop", running: 2, wanted: 2, certificate: "-", leadsTo: "", fault: "" };
 const status: HttpStatus = {

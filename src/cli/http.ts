@@ -1,11 +1,14 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
+import type { HttpEnabled, HttpStatus } from "../api/mod.ts";
 import type { Command, ParsedArguments } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { isPort, listOf, networks, oneOf, partsOf, portNumber } from "./option-values.ts";
 import { print } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 const asks = "Run it on a manager, or name one in DOCKER_HOST.";
+
+const logLevels = ["errors", "all"] as const;
 
 const clusterOption = {
   value: "NAME",
@@ -44,7 +47,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
       log: {
         value: "WHAT",
         about: "errors or all: the requests in docker service logs weft-http (default errors)",
-        takes: oneOf("errors", "all"),
+        takes: oneOf(...logLevels),
       },
       "traefik-labels": { about: "also read Traefik's labels, as far as they are supported" },
       entrypoint: {
@@ -69,7 +72,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
     example: "weft http enable --email ops@example.com",
     run: async (given, signal) => {
       const body = await settingsOf(given);
-      const response = (await callDaemon("/weft/http/enable", process.env, signal, body)) as Enabled;
+      const response = await callWeft("POST /weft/http/enable", { body }, signal);
       process.stdout.write(formatEnabled(response));
       return 0;
     },
@@ -81,7 +84,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
     options: { cluster: clusterOption },
     example: "weft http disable",
     run: async ({ value }, signal) => {
-      await callDaemon("/weft/http/disable", process.env, signal, { cluster: value("cluster") ?? "" });
+      await callWeft("POST /weft/http/disable", { body: { cluster: value("cluster") ?? "" } }, signal);
       process.stdout.write("HTTP routing is disabled. The services keep running.\n");
       return 0;
     },
@@ -93,7 +96,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
     options: { json: { about: "print JSON" } },
     example: "weft http status",
     run: async ({ has }, signal) => {
-      const status = (await callDaemon("/weft/http", process.env, signal)) as HttpStatus;
+      const status = await callWeft("GET /weft/http", {}, signal);
       print(formatStatus(status), status, has("json"));
       return 0;
     },
@@ -102,7 +105,8 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
 
 /** The settings that are given on the command line. All others keep their values. */
 export async function settingsOf({ value, has }: Pick<ParsedArguments, "has" | "value">) {
-  const [http, https, log, trust] = [value("http"), value("https"), value("log"), value("trust")];
+  const [http, https, trust] = [value("http"), value("https"), value("trust")];
+  const log = logLevels.find((level) => level === value("log"));
   const authority = await authorityOf({ has, value });
   const [constraint, entryPoints] = [value("constraint"), value("entrypoint")];
   return {
@@ -152,35 +156,13 @@ async function readBinding(file: string) {
   throw new Error(`${file} must contain two words for --eab: the key id and the HMAC key`);
 }
 
-interface Enabled {
-  readonly httpPort: number;
-  /** The names of services whose routes are in Traefik's labels, which are not read. */
-  readonly withTraefik: readonly string[];
-  /** The names of nodes that cannot run a proxy. */
-  readonly unable: readonly string[];
-  /**
-   * The ids of nodes that could run one, but are not trusted with the certificates' keys. An older manager does not
-   * send this.
-   */
-  readonly untrusted?: readonly string[];
-}
-
-export interface HttpStatus {
-  readonly isEnabled: boolean;
-  readonly routes: readonly {
-    readonly route: string;
-    readonly service: string;
-    readonly running: number;
-    readonly wanted: number;
-    readonly certificate: string;
-    readonly leadsTo: string;
-    readonly fault: string;
-  }[];
-  readonly nodes: readonly { readonly name: string; readonly isServing: boolean; readonly fault: string }[];
-}
-
-/** The output of `weft http enable`. Pure. */
-export function formatEnabled({ httpPort, withTraefik, unable, untrusted = [] }: Enabled): string {
+/** The output of `weft http enable`. An older manager does not send `untrusted`. Pure. */
+export function formatEnabled({
+  httpPort,
+  withTraefik,
+  unable,
+  untrusted = [],
+}: Omit<HttpEnabled, "untrusted"> & Partial<HttpEnabled>): string {
   const lines = [`HTTP routing is enabled: port ${httpPort} of every node serves the services with routes.`];
   if (withTraefik.length > 0) {
     lines.push(

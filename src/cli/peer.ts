@@ -4,10 +4,10 @@ import { networkInterfaces } from "node:os";
 import type { GatewayStatus, PeerProfile, PeerStatus } from "../api/mod.ts";
 import { tryParseCidr } from "../base/ip.ts";
 import type { Command } from "./command.ts";
-import { callDaemon, responseOf, sendToDaemon } from "./daemon.ts";
 import { partsOf, portNumber } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
 import { type LocalNetwork, peerFile, routableSubnets } from "./peer-file.ts";
+import { callWeft, noTimeout } from "./weft-api.ts";
 
 const addCommand: Command = {
   name: "peer add",
@@ -43,10 +43,8 @@ Run it on a manager, or name one in DOCKER_HOST.`,
     const { privateKey, publicKey } = newKeyPair();
     const via = partsOf(value("via") ?? "").map(parseVia);
     const port = has("port") ? Number(value("port")) : undefined;
-    const json = { name, publicKey, networks, via, port, range: value("range") };
-    const profile = (await responseOf(
-      await sendToDaemon({ path: "/weft/peers", json }, process.env, signal),
-    )) as PeerProfile;
+    const body = { name, publicKey, networks, via, port, range: value("range") };
+    const profile = await callWeft("POST /weft/peers", { body, timeoutMs: noTimeout }, signal);
     const { subnets, notes } = has("names-only")
       ? { subnets: [], notes: [] }
       : routableSubnets(profile, localNetworks());
@@ -67,7 +65,7 @@ export const peerCommands: readonly Command[] = [
     options: { json: { about: "print JSON" } },
     example: "weft peer ls",
     run: async ({ has }, signal) => {
-      const peers = (await callDaemon("/weft/peers", process.env, signal)) as readonly PeerStatus[];
+      const peers = await callWeft("GET /weft/peers", {}, signal);
       print(formatPeers(peers), peers, has("json"));
       return 0;
     },
@@ -79,8 +77,7 @@ export const peerCommands: readonly Command[] = [
     takes: [{ name: "NAME", about: "the peer" }],
     example: "weft peer rm alice",
     run: async ({ words: [name = ""] }, signal) => {
-      const response = await callDaemon("/weft/peers/remove", process.env, signal, { name });
-      const { unconfirmed } = response as { readonly unconfirmed: readonly GatewayStatus[] };
+      const { unconfirmed } = await callWeft("POST /weft/peers/remove", { body: { name } }, signal);
       printLine(`Removed peer ${name}.`);
       for (const { hostname, endpoint, error } of unconfirmed) {
         const reason = error === "" ? "" : ` (${error})`;

@@ -1,9 +1,8 @@
-import type { PolicyEntry, PolicyList } from "../api/mod.ts";
-import { allVisible } from "../base/foreign-text.ts";
+import type { PolicyEntry } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { formatFlows, sinceOption, sinceParameter, warningsOf } from "./flows.ts";
 import { print, table, warn } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 export const policyListCommand: Command = {
   name: "policy ls",
@@ -16,8 +15,8 @@ export const policyListCommand: Command = {
   },
   example: "weft policy ls shop",
   run: async ({ words: [name = ""], has, value }, signal) => {
-    const query = new URLSearchParams({ name, ...sinceParameter(value("since")) });
-    const list = allVisible((await callDaemon(`/weft/policy?${query}`, process.env, signal)) as PolicyList);
+    const query = { name, ...sinceParameter(value("since")) };
+    const list = await callWeft("GET /weft/policy", { query }, signal);
     print(formatEntries(list.entries, Date.now()), list, has("json"));
     for (const text of [...list.entries, list].flatMap(({ warnings }) => warnings)) warn(text);
     for (const text of warningsOf({ ...list, flows: [] })) warn(text);

@@ -1,10 +1,10 @@
-import type { CheckReport, LockReport, ModeReport, NetworkReport, PolicyNodeStatus, Suggestion } from "../api/mod.ts";
-import { allVisible, shell } from "../base/foreign-text.ts";
+import type { CheckReport, ModeReport, PolicyNodeStatus, Suggestion } from "../api/mod.ts";
+import { shell } from "../base/foreign-text.ts";
 import { type Command, type ParsedArguments, UsageError } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { durationText, sinceOption, sinceParameter } from "./flows.ts";
 import { print, printLine, table, warn } from "./output.ts";
 import { policyListCommand } from "./policy-list.ts";
+import { callWeft } from "./weft-api.ts";
 
 /** Differs from the status of an error, so that a script can expect a refusal. */
 const refusedStatus = 3;
@@ -20,9 +20,9 @@ Run it on a manager. Containers of compose get the label from their file.`,
     takes: [stackArgument],
     options: { network: { about: "NAME is a network: change all services on it" } },
     example: `weft policy ${mode} shop`,
-    run: async ({ words: [name], has }, signal) => {
+    run: async ({ words: [name = ""], has }, signal) => {
       const request = { name, isNetwork: has("network"), mode };
-      const report = (await callDaemon("/weft/policy/mode", process.env, signal, request)) as ModeReport;
+      const report = await callWeft("POST /weft/policy/mode", { body: request }, signal);
       return printChange(mode === "audit" ? "Auditing" : "Enforcing the rules of", report, printLine);
     },
   };
@@ -43,8 +43,8 @@ A DNS name is taken to have a public address.`,
     const [, bracketed, plain, port] = /^(?:\[(.+)\]|([^:]+)):([^:]+)$/.exec(callee) ?? [];
     const to = bracketed ?? plain;
     if (to === undefined || port === undefined) throw new UsageError(checkCommand, `"${callee}": expected TO:PORT`);
-    const query = new URLSearchParams({ from, to, port });
-    const report = (await callDaemon(`/weft/policy/check?${query}`, process.env, signal)) as CheckReport;
+    const query = { from, to, port };
+    const report = await callWeft("GET /weft/policy/check", { query }, signal);
     print(formatCheck(report, `${from} -> ${callee}`), report, has("json"));
     return report.verdict === "allowed" ? 0 : refusedStatus;
   },
@@ -60,8 +60,8 @@ const lockCommands: readonly Command[] = [
 Run it on a manager.`,
     takes: [lockArgument],
     example: "weft policy lock shop",
-    run: async ({ words: [name] }, signal) => {
-      const { unprotected } = (await callDaemon("/weft/policy/lock", process.env, signal, { name })) as LockReport;
+    run: async ({ words: [name = ""] }, signal) => {
+      const { unprotected } = await callWeft("POST /weft/policy/lock", { body: { name } }, signal);
       printLine(`Locked ${name}: changes that would open its services are refused.`);
       if (unprotected.length > 0) warn(`no rules are enforced for ${unprotected.join(", ")}`);
       return 0;
@@ -72,8 +72,8 @@ Run it on a manager.`,
     summary: "Remove the lock of a stack, and keep its rules",
     takes: [lockArgument],
     example: "weft policy unlock shop",
-    run: async ({ words: [name] }, signal) => {
-      await callDaemon("/weft/policy/unlock", process.env, signal, { name });
+    run: async ({ words: [name = ""] }, signal) => {
+      await callWeft("POST /weft/policy/unlock", { body: { name } }, signal);
       printLine(`Unlocked ${name}. Its rules are unchanged.`);
       return 0;
     },
@@ -94,14 +94,12 @@ restarting tasks, and returns when all nodes follow. Run it on a manager.`,
     clear: { about: "first remove both labels" },
   },
   example: "weft policy network shop_default --from stack:shop",
-  run: async ({ words: [name], has, value }, signal) => {
+  run: async ({ words: [name = ""], has, value }, signal) => {
     const given = Object.entries(networkLabels).filter(([option]) => has(option));
     if (given.length === 0 && !has("clear")) throw new UsageError(networkCommand, "expected --from, --mode or --clear");
-    const add = Object.fromEntries(given.map(([option, label]) => [label, value(option)]));
+    const add = Object.fromEntries(given.map(([option, label]) => [label, value(option) ?? ""]));
     const request = { name, add, remove: has("clear") ? Object.values(networkLabels) : [] };
-    const report = allVisible(
-      (await callDaemon("/weft/policy/network", process.env, signal, request)) as NetworkReport,
-    );
+    const report = await callWeft("POST /weft/policy/network", { body: request }, signal);
     const labels = Object.entries(report.labels).map(([label, text]) => `${label}=${JSON.stringify(text)}`);
     printLine(`Network ${name} has ${labels.join(" and ") || "no rules"}.`);
     return printProblems(report, printLine);
@@ -109,15 +107,15 @@ restarting tasks, and returns when all nodes follow. Run it on a manager.`,
 };
 
 async function suggest({ words: [name = ""], has, value }: ParsedArguments, signal: AbortSignal): Promise<number> {
-  const path = `/weft/policy/suggestion?${new URLSearchParams({ name, ...sinceParameter(value("since")) })}`;
-  const request = async (body?: object) =>
-    allVisible((await callDaemon(path, process.env, signal, body)) as Suggestion & { readonly applied?: ModeReport });
+  const query = { name, ...sinceParameter(value("since")) };
+  const request = (method: "GET" | "POST"): Promise<Suggestion & { readonly applied?: ModeReport }> =>
+    callWeft(`${method} /weft/policy/suggestion`, { query }, signal);
   const file = value("write");
   // Other commands need not wait for the YAML parser to load.
   const { prepareWrite } = await import("./policy-file.ts");
   // Nothing is applied if the file cannot take the labels.
-  if (file !== undefined && has("apply")) await prepareWrite(file, await request());
-  const suggestion = await request(has("apply") ? {} : undefined);
+  if (file !== undefined && has("apply")) await prepareWrite(file, await request("GET"));
+  const suggestion = await request(has("apply") ? "POST" : "GET");
   const { applied } = suggestion;
   print(formatSuggestion(suggestion, Date.now()), suggestion, has("json"));
   const toError = (line: string) => process.stderr.write(`${line}\n`);
@@ -163,7 +161,7 @@ export const policyCommands: readonly Command[] = [
     options: { json },
     example: "weft policy status",
     run: async ({ has }, signal) => {
-      const report = (await callDaemon("/weft/policy/status", process.env, signal)) as Pick<ModeReport, "nodes">;
+      const report = await callWeft("GET /weft/policy/status", {}, signal);
       const rows = report.nodes.map(({ node, state, reason }) => [node, state, reason]);
       print(table([["NODE", "STATE", "REASON"], ...rows]), report, has("json"));
       return report.nodes.some(isBehind) ? 1 : 0;

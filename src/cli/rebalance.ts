@@ -1,7 +1,7 @@
 import type { RebalanceReport } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { print } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 export const rebalanceCommand: Command = {
   name: "rebalance",
@@ -14,7 +14,7 @@ export const rebalanceCommand: Command = {
   example: "weft rebalance --dry-run web",
   run: async ({ words: services, has }, signal) => {
     const dryRun = has("dry-run");
-    const report = (await callDaemon("/weft/rebalance", process.env, signal, { services, dryRun })) as RebalanceReport;
+    const report = await callWeft("POST /weft/rebalance", { body: { services, dryRun } }, signal);
     print(formatRebalance(report, dryRun), report, has("json"));
     return 0;
   },

@@ -1,6 +1,7 @@
+import type { RegistryLogin } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { print, table } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 const server = { name: "SERVER[/PATH]", about: "the registry, or a part of it such as registry.example.com/team" };
 
@@ -19,10 +20,10 @@ export const registryCommands: readonly Command[] = [
     },
     example: "weft registry login -u deploy --password-stdin registry.example.com < password",
     run: async ({ words: [name = ""], value }, signal) => {
-      const username = value("username");
+      const username = value("username") ?? "";
       const input = Buffer.concat(await Array.fromAsync(process.stdin)).toString();
       const password = input.replace(/\r?\n$/, "");
-      await callDaemon("/weft/registries", process.env, signal, { server: name, username, password });
+      await callWeft("POST /weft/registries", { body: { server: name, username, password } }, signal);
       process.stdout.write(`Login Succeeded. All services use it to pull from ${name}.\n`);
       return 0;
     },
@@ -33,7 +34,7 @@ export const registryCommands: readonly Command[] = [
     takes: [server],
     example: "weft registry logout registry.example.com",
     run: async ({ words: [name = ""] }, signal) => {
-      await callDaemon("/weft/registries/remove", process.env, signal, { server: name });
+      await callWeft("POST /weft/registries/remove", { body: { server: name } }, signal);
       process.stdout.write(`Deleted the login for ${name}.\n`);
       return 0;
     },
@@ -44,21 +45,15 @@ export const registryCommands: readonly Command[] = [
     options: { json: { about: "print JSON" } },
     example: "weft registry ls",
     run: async ({ has }, signal) => {
-      const rows = (await callDaemon("/weft/registries", process.env, signal)) as readonly RegistryLoginRow[];
+      const rows = await callWeft("GET /weft/registries", {}, signal);
       print(formatRegistries(rows), rows, has("json"));
       return 0;
     },
   },
 ];
 
-export interface RegistryLoginRow {
-  readonly registry: string;
-  readonly username: string;
-  readonly updatedAt: string;
-}
-
 /** The output of `weft registry ls`. Pure. */
-export function formatRegistries(rows: readonly RegistryLoginRow[]): string {
+export function formatRegistries(rows: readonly RegistryLogin[]): string {
   if (rows.length === 0) return "No logins are stored.\n";
   return table([["REGISTRY", "USER", "SINCE"], ...rows.map((row) => [row.registry, row.username, row.updatedAt])]);
 }

@@ -1,6 +1,6 @@
 import type { KeyRotationReport, KeyTags } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
+import { callWeft } from "./weft-api.ts";
 
 export const rotateKeysCommand: Command = {
   name: "rotate-keys",
@@ -8,7 +8,7 @@ export const rotateKeysCommand: Command = {
   details: "Run it on a manager, or name one in DOCKER_HOST. They are also replaced automatically every 12 hours.",
   example: "weft rotate-keys",
   run: async (_given, signal) => {
-    const report = (await callDaemon("/weft/rotate-keys", process.env, signal, {})) as KeyRotationReport;
+    const report = await callWeft("POST /weft/rotate-keys", {}, signal);
     process.stdout.write(formatRotation(report));
     return 0;
   },

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeTunnels, PeerReport, UnderlayStatus } from "../api/mod.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { isPort, portNumber } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 const onManager = "Run it on a manager, or name one in DOCKER_HOST.";
 /** `enable` waits so long for direct paths, so that it shows what will stay. */
@@ -36,7 +36,7 @@ export const underlayCommands: readonly Command[] = [
         fallbackPort: number("fallback-port"),
         allowsPartial: has("allow-partial") || undefined,
       };
-      await callDaemon("/weft/underlay/enable", process.env, signal, request);
+      await callWeft("POST /weft/underlay/enable", { body: request }, signal);
       let status = await fetchStatus(signal);
       for (let check = 1; check < settle.looks && !isSettled(status); check++) {
         await sleep(settle.apartMs, undefined, { signal });
@@ -67,7 +67,7 @@ export const underlayCommands: readonly Command[] = [
     details: `${onManager} It is refused while a node is behind NAT.`,
     example: "weft underlay disable",
     run: async (_given, signal) => {
-      await callDaemon("/weft/underlay/disable", process.env, signal, {});
+      await callWeft("POST /weft/underlay/disable", {}, signal);
       printLine("The tunnels are off. Hosts need TCP and UDP 7946 and UDP 4789 between each other.");
       return 0;
     },
@@ -75,7 +75,7 @@ export const underlayCommands: readonly Command[] = [
 ];
 
 async function fetchStatus(signal: AbortSignal): Promise<UnderlayStatus> {
-  return (await callDaemon("/weft/underlay", process.env, signal)) as UnderlayStatus;
+  return await callWeft("GET /weft/underlay", {}, signal);
 }
 
 function isSettled({ nodes }: UnderlayStatus): boolean {

@@ -1,8 +1,8 @@
 import type { VolumeStatus } from "../api/mod.ts";
 import { shell } from "../base/foreign-text.ts";
 import type { Command } from "./command.ts";
-import { callDaemon } from "./daemon.ts";
 import { print, printLine, table } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
 
 const onManager = "Run it on a manager, or name one in DOCKER_HOST.";
 const volume = { name: "VOLUME", about: "the name that weft volume ls shows" };
@@ -17,7 +17,7 @@ export const volumeCommands: readonly Command[] = [
     options: { json: { about: "print JSON" } },
     example: "weft volume ls",
     run: async ({ has }, signal) => {
-      const statuses = (await callDaemon("/weft/volumes", process.env, signal)) as readonly VolumeStatus[];
+      const statuses = await callWeft("GET /weft/volumes", {}, signal);
       print(formatVolumes(statuses), statuses, has("json"));
       return 0;
     },
@@ -29,9 +29,9 @@ export const volumeCommands: readonly Command[] = [
     takes: [volume, { name: "NODE", about: "a node that has a volume of that name" }],
     options: { service },
     example: "weft volume use shop_data host2",
-    run: async ({ words: [name, node], value }, signal) => {
+    run: async ({ words: [name = "", node = ""], value }, signal) => {
       const body = { name, node, service: value("service") };
-      const statuses = (await callDaemon("/weft/volumes/use", process.env, signal, body)) as readonly VolumeStatus[];
+      const statuses = await callWeft("POST /weft/volumes/use", { body }, signal);
       printLine(`New tasks use the volume ${name} on ${node}.`);
       for (const { service, taskNode } of statuses.filter(({ state }) => state === "displaced")) {
         const command = shell`docker service update --force ${service}`;
@@ -47,8 +47,8 @@ export const volumeCommands: readonly Command[] = [
     takes: [volume],
     options: { service },
     example: "weft volume start-empty shop_data",
-    run: async ({ words: [name], value }, signal) => {
-      await callDaemon("/weft/volumes/start-empty", process.env, signal, { name, service: value("service") });
+    run: async ({ words: [name = ""], value }, signal) => {
+      await callWeft("POST /weft/volumes/start-empty", { body: { name, service: value("service") } }, signal);
       printLine(`The next task gets an empty volume ${name} on a node that has none. No file was deleted.`);
       return 0;
     },

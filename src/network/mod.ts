@@ -40,6 +40,7 @@ export * from "./policy/mod.ts";
 export type { FirewallReport, PortReport } from "./reach/explain.ts";
 export type { Reach } from "./reach/reach.ts";
 export { endpointRequestSchema, networkSchema } from "./record-schemas.ts";
+export { EndpointSettingsError } from "./sandbox/check-endpoint.ts";
 export { isNamedOnly, type ServiceSettings, type SettingsUpdate, type TaskSettings } from "./service-settings.ts";
 export type { FollowedServices, ServiceFollower } from "./services/followers.ts";
 export type { Backend as ServiceBackend, ServiceState } from "./services/service-table.ts";

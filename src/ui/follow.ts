@@ -1,13 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type {
-  AddressStatus,
-  DoctorReport,
-  FlowsReport,
-  NodeTraffic,
-  PeerStatus,
-  PolicyList,
-  UnderlayStatus,
-} from "../api/mod.ts";
+import { type InputOf, pathOf, type ResponseOf, type RouteName } from "../api/contract/mod.ts";
 import { anySignal } from "../base/async.ts";
 import { hasCode, messageOf } from "../base/errors.ts";
 import { getOwn } from "../base/records.ts";
@@ -156,17 +148,28 @@ async function watchHost(daemon: Daemon, first: HostView, report: (message: Mess
   }
 }
 
+/** Reads the routes below `/weft`, with the types of their contract. */
+function weftClient(daemon: Daemon, signal: AbortSignal) {
+  type GetRoute = Extract<RouteName, `GET ${string}`>;
+  return {
+    get: <Name extends GetRoute>(name: Name, input: InputOf<Name>) =>
+      daemon.get(pathOf(name, input), signal) as Promise<ResponseOf<Name>>,
+    lines: <Name extends GetRoute>(name: Name, input: InputOf<Name>) =>
+      daemon.lines(pathOf(name, input), signal) as Promise<AsyncIterable<ResponseOf<Name>>>,
+  };
+}
+
 async function sendTraffic(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
+  const weft = weftClient(daemon, signal);
   const sendRates = async () => {
-    for await (const line of await daemon.lines("/weft/traffic", signal))
-      report({ kind: "traffic", traffic: line as NodeTraffic });
+    for await (const traffic of await weft.lines("GET /weft/traffic", {})) report({ kind: "traffic", traffic });
   };
   const sendFlows = async () => {
     const since = new Date(Date.now() - refusalsMs).toISOString();
-    const { flows } = (await daemon.get(`/weft/flows?refused=1&since=${since}`, signal)) as FlowsReport;
+    const { flows } = await weft.get("GET /weft/flows", { query: { refused: true, since } });
     report({ kind: "refusals", flows });
-    for await (const line of await daemon.lines("/weft/flows?follow=1", signal))
-      report({ kind: "flows", flows: (line as FlowsReport).flows });
+    for await (const line of await weft.lines("GET /weft/flows", { query: { follow: true } }))
+      report({ kind: "flows", flows: line.flows });
   };
   const ignoreUnsupported = (error: unknown) => {
     // An older weftd does not have this. The page works without it.
@@ -177,33 +180,26 @@ async function sendTraffic(daemon: Daemon, report: (message: Message) => void, s
 
 /** Sends the doctor's findings, and the state of policy, tunnels, floating addresses and peers. */
 async function sendReports(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
-  const onDoctor = ({ findings }: DoctorReport) => report({ kind: "findings", findings });
-  const onTunnels = ({ nodes }: UnderlayStatus) => report({ kind: "tunnels", nodes });
-  const onAddresses = (addresses: readonly AddressStatus[]) => report({ kind: "addresses", addresses });
-  const onPeers = (peers: readonly PeerStatus[]) => report({ kind: "peers", peers });
-  const onPolicy = (policy: PolicyList) => report({ kind: "policy", policy });
+  const { get } = weftClient(daemon, signal);
+  const every = (everyMs: number, read: () => Promise<Message>) =>
+    refetch(async () => report(await read()), everyMs, signal);
   await Promise.all([
-    refetch(daemon, { path: "/weft/policy", everyMs: policyMs, onResponse: onPolicy }, signal),
-    refetch(daemon, { path: "/weft/addresses", everyMs: addressesMs, onResponse: onAddresses }, signal),
-    refetch(daemon, { path: "/weft/peers", everyMs: tunnelsMs, onResponse: onPeers }, signal),
-    refetch(daemon, { path: "/weft/doctor", everyMs: doctorMs, onResponse: onDoctor }, signal),
-    refetch(daemon, { path: "/weft/underlay", everyMs: tunnelsMs, onResponse: onTunnels }, signal),
+    every(policyMs, async () => ({ kind: "policy", policy: await get("GET /weft/policy", { query: {} }) })),
+    every(addressesMs, async () => ({ kind: "addresses", addresses: await get("GET /weft/addresses", {}) })),
+    every(tunnelsMs, async () => ({ kind: "peers", peers: await get("GET /weft/peers", {}) })),
+    every(doctorMs, async () => ({
+      kind: "findings",
+      findings: (await get("GET /weft/doctor", { query: {} })).findings,
+    })),
+    every(tunnelsMs, async () => ({ kind: "tunnels", nodes: (await get("GET /weft/underlay", {})).nodes })),
   ]);
 }
 
 /** Asks again and again for something whose changes cause no events. */
-async function refetch<T>(
-  daemon: Daemon,
-  {
-    path,
-    everyMs,
-    onResponse,
-  }: { readonly path: string; readonly everyMs: number; readonly onResponse: (answer: T) => void },
-  signal: AbortSignal,
-): Promise<void> {
+async function refetch(request: () => Promise<void>, everyMs: number, signal: AbortSignal): Promise<void> {
   for (;;) {
     try {
-      onResponse((await daemon.get(path, signal)) as T);
+      await request();
     } catch (error) {
       // An older weftd does not have it. After other failures the page continues with what it has.
       if (signal.aborted || hasCode(error, "unsupported")) return;

@@ -52,7 +52,7 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
  * no way round them: it may only pass on types from above.
  */
 const folders: Readonly<Record<string, readonly string[]>> = {
-  api: ["routes", "buildkit", "parse", "shapes"],
+  api: ["routes", "buildkit", "parse", "shapes", "contract"],
   doctor: ["path", "host"],
   engine: [
     ...["builds", "containers", "exec", "health", "images", "lifecycle", "cdi", "volumes", "files", "runtime-spec"],

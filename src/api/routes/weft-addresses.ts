@@ -1,25 +1,18 @@
-import * as z from "zod";
-import { json, type Route } from "../call.ts";
+import type { Route } from "../call.ts";
+import { addAddressBody, removeAddressBody } from "../contract/bodies.ts";
 import { decodeBody } from "../parse/go-json.ts";
-
-const addBody = z.object({ address: z.string(), link: z.string().optional(), program: z.string().optional() });
-const removeBody = z.object({ address: z.string() });
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft address`. Every node lists the addresses; only managers change them. */
 export const weftAddressRoutes: readonly Route[] = [
-  { method: "GET", path: "/weft/addresses", handle: async (_call, { edge }) => json(edge.addresses.list()) },
-  {
-    method: "POST",
-    path: "/weft/addresses",
-    handle: async (call, { edge }) =>
-      json(await edge.addresses.add(decodeBody(addBody, await call.json(), "address"), call.signal)),
-  },
-  {
-    method: "POST",
-    path: "/weft/addresses/remove",
-    handle: async (call, { edge }) => {
-      await edge.addresses.remove(decodeBody(removeBody, await call.json(), "address").address);
-      return json({});
-    },
-  },
+  jsonRoute("GET /weft/addresses", async (_call, { edge }) => edge.addresses.list()),
+  jsonRoute(
+    "POST /weft/addresses",
+    async (call, { edge }) =>
+      await edge.addresses.add(decodeBody(addAddressBody, await call.json(), "address"), call.signal),
+  ),
+  jsonRoute("POST /weft/addresses/remove", async (call, { edge }) => {
+    await edge.addresses.remove(decodeBody(removeAddressBody, await call.json(), "address").address);
+    return {};
+  }),
 ];

@@ -2,40 +2,24 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import * as z from "zod";
 import { Secret } from "../../base/secret.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
+import type { Call, Reply, Route } from "../call.ts";
+import { backupBody } from "../contract/bodies.ts";
 import { invalid } from "../errors.ts";
 import type { ApiModules } from "../modules.ts";
+import { jsonRoute, streamRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft backup` and `weft restore`. */
 export const weftBackupRoutes: readonly Route[] = [
-  { method: "POST", path: "/weft/backup", handle: take },
-  {
-    method: "GET",
-    path: "/weft/backup/{id}",
-    handle: ({ params }, { backups }) => json(backups.contents(params["id"] ?? "")),
-  },
-  {
-    method: "POST",
-    path: "/weft/backup/read",
-    handle: async (call, { backups }) => json(await backups.read(call.body, keyOf(call))),
-  },
-  {
-    method: "GET",
-    path: "/weft/restore",
-    handle: async (_call, { backups }) => json({ occupants: await backups.occupants() }),
-  },
-  { method: "POST", path: "/weft/restore", handle: restore },
-  { method: "POST", path: "/weft/restore/volume", handle: restoreVolume },
+  streamRoute("POST /weft/backup", { handle: take }),
+  jsonRoute("GET /weft/backup/{id}", ({ params }, { backups }) => backups.contents(params["id"] ?? "")),
+  jsonRoute("POST /weft/backup/read", async (call, { backups }) => await backups.read(call.body, keyOf(call))),
+  jsonRoute("GET /weft/restore", async (_call, { backups }) => ({ occupants: await backups.occupants() })),
+  jsonRoute("POST /weft/restore", restore),
+  jsonRoute("POST /weft/restore/volume", restoreVolume),
 ];
 
-const request = z.strictObject({
-  volumes: z.union([z.literal("all"), z.array(z.string())]).default([]),
-  images: z.boolean().default(false),
-  passphrase: z.string().min(1).optional(),
-});
-
 async function take(call: Call, { backups }: ApiModules): Promise<Reply> {
-  const parsed = request.safeParse((await call.json()) ?? {});
+  const parsed = backupBody.safeParse((await call.json()) ?? {});
   if (!parsed.success) throw invalid(`invalid request for a backup: ${z.prettifyError(parsed.error)}`);
   const { passphrase, ...wanted } = parsed.data;
   const { id, chunks } = await backups.take(
@@ -50,19 +34,19 @@ async function take(call: Call, { backups }: ApiModules): Promise<Reply> {
   };
 }
 
-async function restore(call: Call, { backups }: ApiModules): Promise<Reply> {
+async function restore(call: Call, { backups }: ApiModules) {
   const report = await backups.restore(call.body, keyOf(call), call.gone);
   // The restart begins after the response has been sent, which waits for authorization plugins.
   const restart = () => setImmediate(() => call.signal.aborted || backups.restart());
   if (call.gone.aborted) restart();
   else call.gone.addEventListener("abort", restart, { once: true });
-  return json(report);
+  return report;
 }
 
-async function restoreVolume(call: Call, { backups }: ApiModules): Promise<Reply> {
+async function restoreVolume(call: Call, { backups }: ApiModules) {
   const name = call.query.text("name");
   const target = call.query.text("as") || name;
-  return json(await backups.restoreVolume({ file: call.body, key: keyOf(call), name, target }, call.gone));
+  return await backups.restoreVolume({ file: call.body, key: keyOf(call), name, target }, call.gone);
 }
 
 /** The passphrase from the header. It is in base64, because it may contain any characters. */

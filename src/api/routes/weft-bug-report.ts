@@ -1,11 +1,8 @@
-import { json, type Route } from "../call.ts";
+import type { Route } from "../call.ts";
 import { bugReport, withoutSecrets } from "../shapes/bug-report.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft bugreport`. */
 export const weftBugReportRoutes: readonly Route[] = [
-  {
-    method: "GET",
-    path: "/weft/bugreport",
-    handle: async ({ gone }, modules) => json(withoutSecrets(await bugReport(modules, gone))),
-  },
+  jsonRoute("GET /weft/bugreport", async ({ gone }, modules) => withoutSecrets(await bugReport(modules, gone))),
 ];

@@ -1,12 +1,9 @@
-import { json, type Route } from "../call.ts";
+import type { Route } from "../call.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft firewall`. Docker has nothing below `/weft`. */
 export const weftFirewallRoutes: readonly Route[] = [
-  {
-    method: "GET",
-    path: "/weft/firewall",
-    handle: async (call, { networks, swarm }) => {
-      return json({ ...(await networks.firewall(call.gone)), tunnels: swarm.underlay.here() });
-    },
-  },
+  jsonRoute("GET /weft/firewall", async (call, { networks, swarm }) => {
+    return { ...(await networks.firewall(call.gone)), tunnels: swarm.underlay.here() };
+  }),
 ];

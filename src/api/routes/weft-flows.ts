@@ -4,13 +4,11 @@ import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import type { ApiModules } from "../modules.ts";
 import { flowJson } from "../shapes/flow.ts";
+import { jsonLine, streamRoute } from "./contract-route.ts";
 import { drained } from "./stream-pump.ts";
 
-/**
- * Weft's own API for `weft flows`, with the parameters `name`, `since` and `refused`. With `follow` the response is a
- * stream of reports, one in each line.
- */
-export const weftFlowsRoutes: readonly Route[] = [{ method: "GET", path: "/weft/flows", handle: listFlows }];
+/** Weft's own API for `weft flows`. */
+export const weftFlowsRoutes: readonly Route[] = [streamRoute("GET /weft/flows", { handle: listFlows })];
 
 async function listFlows({ query, gone }: Call, { flows }: ApiModules): Promise<Reply> {
   const name = parseDisplayName(query.text("name"));
@@ -23,7 +21,7 @@ async function listFlows({ query, gone }: Call, { flows }: ApiModules): Promise<
     contentType: "application/json",
     run: async (out) => {
       const publish = async (report: FlowsReport) => {
-        if (!out.write(`${JSON.stringify(reportJson(report))}\n`)) await drained(out);
+        if (!out.write(jsonLine("GET /weft/flows", reportJson(report)))) await drained(out);
       };
       try {
         await flows.follow(filter, publish, gone);

@@ -1,17 +1,12 @@
 import { splice } from "../../base/splice.ts";
-import { type Call, json, type Route } from "../call.ts";
+import type { Call, Route } from "../call.ts";
 import { invalid } from "../errors.ts";
+import { jsonRoute, streamRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft forward`. GET finds the container, and each POST carries one TCP connection to it. */
 export const weftForwardRoutes: readonly Route[] = [
-  {
-    method: "GET",
-    path: "/weft/forward",
-    handle: async (call, { edge }) => json(await edge.locate(termOf(call), call.gone)),
-  },
-  {
-    method: "POST",
-    path: "/weft/forward",
+  jsonRoute("GET /weft/forward", async (call, { edge }) => await edge.locate(termOf(call), call.gone)),
+  streamRoute("POST /weft/forward", {
     hijack: async (call, { edge }, accept) => {
       const port = call.query.integer("port") ?? 0;
       if (port < 1 || port > 65535) throw invalid(`invalid port ${port}: it must be 1 to 65535`);
@@ -22,7 +17,7 @@ export const weftForwardRoutes: readonly Route[] = [
       await closed;
       return undefined;
     },
-  },
+  }),
 ];
 
 function termOf({ query }: Call): string {

@@ -1,17 +1,13 @@
-import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import {
   ableLabel,
   accountSecretName,
-  authorities,
   type CertificateFacts,
   defaultSettings,
   failuresOf,
-  settingsFields as fields,
   isRouted,
   KnownCertificates,
-  type ProxySettings,
   proxyServiceName,
   type RoutedService,
   readService,
@@ -31,53 +27,26 @@ import {
 } from "../../swarm/mod.ts";
 import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
+import type { Call, Route } from "../call.ts";
+import { httpClusterBody, httpSettingsBody } from "../contract/bodies.ts";
 import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
 import { serviceStatus } from "../shapes/service.ts";
+import { jsonRoute } from "./contract-route.ts";
 import { routeRefusal } from "./route-policy.ts";
 
 /** Weft's own API for `weft http`: the proxies are a service too, and its spec keeps their settings. */
 export const weftHttpRoutes: readonly Route[] = [
-  { method: "GET", path: "/weft/http", handle: status },
-  { method: "POST", path: "/weft/http/enable", handle: enable },
-  { method: "POST", path: "/weft/http/disable", handle: disable },
+  jsonRoute("GET /weft/http", status),
+  jsonRoute("POST /weft/http/enable", enable),
+  jsonRoute("POST /weft/http/disable", disable),
 ];
 
-const authorityBody = z.object({
-  directoryUrl: z
-    .union([z.enum(["production", "staging"]).transform((name) => authorities[name]), z.url({ protocol: /^https$/ })])
-    .optional(),
-  email: z.union([z.literal(""), z.email()]).optional(),
-  rootPem: z.string().optional(),
-  dnsProgram: z.union([z.literal(""), z.string().regex(/^\/[^\0]{1,1000}$/)]).optional(),
-  binding: z
-    .object({ keyId: z.string().regex(/^\S{1,500}$/), macKey: z.string().regex(/^[\w-]{1,1000}={0,2}$/) })
-    .optional(),
-});
-
-const clusterBody = z.object({ cluster: fields.cluster.default("") });
-/** The settings in a request. A field that is missing keeps its current value. */
-const settingsBody = (kept: ProxySettings, constraints: readonly string[]) =>
-  z.object({
-    /** The constraints for nodes with proxies, written as for `docker service create --constraint`. */
-    constraints: z.array(z.string()).default([...constraints]),
-    httpPort: fields.httpPort.default(kept.httpPort),
-    log: fields.log.default(kept.log),
-    readsTraefik: fields.readsTraefik.default(kept.readsTraefik),
-    httpsPort: fields.httpsPort.default(kept.httpsPort),
-    /** The ports by the names that Traefik's labels use for entry points. */
-    entryPoints: fields.entryPoints.exactOptional(),
-    /** The authority that gives certificates, and the user's account there; null: there are no certificates. */
-    authority: authorityBody.nullable().optional(),
-    trusted: fields.trusted.default([...kept.trusted]),
-  });
-
-async function enable(call: Call, { swarm }: ApiModules): Promise<Reply> {
+async function enable(call: Call, { swarm }: ApiModules) {
   const control = swarm.control();
   const body = await call.json();
   const about = "settings of the HTTP proxies";
-  const { cluster } = decodeBody(clusterBody, body, about);
+  const { cluster } = decodeBody(httpClusterBody, body, about);
   const name = proxyServiceName(cluster);
   const before = await findService(swarm, name);
   if (before !== undefined && !isProxyService(before)) {
@@ -86,33 +55,33 @@ async function enable(call: Call, { swarm }: ApiModules): Promise<Reply> {
   }
   const { thumbprint: _, ...kept } = before === undefined ? { ...defaultSettings, cluster } : proxySettingsOf(before);
   const placement = before?.spec?.task?.placement?.constraints ?? [];
-  const { authority, constraints, ...given } = decodeBody(settingsBody(kept, placement), body, about);
+  const { authority, constraints = placement, ...given } = decodeBody(httpSettingsBody, body, about);
   const settings = await enableProxies(swarm, { before, settings: { ...kept, ...given }, constraints, authority });
   const nodes = await swarm.nodes();
   const unread = settings.readsTraefik
     ? []
     : (await control.services()).filter((one) => isRouted(one) && !isRouted(one, [settings]));
   const withTraefik = unread.map(({ spec: { annotations } = {} }) => annotations?.name ?? "");
-  return json({
+  return {
     httpPort: settings.httpPort,
     withTraefik,
     unable: nodes.filter((node) => !isAble(node)).map(hostnameOf),
     untrusted: nodes.filter((node) => isAble(node) && !isTrusted(node)).map(({ id }) => id),
-  });
+  };
 }
 
-async function disable(call: Call, { swarm }: ApiModules): Promise<Reply> {
-  const given = decodeBody(clusterBody, await call.json(), "which HTTP proxies to end");
+async function disable(call: Call, { swarm }: ApiModules) {
+  const given = decodeBody(httpClusterBody, await call.json(), "which HTTP proxies to end");
   const service = await findService(swarm, proxyServiceName(given.cluster));
   if (service === undefined || !isProxyService(service)) {
     const of = given.cluster === "" ? "" : ` with proxies ${given.cluster}`;
     throw new EngineError("not-found", `HTTP routing${of} is not enabled in this swarm`);
   }
   await swarm.control().removeService(service.id);
-  return json({});
+  return {};
 }
 
-async function status(_call: Call, { swarm, networks, clock }: ApiModules): Promise<Reply> {
+async function status(_call: Call, { swarm, networks, clock }: ApiModules) {
   const control = swarm.control();
   const services = await control.services();
   const sets = services.filter(isProxyService).map((service) => ({ service, settings: proxySettingsOf(service) }));
@@ -131,7 +100,7 @@ async function status(_call: Call, { swarm, networks, clock }: ApiModules): Prom
   const facts = await factsOf({ swarm, networks });
   const proxies = sets.map(({ settings }) => settings);
   const read = services.flatMap((service) => readService(service, facts, proxies)?.service ?? []);
-  return json({
+  return {
     isEnabled: sets.length > 0,
     routes: reportRoutes(
       counted,
@@ -144,7 +113,7 @@ async function status(_call: Call, { swarm, networks, clock }: ApiModules): Prom
       isServing: first === undefined || serving.has(node.id),
       fault: problemOf(node),
     })),
-  });
+  };
 }
 
 async function certificateFacts(

@@ -1,15 +1,14 @@
-import * as z from "zod";
-import { type Call, json, type Reply, type Route } from "../call.ts";
+import type { Call, Route } from "../call.ts";
+import { rebalanceBody } from "../contract/bodies.ts";
 import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
-
-const rebalanceBody = z.object({ services: z.array(z.string()), dryRun: z.boolean() });
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft rebalance`. */
-export const weftRebalanceRoutes: readonly Route[] = [{ method: "POST", path: "/weft/rebalance", handle: rebalance }];
+export const weftRebalanceRoutes: readonly Route[] = [jsonRoute("POST /weft/rebalance", rebalance)];
 
-async function rebalance(call: Call, { swarm }: ApiModules): Promise<Reply> {
+async function rebalance(call: Call, { swarm }: ApiModules) {
   const control = swarm.control();
   const { services, dryRun } = decodeBody(rebalanceBody, await call.json(), "rebalance request");
-  return json(await control.rebalance(services, dryRun));
+  return await control.rebalance(services, dryRun);
 }

@@ -2,10 +2,11 @@ import { measureTraffic } from "../../node/mod.ts";
 import type { NodeTraffic } from "../../swarm/mod.ts";
 import type { Call, Reply, Route } from "../call.ts";
 import type { ApiModules } from "../modules.ts";
+import { jsonLine, streamRoute } from "./contract-route.ts";
 import { drained } from "./stream-pump.ts";
 
 /** Weft's own API for `weft dashboard`: a line for each node every two seconds. */
-export const weftTrafficRoutes: readonly Route[] = [{ method: "GET", path: "/weft/traffic", handle: traffic }];
+export const weftTrafficRoutes: readonly Route[] = [streamRoute("GET /weft/traffic", { handle: traffic })];
 
 function traffic(call: Call, modules: ApiModules): Reply {
   const isManager = modules.swarm.info().controlAvailable;
@@ -15,7 +16,7 @@ function traffic(call: Call, modules: ApiModules): Reply {
     contentType: "application/json",
     run: async (out) => {
       try {
-        for await (const line of reported) if (!out.write(`${JSON.stringify(line)}\n`)) await drained(out);
+        for await (const line of reported) if (!out.write(jsonLine("GET /weft/traffic", line))) await drained(out);
       } catch (error) {
         if (!call.gone.aborted) throw error;
       }

@@ -16,7 +16,7 @@ test("secrets are removed from every text, and the rest stays", () => {
     count: 3n,
     none: null,
   };
-  const { log, count, none } = withoutSecrets(given) as { log: readonly string[]; count: number; none: null };
+  const { log, count, none } = withoutSecrets<unknown>(given) as { log: readonly string[]; count: number; none: null };
   const text = log.join("\n");
   for (const secret of ["00gqg3", "abc+def", "MHcCAQEE", "geheim", "eyJhbGci", "hunter2", "abc123"]) {
     assert.ok(!text.includes(secret), `${secret} is still in\n${text}`);

@@ -14,10 +14,11 @@ export async function bugReport(modules: ApiModules, signal: AbortSignal) {
   const { id: _, ...machine } = host;
   const now = clock.wall();
   const { state, error, controlAvailable, nodeAddress, remoteManagers } = swarm.info();
+  const runc = await modules.runc();
   const all = await networks.list();
   return {
     time: now.toISOString(),
-    host: machine,
+    host: { ...machine, runcVersion: runc?.version ?? "", runcCommit: runc?.source ?? "" },
     settings: { debug, dataRoot, execRoot, liveRestore, loggingDriver, cgroupDriver, addressPools, warnings },
     doctor: await doctor.examineHost([], signal),
     swarm: {
@@ -104,7 +105,8 @@ const secrets: readonly (readonly [what: RegExp, instead: string])[] = [
   [/((?:password|passwd|secret|token|api_?key)\\*["']?\s*[=:]\s*\\*["']?)[^\s"',;&}\\]+/gi, "$1[removed]"],
 ];
 
-/** The same value without the secrets in its texts. Pure. */
+/** The same value without the secrets in its texts. A bigint, which JSON lacks, becomes a number. Pure. */
+export function withoutSecrets<T>(value: T): T;
 export function withoutSecrets(value: unknown): unknown {
   if (typeof value === "string") return secrets.reduce((text, [what, instead]) => text.replace(what, instead), value);
   if (typeof value === "bigint") return Number(value);

@@ -1,40 +1,5 @@
-import type { IpAddress } from "../../base/ip.ts";
 import type { EncryptedPeer, EncryptionReport } from "../../network/mod.ts";
-
-/** `GET /weft/encryption`: the network module's report as JSON. */
-export interface EncryptionResponse {
-  /** The reason why this host cannot encrypt; null if it can. */
-  readonly fault: string | null;
-  /** The tags of the keys, oldest first. The second key is used for sending. */
-  readonly keyTags: readonly number[];
-  /** The number of seconds since the keys arrived; null: never. */
-  readonly keysAgeS: number | null;
-  readonly networks: readonly {
-    readonly id: string;
-    readonly name: string;
-    readonly vnis: readonly number[];
-    readonly isUp: boolean;
-    readonly isGuarded: boolean;
-    readonly peers: readonly EncryptionResponsePeer[];
-    readonly stoppedOut: number;
-    readonly stoppedIn: number;
-  }[];
-}
-
-export interface EncryptionResponsePeer {
-  readonly vtep: IpAddress;
-  readonly isEncrypted: boolean;
-  readonly reason: string | null;
-  readonly sendSpi: number | null;
-  readonly receiveSpis: readonly number[];
-  readonly keyAgeS: number | null;
-  readonly sentPackets: number;
-  readonly sentBytes: number;
-  readonly receivedPackets: number;
-  readonly receivedBytes: number;
-  readonly replayed: number;
-  readonly unauthentic: number;
-}
+import type { EncryptionResponse, EncryptionResponsePeer } from "../contract/mod.ts";
 
 export function encryptionResponse(report: EncryptionReport, nowMs: number): EncryptionResponse {
   const { fault: problem = null, keyTags, keysSinceMs, networks } = report;

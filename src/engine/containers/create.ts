@@ -1,9 +1,11 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import * as z from "zod";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import { shortId } from "../../base/ids.ts";
 import { checkStored, schemaOf } from "../../base/stored-json.ts";
 import type { ContainerNetworks, EndpointRequest } from "../../network/mod.ts";
+import { EndpointSettingsError } from "../../network/mod.ts";
 import type { Collection, RecordCodec } from "../../store/mod.ts";
 import { cgroupFacts } from "../cgroups/mod.ts";
 import type { Images } from "../engine.ts";
@@ -222,7 +224,7 @@ async function checkEndpoint(
   try {
     await networks.check({ mode, endpoints: [endpoint], publish: publishOf(spec) });
   } catch (error) {
-    if (!(error instanceof EngineError) || !error.message.startsWith("invalid endpoint settings:")) throw error;
+    if (!(error instanceof EndpointSettingsError)) throw error;
     throw new EngineError(error.code, `invalid config for network ${endpoint.network}: ${error.message}`, {
       cause: error,
     });

@@ -5,6 +5,16 @@ import { endpointOptionErrors } from "../drivers/endpoint-options.ts";
 import type { EndpointRequest, Network } from "../model.ts";
 import { hasNames } from "./names.ts";
 
+/** The addresses, aliases or options of an endpoint do not fit its network. */
+export class EndpointSettingsError extends EngineError {
+  constructor(lines: readonly string[]) {
+    super(
+      "invalid",
+      `invalid endpoint settings:\n${lines.length === 1 ? lines[0] : lines.map((line) => `* ${line}`).join("\n")}`,
+    );
+  }
+}
+
 /** Refuses an endpoint that does not fit its network. Pure. @throws {EngineError} in Docker's words. */
 export function checkEndpoint(network: Network, request: EndpointRequest): void {
   if (network.spec.configOnly) {
@@ -20,11 +30,7 @@ export function checkEndpoint(network: Network, request: EndpointRequest): void 
     lines.push("network-scoped alias is supported only for containers in user defined networks");
   }
   lines.push(...endpointOptionErrors(request.driverOptions));
-  if (lines.length > 0)
-    throw new EngineError(
-      "invalid",
-      `invalid endpoint settings:\n${lines.length === 1 ? lines[0] : lines.map((line) => `* ${line}`).join("\n")}`,
-    );
+  if (lines.length > 0) throw new EndpointSettingsError(lines);
 }
 
 function addressErrors(network: Network, request: EndpointRequest): readonly string[] {

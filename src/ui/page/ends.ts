@@ -1,4 +1,4 @@
-import type { Peer } from "../../api/mod.ts";
+import type { FlowEnd } from "../../api/mod.ts";
 import { valueFor } from "../../base/groups.ts";
 import type { Index, Member } from "./state.ts";
 
@@ -63,7 +63,7 @@ export class Ends {
     return this.#byAddress.get(`${network} ${address}`) ?? outside;
   }
 
-  of({ kind, name, stack = "" }: Peer): End {
+  of({ kind, name, stack = "" }: FlowEnd): End {
     if (kind !== "service" && kind !== "container" && kind !== "domain") return outside;
     const known = this.#byName.get(`${kind} ${name}`) ?? (kind === "container" ? this.#ofWeft(name) : undefined);
     if (known !== undefined) return known;
@@ -78,7 +78,7 @@ export class Ends {
       : undefined;
   }
 
-  #withoutPage({ kind, name, stack = "" }: Peer): End {
+  #withoutPage({ kind, name, stack = "" }: FlowEnd): End {
     const key = `${kind} ${name}`;
     return valueFor(this.#byName, key, () => ({ key, name, stack, page: undefined }));
   }

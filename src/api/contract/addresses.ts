@@ -1,0 +1,33 @@
+import * as z from "zod";
+import { addAddressBody, removeAddressBody } from "./bodies.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const addressStatus = namedObject("AddressStatus", {
+  address: z.string(),
+  link: z
+    .string()
+    .optional()
+    .describe("The interface that gets the address. By default it is the one whose subnet contains the address."),
+  program: z
+    .string()
+    .optional()
+    .describe("The program that a node runs when it takes the address. Only nodes that have it can hold the address."),
+  holder: z.string().nullable().describe("Null if no node holds it, or one is still running its program."),
+  standby: z.array(z.string()).describe("The nodes that would take it over."),
+  unable: z.array(z.object({ node: z.string(), reason: z.string() })),
+});
+export type AddressStatus = JsonOf<typeof addressStatus>;
+
+export const addressOperations = {
+  "GET /weft/addresses": { summary: "List the floating addresses", response: z.array(addressStatus) },
+  "POST /weft/addresses": {
+    summary: "Add a floating address",
+    body: addAddressBody,
+    response: addressStatus.extend({ warnings: z.array(z.string()) }),
+  },
+  "POST /weft/addresses/remove": {
+    summary: "Remove a floating address",
+    body: removeAddressBody,
+    response: z.object({}),
+  },
+} satisfies Operations;

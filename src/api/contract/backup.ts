@@ -1,0 +1,106 @@
+import * as z from "zod";
+import { backupBody } from "./bodies.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const backupContents = namedObject("BackupContents", {
+  weftVersion: z.string(),
+  hostname: z.string(),
+  createdAt: z.string(),
+  dataRoot: z.string().describe("The data root of the host that wrote the backup. Paths in the records begin with it."),
+  swarm: z.object({
+    role: z.enum(["manager", "none", "worker"]),
+    isLocked: z.boolean(),
+    services: z.array(z.string()),
+    secrets: z.number(),
+    configs: z.number(),
+    nodes: z.number(),
+  }),
+  containers: z.array(
+    z.object({
+      id: z.string(),
+      name: z.string(),
+      image: z.string(),
+      imageId: z.string(),
+      parent: z
+        .string()
+        .describe(
+          "The name of the image snapshot below the container's files. It is empty if the image is gone; then the backup has all of the container's files.",
+        ),
+      bytes: z.number().describe("The size of the files that the container has changed, as a tar."),
+    }),
+  ),
+  images: z.array(
+    z.object({
+      id: z.string(),
+      names: z.array(z.string()),
+      digests: z.array(z.string()).describe("The names in registries, such as `name@sha256:…`."),
+      isWhole: z.boolean().describe("Whether the backup has the layers of the image."),
+      bytes: z.number().describe("The image's size on disk."),
+    }),
+  ),
+  networks: z.array(z.string()),
+  volumes: z.array(
+    z.object({
+      name: z.string(),
+      bytes: z
+        .number()
+        .nullable()
+        .describe("The size of its files as a tar; null if the backup only has the volume's name and options."),
+    }),
+  ),
+  digests: z.record(z.string(), z.string()).describe("The SHA-256 of each other entry, by name."),
+});
+export type BackupContents = JsonOf<typeof backupContents>;
+
+const restoreReport = namedObject("RestoreReport", {
+  contents: backupContents,
+  warnings: z.array(z.string()).describe("The things that could not be restored, described for a person."),
+});
+export type RestoreReport = JsonOf<typeof restoreReport>;
+
+const volumeRestoreReport = namedObject("VolumeRestoreReport", {
+  from: z.string().describe("The host that wrote the backup."),
+  createdAt: z.string(),
+  node: z.string().nullable().describe("This host's name; null if it is in no swarm."),
+});
+export type VolumeRestoreReport = JsonOf<typeof volumeRestoreReport>;
+
+const keyHeader = z.object({
+  "Weft-Backup-Key": z.string().optional().describe("The passphrase or unlock key, in base64."),
+});
+
+export const backupOperations = {
+  "POST /weft/backup": {
+    summary: "Make a backup of this host",
+    body: backupBody,
+    stream: "file",
+    responseHeaders: z.object({ "Weft-Backup": z.string().describe("The id of the backup.") }),
+  },
+  "GET /weft/backup/{id}": { summary: "Show the contents of a backup that was just made", response: backupContents },
+  "POST /weft/backup/read": {
+    summary: "Check a backup and show its contents",
+    upload: true,
+    headers: keyHeader,
+    response: backupContents,
+  },
+  "GET /weft/restore": {
+    summary: "List what keeps a backup from being restored on this host",
+    response: z.object({ occupants: z.array(z.string()) }),
+  },
+  "POST /weft/restore": {
+    summary: "Restore a backup on an empty host, and restart weftd",
+    upload: true,
+    headers: keyHeader,
+    response: restoreReport,
+  },
+  "POST /weft/restore/volume": {
+    summary: "Restore one volume of a backup",
+    upload: true,
+    headers: keyHeader,
+    query: z.object({
+      name: z.string().describe("The volume in the backup."),
+      as: z.string().optional().describe("Its name on this host; by default the same."),
+    }),
+    response: volumeRestoreReport,
+  },
+} satisfies Operations;

@@ -1,0 +1,82 @@
+// The bodies of requests. They have their own file because they are the only schemas of the contract that weftd loads.
+import * as z from "zod";
+import { authorities, settingsFields as fields } from "../../http-routing/mod.ts";
+
+const port = z.int().min(1).max(65535);
+
+export const nameBody = z.object({ name: z.string() });
+
+export const addAddressBody = z.object({
+  address: z.string(),
+  link: z.string().optional(),
+  program: z.string().optional(),
+});
+export const removeAddressBody = z.object({ address: z.string() });
+
+export const backupBody = z.strictObject({
+  volumes: z.union([z.literal("all"), z.array(z.string())]).default([]),
+  images: z.boolean().default(false),
+  passphrase: z.string().min(1).optional(),
+});
+
+export const dataBody = z.object({ data: z.string().describe("The new data in base64.") });
+
+const authorityBody = z.object({
+  directoryUrl: z
+    .union([z.enum(["production", "staging"]).transform((name) => authorities[name]), z.url({ protocol: /^https$/ })])
+    .optional(),
+  email: z.union([z.literal(""), z.email()]).optional(),
+  rootPem: z.string().optional(),
+  dnsProgram: z.union([z.literal(""), z.string().regex(/^\/[^\0]{1,1000}$/)]).optional(),
+  binding: z
+    .object({ keyId: z.string().regex(/^\S{1,500}$/), macKey: z.string().regex(/^[\w-]{1,1000}={0,2}$/) })
+    .optional(),
+});
+
+export const httpClusterBody = z.object({ cluster: fields.cluster.default("") });
+export const httpSettingsBody = z.object({
+  constraints: z.array(z.string()).exactOptional().describe("The nodes with proxies, as in `--constraint`."),
+  httpPort: fields.httpPort.exactOptional(),
+  log: fields.log.exactOptional(),
+  readsTraefik: fields.readsTraefik.exactOptional(),
+  httpsPort: fields.httpsPort.exactOptional(),
+  entryPoints: fields.entryPoints.exactOptional().describe("The ports by the names that Traefik's labels use."),
+  authority: authorityBody.nullable().optional().describe("The ACME server and account; null for no certificates."),
+  trusted: fields.trusted.exactOptional(),
+});
+
+export const addPeerBody = z.object({
+  name: z.string(),
+  publicKey: z.string().describe("The device's WireGuard key in base64."),
+  networks: z.array(z.string().min(1)).min(1).max(100),
+  via: z.array(z.object({ node: z.string().min(1), host: z.string().optional() })).default([]),
+  port: port.optional(),
+  range: z.string().optional(),
+});
+
+export const policyModeBody = nameBody.extend({
+  isNetwork: z.boolean(),
+  mode: z.string().describe("`audit` or `enforce`."),
+});
+export const networkLabelsBody = nameBody.extend({
+  add: z.record(z.string(), z.string()).default({}),
+  remove: z.array(z.string()).default([]),
+});
+
+export const rebalanceBody = z.object({
+  services: z.array(z.string()).describe("Empty for all."),
+  dryRun: z.boolean(),
+});
+
+export const loginBody = z.object({ server: z.string(), username: z.string(), password: z.string() });
+export const logoutBody = z.object({ server: z.string() });
+
+export const underlayBody = z.object({
+  subnet: z.string().optional(),
+  port: port.optional(),
+  fallbackPort: port.or(z.literal(0)).optional(),
+  allowsPartial: z.boolean().optional(),
+});
+
+export const volumeBody = z.strictObject({ name: z.string().min(1), service: z.string().min(1).optional() });
+export const useVolumeBody = volumeBody.extend({ node: z.string().min(1) });

@@ -1,0 +1,123 @@
+import * as z from "zod";
+import { doctorReport } from "./doctor.ts";
+import { encryptionResponse } from "./encryption.ts";
+import { firewallReport } from "./firewall.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const bugReport = namedObject("BugReport", {
+  time: z.string(),
+  host: z.object({
+    hostname: z.string(),
+    weftVersion: z.string(),
+    gitCommit: z.string(),
+    buildTime: z.string(),
+    kernelVersion: z.string(),
+    operatingSystem: z.string(),
+    osVersion: z.string(),
+    architecture: z.string().describe("Docker's name for the processor, for `version`: amd64, arm64."),
+    machine: z.string().describe("The name that `uname -m` prints, for `info`: x86_64, aarch64."),
+    cpus: z.number(),
+    memoryBytes: z.number(),
+    cgroupVersion: z.enum(["1", "2"]),
+    hasAppArmor: z.boolean(),
+    containerdVersion: z.string(),
+    containerdCommit: z.string(),
+    containerdAddress: z.string(),
+    snapshotter: z.string().describe("containerd's snapshotter, shown as the storage driver."),
+    storageStatus: z.array(z.array(z.string())),
+    runcVersion: z.string(),
+    runcCommit: z.string(),
+  }),
+  settings: z.object({
+    debug: z.boolean(),
+    dataRoot: z.string(),
+    execRoot: z.string(),
+    liveRestore: z.boolean(),
+    loggingDriver: z.string(),
+    cgroupDriver: z.enum(["cgroupfs", "systemd"]),
+    addressPools: z.array(z.object({ base: z.string(), size: z.number() })),
+    warnings: z.array(z.string()),
+  }),
+  doctor: doctorReport,
+  swarm: z.object({
+    state: z.enum(["active", "error", "inactive", "locked", "pending"]),
+    error: z.string(),
+    controlAvailable: z.boolean(),
+    nodeAddress: z.string(),
+    managers: z.array(z.string()),
+    nodes: z
+      .array(
+        z.object({
+          id: z.string(),
+          name: z.string().optional(),
+          engine: z.string().optional(),
+          state: z.number().optional(),
+          message: z.string().optional(),
+          address: z.string().optional(),
+          availability: z.number().optional(),
+        }),
+      )
+      .optional(),
+    services: z
+      .array(
+        z.object({
+          id: z.string(),
+          name: z.string().optional(),
+          mode: z.enum(["global", "globalJob", "replicated", "replicatedJob"]).optional(),
+          update: z.string().optional(),
+        }),
+      )
+      .optional(),
+    tasks: z
+      .array(
+        z.object({
+          id: z.string(),
+          serviceId: z.string(),
+          slot: z.number(),
+          nodeId: z.string(),
+          desiredState: z.number(),
+          state: z.number().optional(),
+          error: z.string().optional(),
+        }),
+      )
+      .optional(),
+  }),
+  networks: z.array(
+    z.object({
+      id: z.string(),
+      name: z.string(),
+      driver: z.string(),
+      scope: z.enum(["global", "local", "swarm"]),
+      vnis: z.array(z.number()),
+      subnets: z.array(z.string()),
+      endpoints: z.array(
+        z.object({
+          name: z.string(),
+          mac: z.string().optional(),
+          ipv4: z.string().optional(),
+          ipv6: z.string().optional(),
+        }),
+      ),
+      peers: z.array(z.object({ name: z.string(), address: z.string() })).optional(),
+    }),
+  ),
+  firewall: firewallReport,
+  encryption: encryptionResponse,
+  containers: z.array(
+    z.object({
+      id: z.string(),
+      name: z.string(),
+      state: z.enum(["created", "dead", "exited", "removing", "running"]),
+      health: z.enum(["healthy", "starting", "unhealthy"]).optional(),
+      restartCount: z.number(),
+      image: z.string(),
+      networkMode: z.string(),
+    }),
+  ),
+  log: z.array(z.string()),
+});
+export type BugReport = JsonOf<typeof bugReport>;
+
+export const bugReportOperations = {
+  "GET /weft/bugreport": { summary: "Collect facts for the maintainers, without secrets", response: bugReport },
+} satisfies Operations;

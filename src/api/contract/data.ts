@@ -1,0 +1,22 @@
+import * as z from "zod";
+import { dataBody } from "./bodies.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const versionReport = namedObject("VersionReport", {
+  version: z.number(),
+  services: z.array(z.string()).describe("The names of services that are updated to the new version."),
+});
+export type VersionReport = JsonOf<typeof versionReport>;
+
+export const dataOperations = {
+  "POST /weft/secrets/{id}/data": {
+    summary: "Replace the data of a secret, given by name or id",
+    body: dataBody,
+    response: versionReport,
+  },
+  "POST /weft/configs/{id}/data": {
+    summary: "Replace the data of a config, given by name or id",
+    body: dataBody,
+    response: versionReport,
+  },
+} satisfies Operations;

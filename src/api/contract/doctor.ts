@@ -1,0 +1,67 @@
+import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const finding = namedObject("Finding", {
+  code: z.string().describe("A code such as `WEFT101`, which stays the same in all releases."),
+  severity: z
+    .enum(["error", "warning"])
+    .describe("`error`: traffic or the swarm suffers now. `warning`: it will suffer, or may."),
+  what: z.string().describe("One sentence with the names of hosts and containers."),
+  evidence: z.array(z.string()).describe("The facts that prove it, one on each line."),
+  remedy: z.string().describe("A command or setting that cures it."),
+  node: z.string().describe("The host where the cause is."),
+  network: z.string().optional().describe("The name of the network that suffers, if it is a single one."),
+});
+export type Finding = JsonOf<typeof finding>;
+
+const check = namedObject("Check", {
+  name: z.string(),
+  outcome: z.enum(["ok", "problem", "untested"]),
+  detail: z.string().describe("Reports what the check saw, or why it could test nothing."),
+});
+export type Check = JsonOf<typeof check>;
+
+export const doctorReport = namedObject("DoctorReport", {
+  node: z.string().describe("The name of the host that was examined."),
+  time: z.string().describe("The time in RFC 3339."),
+  tookMs: z.number(),
+  findings: z.array(finding).describe("The most important one first; empty on a healthy host."),
+  checks: z.array(check).describe("Everything that was examined, in order."),
+});
+export type DoctorReport = JsonOf<typeof doctorReport>;
+
+const pathEnd = namedObject("PathEnd", { container: z.string(), node: z.string() });
+
+const pathReport = namedObject("PathReport", {
+  from: pathEnd,
+  to: pathEnd,
+  tookMs: z.number(),
+  findings: z.array(finding).describe("The first one explains the others; empty if nothing was found."),
+  checks: z.array(check),
+  untried: z
+    .string()
+    .nullable()
+    .describe(
+      "The reason why no packets could be sent between them although they should. If this is set, missing findings do not mean that all is well.",
+    ),
+});
+export type PathReport = JsonOf<typeof pathReport>;
+
+export const doctorOperations = {
+  "GET /weft/doctor": {
+    summary: "Find out what is wrong on this host",
+    query: z.object({
+      check: z.array(z.string()).optional().describe("Make only these checks. Repeat the parameter for each."),
+    }),
+    response: doctorReport,
+  },
+  "GET /weft/doctor/path": {
+    summary: "Find out why one container cannot reach another",
+    query: z.object({
+      from: z.string().describe("The container, task or service that connects."),
+      to: z.string().describe("The one that it calls."),
+      port: z.number().optional().describe("Test only this TCP port."),
+    }),
+    response: pathReport,
+  },
+} satisfies Operations;

@@ -1,0 +1,58 @@
+import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+import { hostTunnels } from "./underlay.ts";
+
+const reach = namedObject("Reach", {
+  who: z.enum(["containers", "direct", "host", "outside"]),
+  verdict: z.enum(["no", "rules", "yes"]).describe("With `rules`, the rules named in `why` decide."),
+  why: z.string(),
+});
+export type Reach = JsonOf<typeof reach>;
+
+const portReport = namedObject("PortReport", {
+  publish: z.string().describe("The published address, such as `0.0.0.0:8080/tcp`."),
+  container: z.string(),
+  network: z.string(),
+  target: z.string().describe("The container's address, such as `172.17.0.2:80`."),
+  reach: z.array(reach),
+  warnings: z.array(z.string()).describe("Facts that an administrator may not expect."),
+  taken: z
+    .string()
+    .optional()
+    .describe(
+      "Set if another program has the port, so that it is not published, or not everywhere on this host. The text is the reason if it is known.",
+    ),
+});
+export type PortReport = JsonOf<typeof portReport>;
+
+const passedChain = namedObject("PassedChain", {
+  hook: z.enum(["forward", "input"]),
+  families: z.array(z.number()).describe("The chain's families: IPv4, IPv6 or both."),
+  name: z
+    .string()
+    .describe("The chain's name, such as `nft inet firewalld filter_FORWARD` or `iptables-legacy filter FORWARD`."),
+  policy: z.enum(["accept", "drop"]).describe("The fate of packets that no rule names."),
+  hasOurRule: z
+    .boolean()
+    .describe("For forward chains: whether a rule of ours accepts what Weft allows before others see it."),
+  opening: z.string().optional().describe("The command that adds such a rule; absent if weftd adds it by itself."),
+  isEmpty: z.boolean(),
+});
+
+export const firewallReport = namedObject("FirewallReport", {
+  ports: z.array(portReport),
+  chains: z.array(passedChain),
+  userRules: z.number(),
+  obeysInput: z.boolean(),
+  directRouting: z.boolean(),
+  notes: z.array(z.string()).describe("Further facts that an administrator should know."),
+  tunnels: hostTunnels.optional().describe("Absent if the host has no tunnels."),
+});
+export type FirewallReport = JsonOf<typeof firewallReport>;
+
+export const firewallOperations = {
+  "GET /weft/firewall": {
+    summary: "List this host's published ports, and who can reach each",
+    response: firewallReport,
+  },
+} satisfies Operations;

@@ -1,0 +1,58 @@
+import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const flowEnd = namedObject("FlowEnd", {
+  kind: z
+    .enum(["address", "client", "container", "domain", "host", "many", "service"])
+    .describe(
+      "`client` is a caller that is no container, `domain` the name by which a container found an address, and `many` stands for all peers that did not fit into the log.",
+    ),
+  name: z.string(),
+  stack: z.string().optional().describe("The stack or Compose project, and the service's name in it."),
+  service: z.string().optional(),
+  addressClass: z
+    .enum(["host", "private", "internet", "special"])
+    .optional()
+    .describe("Set for a callee outside the caller's networks."),
+  aliases: z.array(z.string()).optional().describe("The other names for which the caller got the same address."),
+  mayHaveName: z.boolean().optional().describe("Set for an address if some lookups of the caller are not known."),
+});
+export type FlowEnd = JsonOf<typeof flowEnd>;
+
+export const flow = namedObject("Flow", {
+  from: flowEnd,
+  to: flowEnd,
+  protocol: z
+    .string()
+    .describe("`tcp`, `udp`, `sctp`, `icmp` or a number; `dns` for a lookup; empty if the row stands for several."),
+  port: z.number().describe("0 if there is none."),
+  side: z
+    .enum(["clients", "from", "to"])
+    .describe("The label that gave the verdict: `weft.allow.to`, `.from` or `.clients`."),
+  verdict: z
+    .enum(["allowed", "audited", "refused", "unknown"])
+    .describe("`unknown` marks connections whose records were dropped."),
+  connections: z.number().describe("New connections; an estimate on networks with more than 100 a second."),
+  firstSeenMs: z.number().describe("Milliseconds since 1970, like `lastSeenMs`."),
+  lastSeenMs: z.number(),
+  needsNoRule: z.boolean().optional().describe("Set if no rule is suggested for it, as for probes of `weft doctor`."),
+});
+export type Flow = JsonOf<typeof flow>;
+
+export const missingNode = namedObject("MissingNode", { node: z.string(), reason: z.string() });
+
+const flowsReport = namedObject("FlowsReport", { flows: z.array(flow), missingNodes: z.array(missingNode) });
+export type FlowsReport = JsonOf<typeof flowsReport>;
+
+export const flowsOperations = {
+  "GET /weft/flows": {
+    summary: "List who has called whom",
+    query: z.object({
+      name: z.string().optional().describe("A service, container, stack or outside host."),
+      since: z.string().optional().describe("Only flows seen since this time: RFC 3339, or seconds since 1970."),
+      refused: z.boolean().optional().describe("Only flows that were refused, or would be without audit mode."),
+      follow: z.boolean().optional().describe("Stream new flows, with one report in each line."),
+    }),
+    response: flowsReport,
+  },
+} satisfies Operations;

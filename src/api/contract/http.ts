@@ -1,0 +1,40 @@
+import * as z from "zod";
+import { httpClusterBody, httpSettingsBody } from "./bodies.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const routeReport = namedObject("RouteReport", {
+  route: z.string().describe("The route, such as `shop.example.com/api`."),
+  service: z.string(),
+  running: z.number(),
+  wanted: z.number(),
+  certificate: z.string().describe("The certificate for HTTPS, such as `automatic, 71 days`, or why there is none."),
+  leadsTo: z.string().describe("The address to which requests are redirected; empty if they are served."),
+  fault: z.string().describe("Why the route is not served; empty if it is."),
+});
+
+const httpStatus = namedObject("HttpStatus", {
+  isEnabled: z.boolean(),
+  routes: z.array(routeReport),
+  nodes: z.array(z.object({ name: z.string(), isServing: z.boolean(), fault: z.string() })),
+});
+export type HttpStatus = JsonOf<typeof httpStatus>;
+
+const httpEnabled = namedObject("HttpEnabled", {
+  httpPort: z.number(),
+  withTraefik: z.array(z.string()).describe("The services whose routes are in Traefik's labels, which are not read."),
+  unable: z.array(z.string()).describe("The names of nodes that cannot run a proxy."),
+  untrusted: z
+    .array(z.string())
+    .describe("The ids of nodes that could run one, but are not trusted with the certificates' keys."),
+});
+export type HttpEnabled = JsonOf<typeof httpEnabled>;
+
+export const httpOperations = {
+  "GET /weft/http": { summary: "List the HTTP routes and proxies", response: httpStatus },
+  "POST /weft/http/enable": {
+    summary: "Switch HTTP routing on, or change the settings that are given",
+    body: httpClusterBody.extend(httpSettingsBody.shape),
+    response: httpEnabled,
+  },
+  "POST /weft/http/disable": { summary: "Switch HTTP routing off", body: httpClusterBody, response: z.object({}) },
+} satisfies Operations;

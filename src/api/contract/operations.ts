@@ -1,0 +1,38 @@
+import { addressOperations } from "./addresses.ts";
+import { backupOperations } from "./backup.ts";
+import { bugReportOperations } from "./bug-report.ts";
+import { dataOperations } from "./data.ts";
+import { doctorOperations } from "./doctor.ts";
+import { encryptionOperations } from "./encryption.ts";
+import { firewallOperations } from "./firewall.ts";
+import { flowsOperations } from "./flows.ts";
+import { forwardOperations } from "./forward.ts";
+import { httpOperations } from "./http.ts";
+import { peerOperations } from "./peers.ts";
+import { policyOperations } from "./policy.ts";
+import { rebalanceOperations } from "./rebalance.ts";
+import { registryOperations } from "./registries.ts";
+import { trafficOperations } from "./traffic.ts";
+import { underlayOperations } from "./underlay.ts";
+import { volumeOperations } from "./volumes.ts";
+
+/** All routes below `/weft`, by method and path. */
+export const operations = {
+  ...addressOperations,
+  ...backupOperations,
+  ...bugReportOperations,
+  ...dataOperations,
+  ...doctorOperations,
+  ...encryptionOperations,
+  ...firewallOperations,
+  ...flowsOperations,
+  ...forwardOperations,
+  ...httpOperations,
+  ...peerOperations,
+  ...policyOperations,
+  ...rebalanceOperations,
+  ...registryOperations,
+  ...trafficOperations,
+  ...underlayOperations,
+  ...volumeOperations,
+};

@@ -1,0 +1,56 @@
+import * as z from "zod";
+import { addPeerBody, nameBody } from "./bodies.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const gatewayStatus = namedObject("GatewayStatus", {
+  state: z
+    .enum(["absent", "failed", "ready", "starting", "unreachable"])
+    .describe("`unreachable`: the node has not responded, and `error` says why."),
+  hostname: z.string(),
+  endpoint: z.string().describe("The `host:port` in the peer's file."),
+  error: z.string().describe("Why it has failed."),
+  lastContactMs: z
+    .number()
+    .nullable()
+    .describe(
+      "The time since the last handshake, of which a connected peer makes one every two minutes; null if it made none.",
+    ),
+  from: z.string().describe("The address and port from which the peer's packets came last."),
+});
+export type GatewayStatus = JsonOf<typeof gatewayStatus>;
+
+const peerStatus = namedObject("PeerStatus", {
+  name: z.string(),
+  networks: z.array(z.string()).describe("Their names, with ` (removed)` after those that are gone."),
+  gateways: z.array(gatewayStatus),
+});
+export type PeerStatus = JsonOf<typeof peerStatus>;
+
+const peerProfile = namedObject("PeerProfile", {
+  name: z.string(),
+  address: z.string(),
+  domain: z.string(),
+  mtuBytes: z.number(),
+  networks: z.array(z.object({ name: z.string(), subnets: z.array(z.string()) })),
+  gateways: z.array(
+    z.object({
+      hostname: z.string(),
+      endpoint: z.string(),
+      publicKey: z.string(),
+      resolver: z.string(),
+      aliases: z.array(z.string()),
+      isPrivate: z.boolean().describe("Whether the endpoint is an address that cannot be reached from the internet."),
+    }),
+  ),
+});
+export type PeerProfile = JsonOf<typeof peerProfile>;
+
+export const peerOperations = {
+  "GET /weft/peers": { summary: "List the WireGuard peers", response: z.array(peerStatus) },
+  "POST /weft/peers": { summary: "Add a WireGuard peer", body: addPeerBody, response: peerProfile },
+  "POST /weft/peers/remove": {
+    summary: "Remove a WireGuard peer",
+    body: nameBody,
+    response: z.object({ unconfirmed: z.array(gatewayStatus) }),
+  },
+} satisfies Operations;

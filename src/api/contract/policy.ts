@@ -1,0 +1,152 @@
+import * as z from "zod";
+import { nameBody, networkLabelsBody, policyModeBody } from "./bodies.ts";
+import { flow, missingNode } from "./flows.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const listedRules = namedObject("ListedRules", {
+  side: z.enum(["clients", "from", "to"]),
+  list: z.string(),
+  note: z.string().describe("Empty for its own label. Otherwise `default`, or the network on which the list holds."),
+});
+
+const policyEntry = namedObject("PolicyEntry", {
+  kind: z.enum(["container", "service"]),
+  name: z.string(),
+  stack: z.string().optional(),
+  state: z.enum(["audited", "enforced", "open"]),
+  isLocked: z.boolean().describe("Whether a lock keeps its rules in force."),
+  rules: z.array(listedRules),
+  refusedConnections: z.number().describe("All refused connections, also those that `refusals` leaves out."),
+  warnings: z.array(z.string()),
+  refusals: z.array(flow),
+});
+export type PolicyEntry = JsonOf<typeof policyEntry>;
+
+const policyList = namedObject("PolicyList", {
+  missingNodes: z.array(missingNode),
+  warnings: z.array(z.string()),
+  entries: z.array(policyEntry),
+});
+export type PolicyList = JsonOf<typeof policyList>;
+
+const policyNodeStatus = namedObject("PolicyNodeStatus", {
+  node: z.string(),
+  state: z
+    .enum(["behind", "enforcing", "unable"])
+    .describe("`unable`: the node cannot enforce policy, so it runs nothing that rules concern."),
+  reason: z.string(),
+});
+export type PolicyNodeStatus = JsonOf<typeof policyNodeStatus>;
+
+const networkReport = namedObject("NetworkReport", {
+  labels: z.record(z.string(), z.string()).describe("The network's policy labels after the change."),
+  nodes: z.array(policyNodeStatus),
+  warnings: z.array(z.string()),
+});
+export type NetworkReport = JsonOf<typeof networkReport>;
+
+const lockReport = namedObject("LockReport", {
+  unprotected: z.array(z.string()).describe("The services of the stack whose rules are not enforced."),
+});
+export type LockReport = JsonOf<typeof lockReport>;
+
+const checkStep = namedObject("CheckStep", {
+  side: z.enum(["clients", "from", "to"]),
+  verdict: z.enum(["allowed", "audited", "refused"]),
+  reason: z.string().describe("The rule that allows the connection, or the rules that do not."),
+  remedy: z
+    .object({ label: z.string(), command: z.string() })
+    .optional()
+    .describe("The label with an entry for the connection, as `NAME=VALUE`, and how to set it."),
+});
+
+const checkReport = namedObject("CheckReport", {
+  verdict: z
+    .enum(["allowed", "audited", "refused", "unreachable"])
+    .describe("`unreachable`: the two share no network."),
+  network: z.string().optional(),
+  steps: z.array(checkStep),
+});
+export type CheckReport = JsonOf<typeof checkReport>;
+
+const modeReport = namedObject("ModeReport", {
+  services: z.array(z.string()),
+  skippedJobs: z.array(z.string()).describe("The jobs that are unchanged, because a change would run them again."),
+  nodes: z.array(policyNodeStatus),
+  warnings: z.array(z.string()).optional(),
+  unlocked: z.array(z.string()).optional().describe("The stacks of these services that have no lock."),
+});
+export type ModeReport = JsonOf<typeof modeReport>;
+
+const suggestedLabels = namedObject("SuggestedLabels", {
+  name: z.string().describe("The name in the stack file, or of a container that is in no stack."),
+  identity: z.object({ kind: z.enum(["container", "service"]), id: z.string() }),
+  labels: z.record(z.string(), z.string()),
+});
+
+const suggestion = namedObject("Suggestion", {
+  members: z.array(suggestedLabels),
+  sinceMs: z.number().optional().describe("When the first flow was recorded; absent if there is none."),
+  gaps: z.array(z.string()).describe("Why the rules may lack something that has happened."),
+  unwatched: z.array(z.string()).optional().describe("Members whose flows are not recorded. They get no labels."),
+  notes: z.array(z.string()).optional().describe("Remarks on the suggested rules."),
+});
+export type Suggestion = JsonOf<typeof suggestion>;
+
+const suggestionQuery = z.object({
+  name: z.string().describe("A stack, service, compose project or container."),
+  since: z.string().optional().describe("Only flows seen since this time: RFC 3339, or seconds since 1970."),
+});
+
+export const policyOperations = {
+  "GET /weft/policy": {
+    summary: "List services and containers with their rules and refusals",
+    query: z.object({
+      name: z.string().optional().describe("A stack, service, compose project or container."),
+      since: z
+        .string()
+        .optional()
+        .describe("Only flows seen since this time: RFC 3339, or seconds since 1970. By default the last hour."),
+    }),
+    response: policyList,
+  },
+  "POST /weft/policy/network": {
+    summary: "Change the policy labels of an overlay network",
+    body: networkLabelsBody,
+    response: networkReport,
+  },
+  "POST /weft/policy/lock": {
+    summary: "Refuse changes that would open a service of a stack",
+    body: nameBody,
+    response: lockReport,
+  },
+  "POST /weft/policy/unlock": { summary: "Remove the lock of a stack", body: nameBody, response: lockReport },
+  "GET /weft/policy/status": {
+    summary: "Wait until every node enforces the present rules",
+    response: z.object({ nodes: z.array(policyNodeStatus) }),
+  },
+  "GET /weft/policy/check": {
+    summary: "Say whether the rules allow a connection",
+    query: z.object({
+      from: z.string().describe("A service, container or address."),
+      to: z.string().describe("A service, container, DNS name or address."),
+      port: z.string().describe("A port such as `80`, `53/udp` or `icmp`."),
+    }),
+    response: checkReport,
+  },
+  "POST /weft/policy/mode": {
+    summary: "Audit or enforce the rules of a stack, service or network",
+    body: policyModeBody,
+    response: modeReport,
+  },
+  "GET /weft/policy/suggestion": {
+    summary: "Suggest rules from recorded flows",
+    query: suggestionQuery,
+    response: suggestion,
+  },
+  "POST /weft/policy/suggestion": {
+    summary: "Apply and enforce the suggested rules",
+    query: suggestionQuery,
+    response: suggestion.extend({ applied: modeReport }),
+  },
+} satisfies Operations;

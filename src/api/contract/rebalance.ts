@@ -1,0 +1,26 @@
+import * as z from "zod";
+import { rebalanceBody } from "./bodies.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const rebalanceMove = namedObject("RebalanceMove", {
+  service: z.string(),
+  slot: z.number(),
+  from: z.string().describe("The node's host name."),
+  to: z.string(),
+  order: z.enum(["start-first", "stop-first"]),
+  why: z.string(),
+});
+
+const rebalanceReport = namedObject("RebalanceReport", {
+  moves: z.array(rebalanceMove),
+  skipped: z.array(z.object({ service: z.string(), why: z.string() })).describe("Services that are left as they are."),
+});
+export type RebalanceReport = JsonOf<typeof rebalanceReport>;
+
+export const rebalanceOperations = {
+  "POST /weft/rebalance": {
+    summary: "Spread the tasks of services over the nodes again",
+    body: rebalanceBody,
+    response: rebalanceReport,
+  },
+} satisfies Operations;

@@ -1,0 +1,40 @@
+import type { operations } from "./operations.ts";
+import type { JsonOf } from "./schema.ts";
+
+type Contract = typeof operations;
+
+/** A method and a path, such as `GET /weft/doctor`. */
+export type RouteName = keyof Contract;
+
+export type ResponseOf<Name extends RouteName> = Contract[Name] extends { response: infer Schema }
+  ? JsonOf<Schema>
+  : never;
+
+interface PathInput {
+  /** The value for `{id}` in the path. */
+  readonly id?: string;
+  readonly query?: unknown;
+}
+
+/** The values that a client gives to a route. */
+export type InputOf<Name extends RouteName> = (Name extends `${string}{id}${string}`
+  ? { readonly id: string }
+  : { readonly id?: never }) &
+  (Contract[Name] extends { query: infer Schema } ? { readonly query: JsonOf<Schema> } : { readonly query?: never }) &
+  (Contract[Name] extends { body: infer Schema } ? { readonly body: JsonOf<Schema> } : { readonly body?: never });
+
+export function splitRoute(name: string): { readonly method: "GET" | "POST"; readonly path: string } {
+  return { method: name.startsWith("GET ") ? "GET" : "POST", path: name.slice(name.indexOf("/")) };
+}
+
+/** The path and query string of a request. */
+export function pathOf<Name extends RouteName>(name: Name, input: InputOf<Name>): string {
+  const { id = "", query }: PathInput = input;
+  const search = new URLSearchParams();
+  for (const [key, values] of Object.entries(query ?? {})) {
+    if (values === undefined || values === false) continue;
+    for (const value of [values].flat()) search.append(key, value === true ? "1" : String(value));
+  }
+  const path = splitRoute(name).path.replace("{id}", encodeURIComponent(id));
+  return search.size === 0 ? path : `${path}?${search}`;
+}

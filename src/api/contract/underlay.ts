@@ -1,0 +1,57 @@
+import * as z from "zod";
+import { underlayBody } from "./bodies.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const peerReport = namedObject("PeerReport", {
+  nodeId: z.string(),
+  name: z.string(),
+  address: z.string().describe("The address by which overlays know the peer's host."),
+  isDown: z.boolean().describe("Whether the managers say that the node is down."),
+  path: z.enum(["direct", "none", "relayed", "tcp"]),
+  via: z.string().describe("The endpoint of a direct path, or the name of the relay."),
+  latencyMs: z
+    .number()
+    .nullable()
+    .describe("The time there and back, including that of both weftd; null without a path."),
+  mtuBytes: z
+    .number()
+    .nullable()
+    .describe("The largest packet of a container, after VXLAN has taken its part; null without a path."),
+  lastContactMs: z.number().nullable().describe("The time since the last response; null if this process has had none."),
+  tried: z.array(z.string()).describe("The endpoints and the names of the relays that are tried."),
+  relays: z.array(z.string()),
+});
+export type PeerReport = JsonOf<typeof peerReport>;
+
+export const hostTunnels = namedObject("HostTunnels", {
+  device: z.string(),
+  runsIn: z.enum(["kernel", "wireguard-go"]).nullable().describe("Null while the device does not work."),
+  fault: z.string().describe("Why the device does not work; empty if it does."),
+  address: z.string().describe("The host's tunnel address; empty until the managers have given it one."),
+  port: z.number(),
+  isRelay: z.boolean(),
+  isClosed: z.boolean().describe("Whether VXLAN packets that come from outside the tunnels are dropped."),
+  peers: z.array(peerReport),
+});
+export type HostTunnels = JsonOf<typeof hostTunnels>;
+
+const nodeTunnels = namedObject("NodeTunnels", {
+  nodeId: z.string(),
+  name: z.string(),
+  tunnels: hostTunnels.nullable(),
+  unknown: z.string().describe("Why the node has not reported its tunnels; empty if it has."),
+});
+export type NodeTunnels = JsonOf<typeof nodeTunnels>;
+
+const underlayStatus = namedObject("UnderlayStatus", { isEnabled: z.boolean(), nodes: z.array(nodeTunnels) });
+export type UnderlayStatus = JsonOf<typeof underlayStatus>;
+
+export const underlayOperations = {
+  "GET /weft/underlay": { summary: "Show the tunnels between hosts", response: underlayStatus },
+  "POST /weft/underlay/enable": {
+    summary: "Switch the tunnels on, or change their settings",
+    body: underlayBody,
+    response: z.object({}),
+  },
+  "POST /weft/underlay/disable": { summary: "Switch the tunnels off", response: z.object({}) },
+} satisfies Operations;

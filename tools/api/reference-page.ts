@@ -1,0 +1,103 @@
+import type * as z from "zod";
+import type { Operation } from "../../src/api/contract/schema.ts";
+import { statuses } from "../../src/api/errors.ts";
+import {
+  asSchema,
+  contract,
+  descendantsOf,
+  nameOf,
+  type Schema,
+  SchemaConverter,
+  valuesOf,
+  variantsOf,
+} from "./json-schema.ts";
+import { responseTexts } from "./openapi.ts";
+
+/** The text of docs/api.md. */
+export function apiPage(): string {
+  const converter = new SchemaConverter();
+  const index = [...contract].map(([name, { summary }]) => `| ${linkTo(name)} | ${summary} |`);
+  const routes = [...contract].flatMap(([name, operation]) => [`### ${name}`, ...describe(operation, converter)]);
+  const objects = [...converter.named]
+    .sort(([a], [b]) => a.localeCompare(b, "en"))
+    .flatMap(([name, schema]) => [`### ${name}`, ...tableOf(schema)]);
+  const codes = Object.entries(statuses)
+    .filter(([, status]) => status >= 400)
+    .map(([code, status]) => `| \`${code}\` | ${status} |`);
+  return `# Weft's own API
+
+The \`weft\` command and the dashboard use these routes, and so can your programs. weftd serves them beside Docker's API,
+on the same sockets and with the same rights. Routes about the whole swarm need a manager. Send JSON with
+\`Content-Type: application/json\`. This page and [openapi.yaml](openapi.yaml) are made from \`src/api/contract\`.
+
+    sudo curl --unix-socket /run/weft/docker.sock http://localhost/weft/doctor
+
+Released routes and fields stay. Later releases may add fields and values, so accept those that you do not know.
+
+## Errors
+
+An error is \`{"message": "…", "code": "not-found"}\`. Programs should read the code, because messages may change.
+There is no code if the daemon does not know the route (status 404), or is of release 0.2.0 or older.
+
+| code | status |
+|---|---|
+${codes.join("\n")}
+
+## Routes
+
+| route | what it does |
+|---|---|
+${index.join("\n")}
+
+${[...routes, "## Objects", ...objects].join("\n\n")}
+`;
+}
+
+function describe(operation: Operation, converter: SchemaConverter): readonly string[] {
+  const { summary, query, headers, body, upload, response, responseHeaders, stream } = operation;
+  const part = (title: string, source: z.ZodType | undefined) => {
+    if (source === undefined) return [];
+    const schema = converter.convert(source);
+    const table = tableOf(schema);
+    if (schema.type !== "object") return [`${title}: ${typeOf(schema)}`, ...table];
+    return table.length === 0 ? [`${title}: \`{}\``] : [`${title}:`, ...table];
+  };
+  return [
+    `${summary}.`,
+    ...part("Query", query),
+    ...part("Headers", headers),
+    ...(upload === true ? ["Body: The file."] : part("Body", body)),
+    ...(stream === undefined ? [] : [`Response: ${responseTexts[stream]}.`]),
+    ...part(stream === "lines" ? "Each line" : "Response", response),
+    ...part("Response headers", responseHeaders),
+  ];
+}
+
+/** One table, or none if the schema has no fields of its own. */
+function tableOf(parent: Schema): readonly string[] {
+  const rows = descendantsOf(parent, "")
+    .filter(({ path }) => /\w$/.test(path))
+    .map(({ path, required, schema }) => {
+      return `| \`${path.replace(/^\./, "")}\` | ${typeOf(schema)}${required ? "" : " (optional)"} | ${schema.description ?? ""} |`;
+    });
+  return rows.length === 0 ? [] : [["| name | type | notes |", "|---|---|---|", ...rows].join("\n")];
+}
+
+function typeOf(schema: Schema): string {
+  const types = variantsOf(schema).flatMap((variant) => {
+    const name = nameOf(variant);
+    if (name !== undefined) return linkTo(name);
+    if (variant.items) return `list of ${typeOf(asSchema(variant.items))}`;
+    if (variant.additionalProperties) return `map of ${typeOf(asSchema(variant.additionalProperties))}`;
+    const values = valuesOf(variant);
+    return values.length > 0 ? values.map((value) => `\`${value || '""'}\``) : String(variant.type);
+  });
+  return [...new Set(types)].join(" or ");
+}
+
+function linkTo(heading: string): string {
+  return `[${heading}](#${heading
+    .toLowerCase()
+    .replace(/[^\w -]/g, "")
+    .replace(" ", "-")})`;
+}
