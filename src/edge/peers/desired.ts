@@ -13,6 +13,12 @@ import { bareSandbox, gatewayBridgeName, peerSandboxName, type SandboxRequest } 
 import { type GatewayLayout, type Peer, peerId, presentNetworks, type Resource } from "../../swarm/mod.ts";
 
 /**
+ * A peer cannot learn the MTU towards an alias, because ICMP errors quote the real address. Segments of this size fit a
+ * relayed tunnel between hosts with an MTU of 1280.
+ */
+const aliasMss = 1000;
+
+/**
  * A peer is a container without a process: it has an address and a name on each of its networks, which is how policy
  * and the flow log know it. Its WireGuard port is published like a container's. Pure.
  */
@@ -75,6 +81,7 @@ function tableBody({ link, resolver, mappings }: TunnelEnd): string {
     ]),
     baseChain(nftTables.peer, "source", [`${fromPeer} masquerade`]),
     baseChain(nftTables.peer, "to_alias", [
+      `${toPeer} ct mark ${marks.alias.value} tcp flags & syn == syn tcp option maxseg size set ${aliasMss}`,
       ...mappings.map(({ subnet, alias }) => `${toPeer} ct mark ${marks.alias.value} ${move("saddr", subnet, alias)}`),
     ]),
   ]);
