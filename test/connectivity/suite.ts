@@ -62,8 +62,11 @@ async function examine(
 
 /** Waits until a change has reached both hosts. @returns what is still wrong when the time is up. */
 async function settle(deployment: Deployment): Promise<readonly string[]> {
+  let attempts = 0;
   return await untilEmpty(async () => {
-    const results = new Results(deployment.servers, scaledTimeout(1000));
+    // The first attempts are short, because their packets may be too early. Later ones allow for a busy machine.
+    const timeoutMs = Math.min(scaledTimeout(1000) * 2 ** attempts++, answerTimeoutMs);
+    const results = new Results(deployment.servers, timeoutMs);
     const [{ nodes }] = await Promise.all([
       request<{ readonly nodes: readonly PolicyNodeStatus[] }>(deployment.hosts.manager, "/weft/policy/status"),
       new Probes(deployment, results).small(),
