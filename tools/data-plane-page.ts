@@ -10,6 +10,7 @@ import {
   nftTables,
   priorities,
   routingTables,
+  sourceRanges,
   type TableLayout,
 } from "../src/kernel/data-plane/allocations.ts";
 import { hex } from "../src/kernel/data-plane/rules.ts";
@@ -77,6 +78,7 @@ export function dataPlanePage(): string {
     ruleCount === 1 ? firstRule : `${firstRule} to ${firstRule + ruleCount - 1}`,
     ...described(rest),
   ]);
+  const rangeRows = Object.values(sourceRanges).map(({ subnet, purpose }) => [subnet, purpose]);
   return `# The data plane
 
 What Weft claims in the kernel, and the order in which a packet meets it. Use this page to fit your own firewall or VPN
@@ -97,6 +99,10 @@ tracking. Weft uses no zones on the host.
 ${table(["table", "rule priorities", "namespace", "purpose"], routingRows)}
 
 Your own rules of the form \`from ADDRESS\` get [copies with the same priority](networks.md#hosts-with-several-interfaces).
+
+## Internal source addresses
+
+${table(["range", "used for"], rangeRows)}
 
 ## A packet's path
 

@@ -59,6 +59,12 @@ export const routingTables = {
   meshIpv6: { where: ["container"], id: 0x57000000, firstRule: 40_000, ruleCount: 1, purpose: "Replies to IPv6 clients of the mesh, in a task without a default route" },
 } as const satisfies Record<string, RoutingTable>;
 
+/** Reserved addresses (RFC 1112 s4) that Weft uses as sources inside its own networks. */
+export const sourceRanges = {
+  egressQueries: { subnet: "240.0.0.0/8", purpose: "weftd's DNS queries for tasks with `weft.egress`" },
+  proxyRelays: { subnet: "254.0.0.0/8", purpose: "Clients that weftd relays to an HTTP proxy" },
+} as const;
+
 /** The NFLOG group of the flow log: "we" in ASCII. */
 export const flowLogGroup = 0x7765;
 

@@ -5,10 +5,10 @@
  * back because network policy sends the bridge's packets through connection tracking.
  */
 import { type IpAddress, ipToBigInt, nthAddress, parseCidr } from "../../base/ip.ts";
-import { baseChain, type KernelObject, type Netns, nftTables, routingTables } from "../../kernel/mod.ts";
+import { baseChain, type KernelObject, type Netns, nftTables, routingTables, sourceRanges } from "../../kernel/mod.ts";
 
 /** Reserved addresses (RFC 1112 s4). They never leave the namespace. */
-const sources = parseCidr("240.0.0.0/8");
+const sources = parseCidr(sourceRanges.egressQueries.subnet);
 
 export interface QueryRoute {
   /** The namespace and the address of the queries' sockets. */

@@ -6,12 +6,12 @@ import { Socket } from "node:net";
 import { crc32 } from "node:zlib";
 import { EngineError } from "../../base/errors.ts";
 import { contains, type IpAddress, ipToBigInt, isLoopback, nthAddress, parseCidr, parseIp } from "../../base/ip.ts";
-import type { Kernel } from "../../kernel/mod.ts";
+import { type Kernel, sourceRanges } from "../../kernel/mod.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { ServiceState } from "../services/service-table.ts";
 
 /** Reserved addresses (RFC 1112 s4). The mesh forwards nothing from them. */
-export const relaySources = parseCidr("254.0.0.0/8");
+export const relaySources = parseCidr(sourceRanges.proxyRelays.subnet);
 
 /** The source address of the relays of the node that has this address on ingress. */
 export function relaySource(entry: IpAddress): IpAddress {
