@@ -18,7 +18,7 @@ const clients = [
 ];
 
 /** Errors for a refused handshake. The alert may be lost with the connection. */
-const refusedHandshake = /^(?!linux)[\s\S]*(certificate|tls|no such file|EOF|reset|broken pipe)/i;
+const refusedHandshake = /^(?!linux)[\s\S]*(certificate|tls|no such file|EOF|reset|broken pipe|server closed)/i;
 
 test("the docker API over TCP", { skip: skipReason, timeout: 1_800_000 }, async (t) => {
   await using host = await DaemonHost.open();

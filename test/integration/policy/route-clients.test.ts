@@ -16,7 +16,7 @@ const clients = {
 };
 
 test("weft.allow.clients of an HTTP route", { timeout: 600_000 }, async (t) => {
-  await withLab("wclients", 2, async (lab) => {
+  await withLab("wroutecl", 2, async (lab) => {
     const inSwitch = (...args: readonly string[]) => command(["ip", "-n", lab.lab.switchNamespace, ...args]);
     await inSwitch("address", "add", "2001:db8:f::ff/64", "dev", "br0", "nodad");
     for (const address of Object.values(clients)) await inSwitch("address", "add", address, "dev", "br0");
