@@ -12,7 +12,7 @@ import { tunnelsOf, untilPath } from "../../support/underlay.ts";
 const directory = fileURLToPath(new URL("../../old-data/", import.meta.url));
 const roots = readdirSync(directory).filter((name) => name.endsWith(".tar.xz"));
 assert.ok(roots.length > 0);
-const withTunnels = ["2f5c7e8.tar.xz", "4e93dbd.tar.xz"];
+const withTunnels = ["2f5c7e8.tar.xz", "4e93dbd.tar.xz", "23c8854.tar.xz"];
 
 for (const root of roots) {
   test(`a host's data as ${root.replace(/\..*/, "")} left it`, async (t) => {
