@@ -44,7 +44,6 @@ function reported(change: Partial<FirewallFacts>): readonly string[] {
     obeysInput: false,
     directRouting: false,
     isForwarding: { 4: true, 6: true },
-    isReversePathStrict: false,
     ...change,
   };
   return explainFirewall(facts).ports.flatMap(({ publish, reach, warnings }) => [

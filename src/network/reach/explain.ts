@@ -55,11 +55,6 @@ export interface FirewallFacts {
   readonly obeysInput: boolean;
   readonly directRouting: boolean;
   readonly isForwarding: { readonly 4: boolean; readonly 6: boolean };
-  /**
-   * Whether `net.ipv4.conf.all.rp_filter` is 1, so that packets which are copied after the input rules fail the check
-   * of their source interface.
-   */
-  readonly isReversePathStrict: boolean;
 }
 
 export interface PortReport {
@@ -224,11 +219,6 @@ function chainsOf(port: PublishedPort, facts: FirewallFacts, hook: PassedChain["
 
 /** The verdict for a port that obeys the host's input rules, like a port of the host itself. */
 function byInput(port: PublishedPort, facts: FirewallFacts, how: string): Verdict {
-  if (facts.isReversePathStrict && familyOf(port.hostAddress) === 4 && !port.isRelayed) {
-    const reason =
-      "net.ipv4.conf.all.rp_filter is 1: set it to 0 or 2, or published ports cannot obey the host's input rules";
-    return { verdict: "no", why: reason };
-  }
   const deciding = chainsOf(port, facts, "input").filter((chain) => chain.policy === "drop" || !chain.isEmpty);
   if (deciding.length === 0) return { verdict: "yes", why: `${how}; the host has no input rules` };
   if (deciding.some((chain) => chain.policy === "drop" && chain.isEmpty)) {

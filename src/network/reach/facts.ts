@@ -43,7 +43,6 @@ export async function firewallFacts(options: FactsOptions, signal: AbortSignal):
     closedForwarding: options.closedForwarding,
     obeysInput,
     directRouting,
-    isReversePathStrict: isOn("ipv4/conf/all/rp_filter"),
     isForwarding: { 4: isOn("ipv4/ip_forward"), 6: isOn("ipv6/conf/all/forwarding") },
   };
 }

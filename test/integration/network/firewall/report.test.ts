@@ -122,7 +122,7 @@ const scenarios: readonly Scenario[] = [
     before: "sysctl -qw net.ipv4.conf.all.rp_filter=1",
     after: "sysctl -qw net.ipv4.conf.all.rp_filter=0",
     expected: [
-      ...["outside no", "host yes", "containers no", "direct no"],
+      ...["outside yes", "host yes", "containers yes", "direct no"],
       ...["outside yes", "host yes", "containers yes", "direct no"],
     ],
   },
