@@ -1,5 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
-import { EngineError, messageOf } from "../../base/errors.ts";
+import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
 import { familyOf, formatCidr, formatHostPort, networkOf, tryParseCidr } from "../../base/ip.ts";
 import { type Network, type Networks, peerZone } from "../../network/mod.ts";
 import { layoutOf, type Peer, peerId, peerKind, peerNetworkOf, type Resource, type Swarm } from "../../swarm/mod.ts";
@@ -31,6 +31,8 @@ const defaultRange = "198.18.128.0/17";
 const namePattern = /^[a-z0-9][a-z0-9_-]{0,39}$/i;
 /** Longer than a node waits for an attachment. */
 const startTimeoutMs = 25_000;
+/** A call that fails after this long has timed out, as it may on a busy node. Refusals come at once. */
+const slowCallMs = 5000;
 
 /** The swarm's peers as users see and change them. */
 export class Peers {
@@ -121,9 +123,15 @@ export class Peers {
       if (node === undefined) throw new Error("it is not in the swarm any more");
       if (node.status?.state === NodeStatus_State.DOWN) throw new Error("it is down");
       for (;;) {
-        const tunnel = await callNode(swarm, { nodeId: node.id, request, result: tunnelStateSchema }, signal);
-        const isPending = goal === "open" && (tunnel.state === "starting" || tunnel.state === "absent");
-        if (!isPending || clock.now() > deadline) return tunnel;
+        const sentAt = clock.now();
+        try {
+          const tunnel = await callNode(swarm, { nodeId: node.id, request, result: tunnelStateSchema }, signal);
+          const isPending = goal === "open" && (tunnel.state === "starting" || tunnel.state === "absent");
+          if (!isPending || clock.now() > deadline) return tunnel;
+        } catch (error) {
+          const isSlow = hasCode(error, "unavailable") && clock.now() - sentAt >= slowCallMs;
+          if (goal !== "open" || !isSlow || clock.now() > deadline) throw error;
+        }
       }
     };
     return await Promise.all(
