@@ -4,7 +4,11 @@ import { getPriority, setPriority } from "node:os";
 import { test } from "node:test";
 import { atUsualPriority, restoreUsualPriority } from "./priority.ts";
 
-test("what runs before others while it starts has the usual priority later, and its children have it at once", () => {
+const skip = process.getuid?.() === 0 ? false : "needs root";
+
+test("what runs before others while it starts has the usual priority later, and its children have it at once", {
+  skip,
+}, () => {
   const usual = getPriority();
   try {
     assert.deepEqual(atUsualPriority(), []);

@@ -65,6 +65,7 @@ export async function openFakeNetworks(options: FakeNetworksOptions, signal: Abo
       log: silentLog,
       watchResolvConf: () => nothing,
       execRoot,
+      pluginDirectories: { sockets: execRoot, specs: [] },
       config: { ...defaultNetworksConfig, ...options.config },
       swarm: options.swarm ?? (() => noSwarm),
       peerTable: options.peerTable ?? noPeers,

@@ -7,7 +7,9 @@ import type { Mount } from "../plan/plan.ts";
 import { Caches } from "./caches.ts";
 import { openMounts } from "./mounts.ts";
 
-test("a command that mounts a locked cache twice does not wait for itself", { timeout: 30_000 }, async () => {
+const skip = process.getuid?.() === 0 ? false : "needs root";
+
+test("a command that mounts a locked cache twice does not wait for itself", { skip, timeout: 30_000 }, async () => {
   const directory = mkdtempSync(join(tmpdir(), "mounts-"));
   try {
     const deps = {
