@@ -1,21 +1,10 @@
-/** A promise with its resolve and reject functions. */
-export interface Deferred<T> {
-  readonly promise: Promise<T>;
-  resolve(value: T): void;
-  reject(error: unknown): void;
-}
-
-export function deferred<T>(): Deferred<T> {
-  return Promise.withResolvers<T>();
-}
-
 /** Runs calls with the same key one after another, and those with other keys in parallel. */
 export class KeyedMutex {
   readonly #tails = new Map<string, Promise<void>>();
 
   async run<T>(key: string, act: () => Promise<T>): Promise<T> {
     const before = this.#tails.get(key) ?? Promise.resolve();
-    const done = deferred<void>();
+    const done = Promise.withResolvers<void>();
     const tail = before.then(() => done.promise);
     this.#tails.set(key, tail);
     await before;
@@ -33,8 +22,8 @@ const manyItems = 1000;
 /** An unbounded queue between a producer that must not wait and one async consumer. */
 export class AsyncQueue<T> implements AsyncIterable<T> {
   readonly #items: T[] = [];
-  #waiting: Deferred<void> | undefined;
-  #taken: Deferred<void> | undefined;
+  #waiting: PromiseWithResolvers<void> | undefined;
+  #taken: PromiseWithResolvers<void> | undefined;
   #isRead = false;
   #closed = false;
 
@@ -62,7 +51,7 @@ export class AsyncQueue<T> implements AsyncIterable<T> {
    */
   get relief(): Promise<void> | undefined {
     if (!this.#isRead || this.#items.length < manyItems) return undefined;
-    this.#taken ??= deferred();
+    this.#taken ??= Promise.withResolvers();
     return this.#taken.promise;
   }
 
@@ -73,7 +62,7 @@ export class AsyncQueue<T> implements AsyncIterable<T> {
         while (this.#items.length > 0) yield this.#items.shift() as T;
         this.#relieve();
         if (this.#closed) return;
-        this.#waiting = deferred<void>();
+        this.#waiting = Promise.withResolvers<void>();
         await this.#waiting.promise;
       }
     } finally {
@@ -130,11 +119,6 @@ export class Hub<T> {
   }
 }
 
-/** A signal that aborts when one of these signals does. */
-export function anySignal(...signals: readonly AbortSignal[]): AbortSignal {
-  return AbortSignal.any([...signals]);
-}
-
 /**
  * Waits for `promise`, but rejects with the signal's reason if the signal aborts before. Later errors of `promise` are
  * ignored.
@@ -142,7 +126,7 @@ export function anySignal(...signals: readonly AbortSignal[]): AbortSignal {
 export async function withSignal<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   promise.catch(() => {});
   signal.throwIfAborted();
-  const aborted = deferred<never>();
+  const aborted = Promise.withResolvers<never>();
   const onAbort = () => aborted.reject(signal.reason);
   signal.addEventListener("abort", onAbort, { once: true });
   try {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { deferred } from "./async.ts";
 import { systemClock } from "./clock.ts";
 import { KeyedLoop } from "./reconcile.ts";
 
@@ -31,7 +30,7 @@ function open(apply: (key: string) => Promise<void> = async () => {}) {
 }
 
 test("a key that is marked often before its turn is looked at once, one marked meanwhile again", async () => {
-  const gate = deferred<void>();
+  const gate = Promise.withResolvers<void>();
   const { loop, looked } = open((key) => (key === "slow" ? gate.promise : Promise.resolve()));
   loop.mark(["slow", "a"]);
   loop.mark(["a", "a"]);
@@ -76,7 +75,7 @@ test("a key that is forgotten is not tried again", async () => {
 });
 
 test("stop() ends after the key in work; who waits for the others is reported", async () => {
-  const gate = deferred<void>();
+  const gate = Promise.withResolvers<void>();
   const { loop, looked } = open(() => gate.promise);
   loop.mark(["a", "b"]);
   const waiting = assert.rejects(loop.ready("b"), /closed/);

@@ -1,5 +1,4 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { type Deferred, deferred } from "./async.ts";
 import type { Clock } from "./clock.ts";
 import { messageOf } from "./errors.ts";
 
@@ -22,7 +21,7 @@ export interface KeyedLoopOptions<Key> {
 export class KeyedLoop<Key> {
   readonly #options: KeyedLoopOptions<Key>;
   /** The marked keys, each with a promise for those who wait for it. */
-  readonly #marked = new Map<Key, Deferred<unknown>>();
+  readonly #marked = new Map<Key, PromiseWithResolvers<unknown>>();
   readonly #refused = new Map<Key, unknown>();
   readonly #stop = new AbortController();
   #current: { readonly key: Key; readonly done: Promise<unknown> } | undefined;
@@ -36,7 +35,7 @@ export class KeyedLoop<Key> {
   /** Marks keys. This is ignored once the loop has stopped. */
   mark(keys: Iterable<Key>): void {
     if (this.#stop.signal.aborted) return;
-    for (const key of keys) if (!this.#marked.has(key)) this.#marked.set(key, deferred());
+    for (const key of keys) if (!this.#marked.has(key)) this.#marked.set(key, Promise.withResolvers());
     if (this.#marked.size > 0) this.#running ??= this.#run();
   }
 

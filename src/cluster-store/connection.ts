@@ -1,4 +1,4 @@
-import { anySignal, deferred, Hub, withSignal } from "../base/async.ts";
+import { Hub, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
@@ -25,7 +25,7 @@ export class Connection {
   readonly #back = new Hub<void>();
   /** Aborts when the store goes away. */
   #here = new AbortController();
-  #isBack = deferred<void>();
+  #isBack = Promise.withResolvers<void>();
 
   constructor(deps: ConnectionDeps) {
     this.#deps = deps;
@@ -52,7 +52,7 @@ export class Connection {
     const { reason } = this.#here.signal;
     const limit = this.#deps.clock.timeout(limitMs);
     try {
-      await withSignal(this.#isBack.promise, anySignal(signal, limit));
+      await withSignal(this.#isBack.promise, AbortSignal.any([signal, limit]));
     } catch (error) {
       throw signal.aborted ? error : reason;
     }
@@ -63,7 +63,7 @@ export class Connection {
     const here = this.#here;
     here.signal.throwIfAborted();
     try {
-      return await act(anySignal(signal, here.signal));
+      return await act(AbortSignal.any([signal, here.signal]));
     } catch (error) {
       if (!signal.aborted && error instanceof KvError) this.#lose(here, error);
       throw error;
@@ -85,7 +85,7 @@ export class Connection {
 
   #lose(here: AbortController, error: unknown): void {
     if (here !== this.#here || here.signal.aborted) return;
-    this.#isBack = deferred<void>();
+    this.#isBack = Promise.withResolvers<void>();
     this.#deps.log.warn("the cluster store does not answer; networks keep working", { reason: messageOf(error) });
     here.abort(error);
     this.#deps.scope.run("cluster-store-probe", (signal) => this.#probe(signal));

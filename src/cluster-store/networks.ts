@@ -1,6 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { anySignal, KeyedMutex } from "../base/async.ts";
+import { KeyedMutex } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { Condition } from "../base/condition.ts";
 import { EngineError } from "../base/errors.ts";
@@ -165,7 +165,7 @@ export class StoreNetworks implements SwarmNetworks {
     await connection.whenHere(timeoutMs, signal);
     const limit = clock.timeout(workMs);
     try {
-      return await connection.use(act, anySignal(signal, limit));
+      return await connection.use(act, AbortSignal.any([signal, limit]));
     } catch (error) {
       if (!limit.aborted || signal.aborted) throw error;
       const text = `the cluster store took longer than ${workMs / 1000} s`;

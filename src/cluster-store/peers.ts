@@ -1,4 +1,3 @@
-import { anySignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import { formatCidr, type IpAddress } from "../base/ip.ts";
@@ -71,7 +70,7 @@ export class StorePeers implements PeerTable, Disposable {
   async join(networkId: string): Promise<void> {
     const { folder } = this.#follow(networkId);
     if (folder.isSynced || folder.entries.length > 0) return;
-    const limit = anySignal(this.#deps.clock.timeout(firstListMs), this.#closed.signal);
+    const limit = AbortSignal.any([this.#deps.clock.timeout(firstListMs), this.#closed.signal]);
     await Promise.race([folder.synced, new Promise((resolve) => limit.addEventListener("abort", resolve))]);
   }
 
@@ -185,7 +184,9 @@ export class StorePeers implements PeerTable, Disposable {
     const known: Known = { folder, stop: new AbortController(), leaving: undefined, endpoints: [] };
     this.#known.set(networkId, known);
     this.#changed(networkId);
-    this.#deps.scope.run("cluster-store-endpoints", (signal) => folder.run(anySignal(signal, known.stop.signal)));
+    this.#deps.scope.run("cluster-store-endpoints", (signal) =>
+      folder.run(AbortSignal.any([signal, known.stop.signal])),
+    );
     return known;
   }
 

@@ -1,4 +1,3 @@
-import { deferred } from "../base/async.ts";
 import { checkStored, field, schemaOf } from "../base/stored-json.ts";
 import type { Change, Collection, RecordCodec, Store } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
@@ -28,7 +27,7 @@ export class WatchedFolder {
   readonly prefix: string;
   readonly #deps: WatchedFolderDeps;
   readonly #onChange: () => void;
-  readonly #synced = deferred<void>();
+  readonly #synced = Promise.withResolvers<void>();
   #entries: ReadonlyMap<string, KvEntry>;
   #isSynced = false;
 

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { anySignal, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
@@ -212,7 +212,7 @@ export class RunningProxy implements AsyncDisposable {
     const isOf = ({ backends }: ServiceState) => backends.some((backend) => backend.endpointId === endpointId);
     const { serviceId = "" } = [...services.values()].find(isOf) ?? {};
     const over = new AbortController();
-    const until = anySignal(this.#closed.signal, over.signal);
+    const until = AbortSignal.any([this.#closed.signal, over.signal]);
     const timeout = clock.sleep(Math.max(divertMs, routes.get(serviceId)?.drainMs ?? 0), until).catch(() => {});
     const leaving = [...services.values()].flatMap(({ backends }) =>
       backends.filter((backend) => backend.endpointId === endpointId).map(({ address }) => `${address}:`),

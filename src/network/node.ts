@@ -1,4 +1,4 @@
-import { anySignal, type KeyedMutex, withSignal } from "../base/async.ts";
+import { type KeyedMutex, withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { runAll } from "../base/errors.ts";
 import type { IpAddress } from "../base/ip.ts";
@@ -171,7 +171,7 @@ export class HostNodeNetworks implements NodeNetworks {
     const { followers, clock } = this.#deps;
     const over = clock.timeout(maxMs);
     const all = Promise.all(endpoints.map(({ id, networkId }) => followers.diverted(networkId, id)));
-    await withSignal(all, anySignal(signal, over)).catch((error: unknown) => {
+    await withSignal(all, AbortSignal.any([signal, over])).catch((error: unknown) => {
       if (signal.aborted) throw error;
     });
   }

@@ -1,5 +1,4 @@
 import { rm } from "node:fs/promises";
-import { anySignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
@@ -23,7 +22,7 @@ export async function stepDown(
   const { managing } = own;
   if (managing === undefined || !managing.quorum.isShared) return;
   const { nodeId } = managing.manager.peer;
-  const until = anySignal(signal, clock.timeout(stepDownMs));
+  const until = AbortSignal.any([signal, clock.timeout(stepDownMs)]);
   const { objects } = managing.own;
   const isDone = () => objects.get("node", nodeId)?.role !== NodeRole.MANAGER;
   try {

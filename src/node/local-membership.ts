@@ -1,4 +1,4 @@
-import { anySignal, KeyedMutex } from "../base/async.ts";
+import { KeyedMutex } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { messageOf } from "../base/errors.ts";
 import type { IpAddress } from "../base/ip.ts";
@@ -163,7 +163,7 @@ export class LocalMembership {
   async registered(signal: AbortSignal): Promise<void> {
     const timeout = this.options.clock.timeout(joinTimeoutMs);
     try {
-      await this.runtime.registered(anySignal(signal, timeout));
+      await this.runtime.registered(AbortSignal.any([signal, timeout]));
     } catch (error) {
       throw timeout.aborted ? refusal("joinTimeout") : error;
     }

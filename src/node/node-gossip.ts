@@ -1,4 +1,4 @@
-import { anySignal, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import { formatHostPort } from "../base/ip.ts";
@@ -78,7 +78,7 @@ export class NodeGossip implements AsyncDisposable {
       // If nobody answers, the attempts continue in the background.
       const timeout = clock.timeout(firstJoinMs);
       if (addresses.length > 0) {
-        await withSignal(gossip.join(addresses), anySignal(signal, timeout)).catch((error: unknown) => {
+        await withSignal(gossip.join(addresses), AbortSignal.any([signal, timeout])).catch((error: unknown) => {
           if (signal.aborted || !timeout.aborted) throw error;
         });
       }

@@ -1,6 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { Code, ConnectError } from "@connectrpc/connect";
-import { anySignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import type { Cidr } from "../base/ip.ts";
@@ -96,7 +95,7 @@ export class ClusterNetworks implements SwarmNetworks {
     const { target } = request;
     // A new leader is elected much sooner, so nobody waits for one that has been away for longer than this.
     const timeout = this.#options.clock.timeout(attachTimeoutMs - node.agent.aloneMs);
-    const until = anySignal(signal, timeout, node.signal);
+    const until = AbortSignal.any([signal, timeout, node.signal]);
     let attachmentId: string | undefined;
     const { claims } = node.worker;
     using _ = claims.begin(request);

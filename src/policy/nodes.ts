@@ -1,4 +1,4 @@
-import { anySignal, withSignal } from "../base/async.ts";
+import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import { type HostPolicy, type Participant, policyDigest } from "../network/mod.ts";
@@ -26,7 +26,7 @@ const confirmTimeoutMs = 5000;
 /** Waits until every node has the rules that the manager has. @throws {EngineError} if this node is no manager. */
 export async function confirmOnNodes(options: NodesOptions, signal: AbortSignal): Promise<readonly NodeStatus[]> {
   const { swarm, clock } = options;
-  const deadline = anySignal(signal, clock.timeout(confirmTimeoutMs));
+  const deadline = AbortSignal.any([signal, clock.timeout(confirmTimeoutMs)]);
   const confirmed = new Map<string, NodeStatus>();
   for (;;) {
     // Nodes may skip the state that is waited for, so a further change starts another round.
@@ -40,7 +40,8 @@ export async function confirmOnNodes(options: NodesOptions, signal: AbortSignal)
     const statuses = await Promise.all(
       (await swarm.nodes()).map(async (node) => {
         const status =
-          confirmed.get(node.id) ?? (await confirm(options, { node, request }, anySignal(deadline, outdated.signal)));
+          confirmed.get(node.id) ??
+          (await confirm(options, { node, request }, AbortSignal.any([deadline, outdated.signal])));
         if (status.state === "enforcing") confirmed.set(node.id, status);
         return status;
       }),

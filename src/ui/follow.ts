@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type InputOf, pathOf, type ResponseOf, type RouteName } from "../api/contract/mod.ts";
-import { anySignal } from "../base/async.ts";
 import { hasCode, messageOf } from "../base/errors.ts";
 import { getOwn } from "../base/records.ts";
 import {
@@ -91,7 +90,7 @@ export async function follow(daemon: Daemon, report: (message: Message) => void,
   while (!signal.aborted) {
     const stop = new AbortController();
     try {
-      await followOnce(daemon, report, anySignal(signal, stop.signal));
+      await followOnce(daemon, report, AbortSignal.any([signal, stop.signal]));
     } catch (error) {
       if (signal.aborted) return;
       report({ kind: "lost", why: disconnectReason(error) });

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError, createRouterTransport, type Interceptor } from "@connectrpc/connect";
-import { anySignal, withSignal } from "../../src/base/async.ts";
+import { withSignal } from "../../src/base/async.ts";
 import { newSwarmId } from "../../src/base/ids.ts";
 import { silentLog } from "../../src/base/log.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -152,7 +152,7 @@ export function dial(dialling: Dialling): ManagerConnection {
   const manager = dialling.manager();
   const closed = new AbortController();
   if (manager === undefined) return { transport: refusing(), close: () => {} };
-  const broken = anySignal(closed.signal, from.process.ended, manager.process.ended);
+  const broken = AbortSignal.any([closed.signal, from.process.ended, manager.process.ended]);
   const asCaller: Interceptor = (next) => (request) => {
     const { objects } = manager;
     const identity = { nodeId: from.nodeId, role: "worker", clusterId: objects.cluster().id } as const;
@@ -188,7 +188,7 @@ class Line {
   }
 
   readonly interceptor: Interceptor = (next) => async (request) => {
-    const gone = anySignal(this.#ends.broken, request.signal);
+    const gone = AbortSignal.any([this.#ends.broken, request.signal]);
     await this.#cross(callTimeoutMs);
     const sent = request.stream ? { ...request, message: this.#requests(request.message, gone) } : request;
     const response = await withSignal(next({ ...sent, signal: this.#closing(request.signal) }), gone);

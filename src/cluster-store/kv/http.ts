@@ -1,6 +1,5 @@
 import { Agent, type IncomingMessage } from "node:http";
 import { Agent as TlsAgent } from "node:https";
-import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { fetchStream, readBody } from "../../base/http-client.ts";
@@ -95,7 +94,7 @@ export class StoreHttp implements AsyncDisposable {
         ended.abort(new Error("released"));
       };
       try {
-        const until = anySignal(signal, this.#closed.signal, ended.signal);
+        const until = AbortSignal.any([signal, this.#closed.signal, ended.signal]);
         const response = await this.#send(addresses[at] as string, wanted, until);
         // A store without a leader answers, but cannot do anything. Another member may know the new leader.
         if ((response.statusCode ?? 0) >= 500 && isRead && i < addresses.length - 1) {

@@ -1,4 +1,4 @@
-import { type Deferred, deferred, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
 import { backoffMs } from "../../base/retry.ts";
@@ -14,7 +14,7 @@ interface Wanted {
   /** Whether to write the value even if it is unchanged. */
   readonly isTouched: boolean;
   readonly signal: AbortSignal;
-  readonly done: Deferred<void>;
+  readonly done: PromiseWithResolvers<void>;
 }
 
 /**
@@ -40,12 +40,12 @@ export class Swaps {
    * @throws what `change` throws.
    */
   swap(key: string, change: (value: string | undefined) => Change, signal: AbortSignal): Promise<void> {
-    return this.#add(key, { change, isTouched: false, signal, done: deferred() });
+    return this.#add(key, { change, isTouched: false, signal, done: Promise.withResolvers() });
   }
 
   /** Like `swap`, but also writes an unchanged value, for those who follow the key. */
   touch(key: string, change: (value: string | undefined) => Change, signal: AbortSignal): Promise<void> {
-    return this.#add(key, { change, isTouched: true, signal, done: deferred() });
+    return this.#add(key, { change, isTouched: true, signal, done: Promise.withResolvers() });
   }
 
   #add(key: string, wanted: Wanted): Promise<void> {

@@ -1,7 +1,6 @@
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, statSync } from "node:fs";
 import { mkdtemp, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { deferred } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import { mergeEnv } from "../lifecycle/merge.ts";
@@ -68,7 +67,7 @@ export interface BuiltStage {
 export class Stages {
   readonly #deps: StagesDeps;
   readonly #request: BuildRequest;
-  readonly #built = new Map<number, ReturnType<typeof deferred<BuiltStage>>>();
+  readonly #built = new Map<number, PromiseWithResolvers<BuiltStage>>();
   readonly #stop = new AbortController();
   readonly #signal: AbortSignal;
 
@@ -80,7 +79,7 @@ export class Stages {
 
   /** @returns all stages, the target last. If one fails, the others are cancelled. */
   async run({ stages }: Plan): Promise<readonly BuiltStage[]> {
-    for (const { index } of stages) this.#built.set(index, deferred());
+    for (const { index } of stages) this.#built.set(index, Promise.withResolvers());
     const results = await Promise.allSettled(
       stages.map(async (stage) => {
         const result = this.#built.get(stage.index);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { deferred, KeyedMutex } from "../../base/async.ts";
+import { KeyedMutex } from "../../base/async.ts";
 import type { EndpointRequest } from "../../network/mod.ts";
 import type { LiveContainer } from "../lifecycle/container.ts";
 import { ContainerDirectory } from "../lifecycle/directory.ts";
@@ -61,7 +61,7 @@ test("a change that waits for a removal finds no container, and leaves names and
     (containers: EngineContainers) => containers.disconnect("web", "n", false, never),
   ]) {
     const { containers, directory, stored, web, remove, whileLocked } = memory();
-    const removal = deferred<void>();
+    const removal = Promise.withResolvers<void>();
     const removed = whileLocked(() => removal.promise.then(remove));
     const changed = assert.rejects(change(containers), {
       code: "not-found",
@@ -88,7 +88,7 @@ test("of two renames at once the last one holds, and the other's name is free ag
 
 test("a resize during the start waits for it", async () => {
   const { containers, process, sizes, web, whileLocked } = memory();
-  const start = deferred<void>();
+  const start = Promise.withResolvers<void>();
   const started = whileLocked(async () => {
     await start.promise;
     process.isRunning = true;

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { Code, ConnectError } from "@connectrpc/connect";
-import { deferred } from "../../base/async.ts";
 import { systemClock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { seededRandom } from "../../base/random.ts";
@@ -35,11 +34,11 @@ const shell: ExecSpec = {
 /** Sets up a container whose commands start when `begin` resolves, and end with the test. */
 function memory({ env = [], ...spec }: Partial<ContainerSpec> = {}) {
   const directory = mkdtempSync(join(tmpdir(), "weft-execs-"));
-  const begin = deferred<{ readonly pid: number }>();
+  const begin = Promise.withResolvers<{ readonly pid: number }>();
   // Without a handler a rejection would fail the test when nobody is waiting yet.
   begin.promise.catch(() => {});
-  const end = deferred<{ readonly exitStatus: number }>();
-  const ended = deferred<void>();
+  const end = Promise.withResolvers<{ readonly exitStatus: number }>();
+  const ended = Promise.withResolvers<void>();
   const processes: OciProcess[] = [];
   const sizes: string[] = [];
   let hasEnded = false;

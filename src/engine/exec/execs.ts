@@ -1,6 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { mkdirSync } from "node:fs";
-import { type Deferred, deferred, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
@@ -41,7 +41,7 @@ interface LiveExec {
   state: ExecState;
   started: boolean;
   /** Resolves when its process runs or has failed to start. */
-  readonly begun: Deferred<void>;
+  readonly begun: PromiseWithResolvers<void>;
   readonly container: LiveContainer;
 }
 
@@ -78,7 +78,7 @@ export class Execs implements ContainerExecs {
     this.#processOf(container, { spec, accounts, size: undefined });
     const id = newHexId(this.#options.random);
     const state: ExecState = { id, containerId: container.id, spec, running: false, exitCode: undefined, pid: 0 };
-    this.#execs.set(id, { state, started: false, begun: deferred(), container });
+    this.#execs.set(id, { state, started: false, begun: Promise.withResolvers(), container });
     this.#emit(container, "exec_create", state);
     return id;
   }

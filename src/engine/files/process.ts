@@ -1,7 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { PassThrough, type Readable, type Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { deferred } from "../../base/async.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { isCheckout, programPath } from "../../base/installation.ts";
 import type { FileChange, FilesReply, FilesRequest, PathStat } from "./model.ts";
@@ -43,7 +42,7 @@ export function startHelper(options: HelperOptions, signal: AbortSignal): Helper
     // The reader has stopped before the end, so the helper is not needed any more.
     if (!output.readableEnded) child.kill("SIGKILL");
   });
-  const stat = deferred<PathStat>();
+  const stat = Promise.withResolvers<PathStat>();
   stat.promise.catch(() => {});
   const changes: FileChange[] = [];
   const done = follow(child, { input, output, missing }, (reply) => {
@@ -71,7 +70,7 @@ async function follow(
 ): Promise<void> {
   let failure: EngineError | undefined;
   let isDone = false;
-  const ended = deferred<string>();
+  const ended = Promise.withResolvers<string>();
   child.once("error", (error) => ended.resolve(messageOf(error)));
   child.once("close", (code, signal) => ended.resolve(signal === null ? `exit code ${code}` : signal));
   let complaint = "";

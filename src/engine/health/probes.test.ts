@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { deferred } from "../../base/async.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { noMeter } from "../../base/meter.ts";
@@ -24,7 +23,7 @@ test("a check that fails because a commit has frozen the container does not coun
   const deps = { paths: { data: "/nowhere", exec: "/nowhere" }, clock: systemClock } as LiveContainerDeps;
   const container = new LiveContainer(record as unknown as ContainerRecord, deps);
   container.beginRun();
-  const [committed, reported] = [deferred<void>(), deferred<HealthStatus>()];
+  const [committed, reported] = [Promise.withResolvers<void>(), Promise.withResolvers<HealthStatus>()];
   const commit = container.execGate.close(() => committed.promise);
   let checks = 0;
   const execs = {
@@ -48,7 +47,12 @@ test("a check that fails because a commit has frozen the container does not coun
 test("a check that ended while weftd was stalled has not timed out", async () => {
   const healthcheck = { test: ["CMD", "check"], retries: 1, intervalMs: 1, timeoutMs: 100 };
   const record = { spec: { healthcheck }, state: { kind: "running", startedAt: "" } };
-  const container = { id: "c", isRunning: true, run: { finished: deferred() }, record } as unknown as LiveContainer;
+  const container = {
+    id: "c",
+    isRunning: true,
+    run: { finished: Promise.withResolvers() },
+    record,
+  } as unknown as LiveContainer;
   async function* stdout() {
     await nextTurn();
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
@@ -58,7 +62,7 @@ test("a check that ended while weftd was stalled has not timed out", async () =>
   }
   const start = async () => ({ stdout: stdout(), close: () => {} });
   const execs = { create: () => "check", start, find: () => ({ exitCode: 0 }), kill: async () => {} };
-  const [clock, log, status] = [systemClock, silentLog, deferred<HealthStatus>()];
+  const [clock, log, status] = [systemClock, silentLog, Promise.withResolvers<HealthStatus>()];
   await using scope = new Scope({ clock, log });
   const save: ProbesOptions["save"] = async (_, health) => status.resolve(health.status);
   const options = { execs, save, emit: () => {}, meter: noMeter, clock, scope, log };
@@ -84,11 +88,11 @@ async function unhealthyAfterMs(setByMs: number, ranForMs?: number): Promise<num
     },
   } as unknown as Clock;
   const healthcheck = { test: ["CMD", "false"], startPeriodMs: 60_000, startIntervalMs: 5000, retries: 1 };
-  const run = { finished: deferred<number>() };
+  const run = { finished: Promise.withResolvers<number>() };
   const record = { spec: { healthcheck }, state: { kind: "running", startedAt } };
   const container = { id: "c", isRunning: true, isPaused: false, run, record } as unknown as LiveContainer;
   const scope = new Scope({ clock, log: silentLog });
-  const unhealthy = deferred<number>();
+  const unhealthy = Promise.withResolvers<number>();
   const options = {
     execs: { create: () => "exec", start: () => Promise.reject(new Error("no")), find: () => ({ exitCode: 1 }) },
     save: async () => {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { deferred } from "../../base/async.ts";
 import { SharedWork, Slots } from "./transfers.ts";
 
 const never = new AbortController().signal;
@@ -8,7 +7,7 @@ const never = new AbortController().signal;
 describe("SharedWork", () => {
   it("does once what several want, and shows latecomers the last progress", async () => {
     const work = new SharedWork<number, string>();
-    const gate = deferred<void>();
+    const gate = Promise.withResolvers<void>();
     let starts = 0;
     const start = async (progress: (p: string) => void) => {
       starts += 1;
@@ -67,7 +66,7 @@ describe("SharedWork", () => {
 describe("Slots", () => {
   it("lets in at most so many, in order, and forgets who left the queue", async () => {
     const slots = new Slots(() => 1);
-    const gate = deferred<void>();
+    const gate = Promise.withResolvers<void>();
     const order: string[] = [];
     const first = slots.run(() => gate.promise, never);
     const leaver = new AbortController();

@@ -1,4 +1,4 @@
-import { deferred, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 
 interface Running<T, P> {
   readonly result: Promise<T>;
@@ -39,7 +39,7 @@ export class SharedWork<T, P> {
   #start(key: string, start: (progress: (p: P) => void, signal: AbortSignal) => Promise<T>): Running<T, P> {
     const stop = new AbortController();
     const watchers = new Set<(progress: P) => void>();
-    const { promise, resolve, reject } = deferred<T>();
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
     const running: Running<T, P> = { result: promise, stop, watchers, last: undefined };
     // The work may fail when all callers have left.
     promise.catch(() => {});
@@ -95,7 +95,7 @@ export class Slots {
       this.#taken += 1;
       return;
     }
-    const { promise, resolve, reject } = deferred<void>();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
     const onAbort = () => {
       const at = this.#waiting.indexOf(resolve);
       // The caller is no longer in the queue: the slot was already passed on, and `run` releases it.

@@ -4,7 +4,6 @@
 //
 // The run of an active container goes from `started` over `exited` to `released`. A failed start skips `exited`.
 import { join } from "node:path";
-import { type Deferred, deferred } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { FileWatch } from "../../kernel/spool/mod.ts";
@@ -21,7 +20,7 @@ import { exitCodeOf } from "./record.ts";
 /** A run of a container, from its start to the clean-up after its exit. */
 export interface Run {
   /** Resolves when the run is cleaned up and recorded. */
-  readonly finished: Deferred<number>;
+  readonly finished: PromiseWithResolvers<number>;
   readonly startedMs: number;
   /** After `exited` the last output may not be in the log yet. After `released` the task and the sandbox are gone. */
   phase: "started" | "exited" | "released";
@@ -66,8 +65,8 @@ export class LiveContainer {
   readonly dataDirectory: string;
   readonly execDirectory: string;
   readonly #clock: Clock;
-  readonly #removed: Deferred<number> = deferred();
-  #nextExit: Deferred<number> = deferred();
+  readonly #removed: PromiseWithResolvers<number> = Promise.withResolvers();
+  #nextExit: PromiseWithResolvers<number> = Promise.withResolvers();
   #activity: Activity = { kind: "idle", isReleased: false };
 
   constructor(record: ContainerRecord, deps: LiveContainerDeps) {
@@ -157,7 +156,13 @@ export class LiveContainer {
 
   beginRun(): Run {
     const startedMs = this.#clock.now();
-    const run: Run = { finished: deferred(), startedMs, phase: "started", afterExit: "policy", oomKilled: false };
+    const run: Run = {
+      finished: Promise.withResolvers(),
+      startedMs,
+      phase: "started",
+      afterExit: "policy",
+      oomKilled: false,
+    };
     this.#activity = { kind: "active", run };
     return run;
   }
@@ -169,7 +174,7 @@ export class LiveContainer {
     this.#activity = { kind: "idle", isReleased: this.isReleased };
     run?.finished.resolve(code);
     this.#nextExit.resolve(code);
-    this.#nextExit = deferred();
+    this.#nextExit = Promise.withResolvers();
     this.log.notify();
   }
 

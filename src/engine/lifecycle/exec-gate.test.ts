@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { deferred } from "../../base/async.ts";
 import { ExecGate } from "./exec-gate.ts";
 
 test("a freezing waits for the commands under way, and holds up those that come later", async () => {
   const gate = new ExecGate();
-  const [first, freezing] = [deferred<void>(), deferred<void>()];
+  const [first, freezing] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const story: string[] = [];
   const all = [
     gate.pass(async () => {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { deferred } from "../../base/async.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { ContainerRecord } from "../model.ts";
 import { LiveContainer, type LiveContainerDeps } from "./container.ts";
@@ -31,7 +30,7 @@ test("stop reaches a container that a commit holds, also while somebody waits to
   const records = writerTo(async () => {}, { directory });
   const context = { containerd: { tasks }, records, directory, clock: systemClock, emit: () => {} };
   const lifecycle = new Lifecycle(context as unknown as LifecycleContext);
-  const committed = deferred<void>();
+  const committed = Promise.withResolvers<void>();
   const commit = container.execGate.close(() => committed.promise);
   const pausing = assert.rejects(lifecycle.pausing.pause(container), { message: "container c is not running" });
   await lifecycle.stopping.stop(container, { timeoutSeconds: 5 }, new AbortController().signal);

@@ -1,4 +1,3 @@
-import { anySignal } from "../../base/async.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { rateLimitedWarn } from "../../base/rate-limited-warn.ts";
@@ -101,7 +100,7 @@ export class Forwarder {
   async #run(): Promise<void> {
     const { clock, log, closing } = this.#context;
     const { signal } = this.#cancel;
-    const pause = (ms: number) => clock.sleep(ms, anySignal(signal, closing)).catch(() => {});
+    const pause = (ms: number) => clock.sleep(ms, AbortSignal.any([signal, closing])).catch(() => {});
     let failures = 0;
     while (!signal.aborted) {
       try {
@@ -192,7 +191,7 @@ export class Forwarder {
     return openSink(
       this.log.destination(),
       { ...this.#context, onRefusal },
-      anySignal(this.#cancel.signal, this.#context.scope.signal),
+      AbortSignal.any([this.#cancel.signal, this.#context.scope.signal]),
     );
   }
 

@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
 import fc from "fast-check";
-import { deferred } from "../../base/async.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { LogOptions } from "../container-api.ts";
 import { detailsText, logAttributes } from "./attributes.ts";
@@ -238,7 +237,7 @@ test("who follows reads on over rotations, and ends where it was told", async ()
   using log = openLog({ maximumBytes: 500, maximumFiles: 3 });
   log.write("stdout", Buffer.from("0\n"));
   let version = 0;
-  let waiting = deferred<void>();
+  let waiting = Promise.withResolvers<void>();
   const following: LogSource = {
     ...source(),
     version: () => version,
@@ -258,7 +257,7 @@ test("who follows reads on over rotations, and ends where it was told", async ()
     log.write("stdout", Buffer.from(`${i}\n`));
     version = i;
     waiting.resolve();
-    waiting = deferred();
+    waiting = Promise.withResolvers();
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
   waiting.resolve();

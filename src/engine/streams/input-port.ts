@@ -1,13 +1,12 @@
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
-import { type Deferred, deferred } from "../../base/async.ts";
 
 /**
  * The standard input of a process. Several clients can write to it, even before the process runs. It can only be closed
  * once, for all clients.
  */
 export class InputPort {
-  #socket: Deferred<Socket | undefined> = deferred();
+  #socket: PromiseWithResolvers<Socket | undefined> = Promise.withResolvers();
   readonly #closeInput: () => Promise<void>;
   #closed = false;
 

@@ -1,4 +1,3 @@
-import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 
 /** A server that gets no new requests. */
@@ -33,7 +32,7 @@ export class DrainingServers {
    */
   begin(server: string, signal: AbortSignal): void {
     const staying = new AbortController();
-    const until = anySignal(signal, staying.signal);
+    const until = AbortSignal.any([signal, staying.signal]);
     const remove = async () => {
       for (let pauseMs = pauses.firstMs; ; pauseMs = Math.min(pauseMs * 1.5, pauses.mostMs)) {
         if (/deleted/i.test(await this.#command(`del server ${server}`, signal))) return true;

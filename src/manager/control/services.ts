@@ -1,7 +1,6 @@
 import { isIP } from "node:net";
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError, type ConnectRouter, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
-import { anySignal } from "../../base/async.ts";
 import type { Identity } from "../../swarm/ca/model.ts";
 import { withFormerRoutes } from "../../swarm/former-routes.ts";
 import {
@@ -162,7 +161,7 @@ function logServices({ logs, dispatcher }: LeaderDependencies): Partial<ServiceI
     listenSubscriptions: (_request, context) => {
       const { nodeId } = callerOf(context);
       const isOurs = context.requestHeader.has(agentHeader);
-      return logs.listen(nodeId, isOurs, anySignal(context.signal, dispatcher.sessionEnd(nodeId)));
+      return logs.listen(nodeId, isOurs, AbortSignal.any([context.signal, dispatcher.sessionEnd(nodeId)]));
     },
     publishLogs: async (messages, context) => {
       await logs.publish(callerOf(context).nodeId, messages);
@@ -175,7 +174,7 @@ function queryServices({ queries, dispatcher }: LeaderDependencies): Partial<Ser
   return {
     listen: (_request, context) => {
       const { nodeId } = callerOf(context);
-      return queries.listen(nodeId, anySignal(context.signal, dispatcher.sessionEnd(nodeId)));
+      return queries.listen(nodeId, AbortSignal.any([context.signal, dispatcher.sessionEnd(nodeId)]));
     },
     answer: (request, context) => {
       queries.resolve(callerOf(context).nodeId, request);

@@ -1,7 +1,7 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
-import { anySignal, type Hub } from "../../base/async.ts";
+import type { Hub } from "../../base/async.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
@@ -148,7 +148,7 @@ export class Dispatcher implements Disposable {
     const session = await this.#register(caller, request);
     const wakeup = new Wakeup();
     session.stream = wakeup;
-    const until = anySignal(signal, session.ended.signal, this.#closed.signal);
+    const until = AbortSignal.any([signal, session.ended.signal, this.#closed.signal]);
     try {
       let last: SessionMessage | undefined;
       for (;;) {
@@ -213,7 +213,7 @@ export class Dispatcher implements Disposable {
     signal: AbortSignal,
   ): AsyncGenerator<AssignmentsMessage> {
     const session = this.#find(worker.nodeId, worker.sessionId);
-    return this.#assignments.stream(worker, anySignal(signal, session.ended.signal, this.#closed.signal));
+    return this.#assignments.stream(worker, AbortSignal.any([signal, session.ended.signal, this.#closed.signal]));
   }
 
   [Symbol.dispose](): void {

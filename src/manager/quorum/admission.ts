@@ -1,6 +1,5 @@
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
-import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { managerServerName, type NodeCredentials } from "../../swarm/ca/model.ts";
@@ -64,7 +63,10 @@ export async function requestAdmission(
     const connection = dialManager(manager, trust);
     try {
       const client = createClient(Managers, connection.transport);
-      return await client.enlist({ address, etcd }, { signal: anySignal(signal, clock.timeout(responseTimeoutMs)) });
+      return await client.enlist(
+        { address, etcd },
+        { signal: AbortSignal.any([signal, clock.timeout(responseTimeoutMs)]) },
+      );
     } catch (error) {
       if (signal.aborted || isFinal(error)) throw error;
       log.info("cannot become a manager yet", { manager, error });

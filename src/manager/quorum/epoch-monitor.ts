@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
-import { anySignal, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import type { Clock, Instant } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { getOwn } from "../../base/records.ts";
@@ -181,7 +181,7 @@ export class EpochMonitor implements AsyncDisposable {
   async #pollOne(manager: ManagerPeer, address: string, signal: AbortSignal): Promise<string> {
     const { clock, credentials, log } = this.#options;
     try {
-      const until = anySignal(signal, clock.timeout(responseTimeoutMs));
+      const until = AbortSignal.any([signal, clock.timeout(responseTimeoutMs)]);
       const report = await queryEpoch(manager, { address, credentials: credentials() }, until);
       const isMistaken = report.aloneMs > 0 && this.#options.ledForMs() > report.aloneMs;
       this.#reports.set(manager.nodeId, { ...report, isMistaken, at: clock.now() });

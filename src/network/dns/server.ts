@@ -1,5 +1,4 @@
 import { createServer, type Server } from "node:net";
-import { anySignal } from "../../base/async.ts";
 import type { Clock, Instant } from "../../base/clock.ts";
 import { DecodeError } from "../../base/errors.ts";
 import { parseIp } from "../../base/ip.ts";
@@ -215,7 +214,7 @@ class Resolver implements DnsServer {
       const name = query.name ?? "?";
       if (filter?.mayForward(name) === false) return encodeEmpty(query, rcode.nameError);
       const upstreams = this.#options.upstreams().filter((upstream) => !this.#isOurs(upstream));
-      const signal = anySignal(this.#stop.signal, until);
+      const signal = AbortSignal.any([this.#stop.signal, until]);
       const answer = await this.#forwarder.forward(query, upstreams, transport, signal);
       if (answer === "failed") return encodeEmpty(query, rcode.serverFailure);
       if (answer !== "busy" && filter !== undefined) {

@@ -1,5 +1,4 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -132,7 +131,7 @@ export class Plugins {
       const address = this.#find(name);
       const late = clock.timeout(responseTimeoutMs);
       try {
-        return await post(address, `/${method}`, body, anySignal(signal, late));
+        return await post(address, `/${method}`, body, AbortSignal.any([signal, late]));
       } catch (error) {
         if (signal.aborted) throw signal.reason;
         if (late.aborted) {

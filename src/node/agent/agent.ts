@@ -1,7 +1,7 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
-import { anySignal, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import type { Clock, Instant } from "../../base/clock.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
@@ -245,7 +245,7 @@ export class Agent {
     const ended = new AbortController();
     this.#current = ended;
     this.#currentHost = hostOf(peer.address);
-    const until = anySignal(signal, ended.signal);
+    const until = AbortSignal.any([signal, ended.signal]);
     const loops: Promise<void>[] = [];
     const isRegistered = () => loops.length > 0;
     let timeout = this.#timeout.start(0, () => ended.abort(new Error("session initiation timed out")));
@@ -328,7 +328,7 @@ export class Agent {
   async #watchDescription(description: NodeDescription, signal: AbortSignal): Promise<void> {
     do {
       const over = new AbortController();
-      const until = anySignal(signal, over.signal);
+      const until = AbortSignal.any([signal, over.signal]);
       const waits = [this.#options.clock.sleep(describeEveryMs, until), this.#descriptionWakeup.wait(until)];
       await Promise.race(waits).finally(() => over.abort(new Error("the other came first")));
     } while (equals(NodeDescriptionSchema, description, this.#options.describe()));

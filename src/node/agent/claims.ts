@@ -1,4 +1,3 @@
-import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
 import { tryParseCidr } from "../../base/ip.ts";
@@ -140,7 +139,7 @@ export class Claims {
   async #detach(attachmentId: string, signal: AbortSignal): Promise<boolean> {
     const { detach, clock, log } = this.#options;
     try {
-      await detach(attachmentId, anySignal(signal, clock.timeout(detachMs)));
+      await detach(attachmentId, AbortSignal.any([signal, clock.timeout(detachMs)]));
       if (this.#uses.has(attachmentId)) this.#uses.set(attachmentId, "deleted");
       return true;
     } catch (error) {

@@ -1,7 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
-import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -96,7 +95,7 @@ export function renewCertificate(
 async function fetchRoot(address: string, digest: string, clock: Clock, signal: AbortSignal): Promise<Uint8Array> {
   using connection = closing(dialManager(address, { kind: "none" }));
   const client = createClient(CA, connection.transport);
-  const until = anySignal(signal, clock.timeout(callTimeoutMs));
+  const until = AbortSignal.any([signal, clock.timeout(callTimeoutMs)]);
   const { certificate } = await client.getRootCACertificate({}, { signal: until });
   if (!isRoot(certificate, digest)) {
     throw new EngineError("invalid", `remote CA does not match fingerprint. Expected: ${digest}`);
@@ -118,7 +117,7 @@ async function obtainCertificate(
   const { rootPem, token, availability } = options;
   const { keyPem, csrPem } = await createCertificateRequest();
   const client = createClient(NodeCA, options.transport);
-  const until = anySignal(signal, clock.timeout(callTimeoutMs));
+  const until = AbortSignal.any([signal, clock.timeout(callTimeoutMs)]);
   const { problem = "", etcd = "" } = (await ability) ?? {};
   const headers = { [managerProblemHeader]: problem, [etcdHeader]: etcd };
   const { nodeId, weftUnderlay: hasUnderlay } = await client.issueNodeCertificate(
@@ -126,7 +125,11 @@ async function obtainCertificate(
     { signal: until, headers },
   );
   for (let polls = 0; ; polls++) {
-    const chainPem = await pollCertificate(client, { nodeId, csrPem }, anySignal(signal, clock.timeout(callTimeoutMs)));
+    const chainPem = await pollCertificate(
+      client,
+      { nodeId, csrPem },
+      AbortSignal.any([signal, clock.timeout(callTimeoutMs)]),
+    );
     if (chainPem !== undefined) {
       const identity = verifyChain(chainPem, rootPem, clock.wall());
       return { identity, hasUnderlay, credentials: { keyPem, chainPem, rootPem } };

@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
-import { anySignal, KeyedMutex, withSignal } from "../../base/async.ts";
+import { KeyedMutex, withSignal } from "../../base/async.ts";
 import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
@@ -102,7 +102,7 @@ export class Worker {
   async ensureNetworks(task: Task, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const timeout = new AbortController();
-    const until = anySignal(signal, timeout.signal);
+    const until = AbortSignal.any([signal, timeout.signal]);
     using _forIngress = clock.after(ingressWaitMs, () => timeout.abort());
     using _forAddresses = afterRunningFor(clock, attachmentWaitMs, () => {
       if (task.networks.some(({ network }) => this.#needsAddressOn(network))) timeout.abort();

@@ -1,4 +1,3 @@
-import { anySignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -57,7 +56,7 @@ export async function ensureImage(
   const startedAt = clock.now();
   try {
     const options = { ...(auth !== undefined && { auth }), progress: () => timer?.[Symbol.dispose]() };
-    await images.pull(image, options, anySignal(signal, late.signal));
+    await images.pull(image, options, AbortSignal.any([signal, late.signal]));
     return undefined;
   } catch (error) {
     signal.throwIfAborted();

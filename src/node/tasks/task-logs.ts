@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type Timestamp, timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Client } from "@connectrpc/connect";
-import { anySignal, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
 import { hasCode, messageOf } from "../../base/errors.ts";
@@ -44,7 +44,7 @@ export class TaskLogs {
   /** Serves the subscriptions of one session. Ends with the manager's stream or `signal`. */
   async serve(client: Client<typeof LogBroker>, signal: AbortSignal): Promise<void> {
     const ended = new AbortController();
-    const until = anySignal(signal, ended.signal);
+    const until = AbortSignal.any([signal, ended.signal]);
     const open = new Map<string, AbortController>();
     try {
       for await (const message of client.listenSubscriptions({}, { signal })) {
@@ -53,7 +53,7 @@ export class TaskLogs {
         if (message.close) continue;
         const closed = new AbortController();
         open.set(message.id, closed);
-        this.#publish(client, message, anySignal(until, closed.signal))
+        this.#publish(client, message, AbortSignal.any([until, closed.signal]))
           .catch((error: unknown) => {
             if (!closed.signal.aborted && !until.aborted)
               this.#options.log.info("cannot send the logs of tasks", { subscription: message.id, error });
@@ -112,7 +112,7 @@ async function* taskLines(
   const follow = options?.follow ?? false;
   const wanted = logOptions(options);
   const ended = new AbortController();
-  const until = anySignal(signal, ended.signal);
+  const until = AbortSignal.any([signal, ended.signal]);
   const sources = new Set<string>();
   /** This contains at most one line from each source. A source continues when its line was sent. */
   const arrived: Step[] = [];

@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { create } from "@bufbuild/protobuf";
-import { anySignal, withSignal } from "../../base/async.ts";
+import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
@@ -160,7 +160,7 @@ export class TaskRunner {
   /** Ends when everything of the task is removed, or with `signal`, which leaves its container running. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      await this.#runToEnd(anySignal(signal, this.#halted.signal));
+      await this.#runToEnd(AbortSignal.any([signal, this.#halted.signal]));
     } catch (error) {
       signal.throwIfAborted();
       if (!this.#halted.signal.aborted) {
@@ -172,7 +172,8 @@ export class TaskRunner {
     await this.#shutDown(signal).finally(this.#stopped.resolve);
     // The run is over, so its secrets are removed although the container is kept.
     (await withSignal(this.#context.engine(), signal)).files.remove(this.#task.id);
-    if (this.#status.state === TaskState.REJECTED) await this.#reportUnblocked(anySignal(signal, this.#halted.signal));
+    if (this.#status.state === TaskState.REJECTED)
+      await this.#reportUnblocked(AbortSignal.any([signal, this.#halted.signal]));
     await withSignal(this.#removed.promise, signal);
     await this.#persistently("cannot remove a task's container", signal, () => this.#removeContainer(signal));
   }

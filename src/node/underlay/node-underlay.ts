@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { equals, type MessageInitShape } from "@bufbuild/protobuf";
 import { createClient } from "@connectrpc/connect";
-import { anySignal, KeyedMutex, withSignal } from "../../base/async.ts";
+import { KeyedMutex, withSignal } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { formatCidr, formatHostPort, type IpAddress, isUnspecified, overlaps } from "../../base/ip.ts";
@@ -136,7 +136,7 @@ export class NodeUnderlay implements AsyncDisposable {
       await this.#take(await enter(this.#offerOf(advertised)));
       crashPoint("swarm.tunnels-entered");
     });
-    await this.#untilManager(anySignal(signal, this.#options.clock.timeout(firstTunnelMs))).catch(() =>
+    await this.#untilManager(AbortSignal.any([signal, this.#options.clock.timeout(firstTunnelMs)])).catch(() =>
       signal.throwIfAborted(),
     );
   }

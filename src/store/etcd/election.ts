@@ -1,4 +1,4 @@
-import { anySignal, Hub } from "../../base/async.ts";
+import { Hub } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { Event_EventType, type KeyValue } from "../../wire/gen/etcd_pb.ts";
@@ -128,7 +128,7 @@ export class Election {
     const TTL = BigInt(leaseMs / 1000);
     const { ID } = await hedged({ clock }, (call) => client.lease.leaseGrant({ TTL }, call), signal);
     const ended = new AbortController();
-    const until = anySignal(signal, ended.signal);
+    const until = AbortSignal.any([signal, ended.signal]);
     this.#lease = { id: ID, ended };
     this.#validate();
     const value = { key: encode(`${alivePrefix}${name}`), value: encode(address), lease: ID };

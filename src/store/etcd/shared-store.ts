@@ -1,5 +1,5 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { type Deferred, deferred, KeyedMutex, withSignal } from "../../base/async.ts";
+import { KeyedMutex, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -47,7 +47,7 @@ interface Waiting {
   readonly revision: bigint;
   /** Whether this is a write or a take-over, which fails when this host no longer leads. */
   readonly isOfLeader: boolean;
-  readonly done: Deferred<void>;
+  readonly done: PromiseWithResolvers<void>;
 }
 
 /**
@@ -256,7 +256,7 @@ export class SharedStore implements Store {
 
   #arrived(revision: bigint, isOfLeader = true): Promise<void> {
     if (revision <= this.#copied) return Promise.resolve();
-    const done = deferred<void>();
+    const done = Promise.withResolvers<void>();
     this.#waiting.add({ revision, isOfLeader, done });
     return done.promise;
   }

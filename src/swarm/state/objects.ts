@@ -3,7 +3,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
-import { type Deferred, deferred, Hub } from "../../base/async.ts";
+import { Hub } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import type { Log } from "../../base/log.ts";
@@ -89,7 +89,7 @@ interface Edit {
 interface PendingWrite {
   readonly act: (draft: Draft) => unknown;
   readonly sealing: Sealing | undefined;
-  readonly done: Deferred<unknown>;
+  readonly done: PromiseWithResolvers<unknown>;
 }
 
 /** A write with this much data is full, and the next one begins another commit. */
@@ -210,7 +210,7 @@ export class ObjectStore implements ClaimsView, Disposable {
    * @param sealing takes effect with this write, but not if `act` throws.
    */
   write<T>(act: (draft: Draft) => T, sealing?: Sealing): Promise<T> {
-    const done = deferred<unknown>();
+    const done = Promise.withResolvers<unknown>();
     this.#queue.push({ act, sealing, done });
     if (!this.#draining) {
       this.#draining = true;
@@ -230,7 +230,7 @@ export class ObjectStore implements ClaimsView, Disposable {
   async #commit(writes: readonly PendingWrite[]): Promise<void> {
     const batch = new Overlay();
     const { edits } = batch;
-    const results: { readonly done: Deferred<unknown>; readonly notify: () => void }[] = [];
+    const results: { readonly done: PromiseWithResolvers<unknown>; readonly notify: () => void }[] = [];
     let index = this.#index;
     let sealing: Sealing | undefined;
     for (const [at, { act, sealing: wanted, done }] of writes.entries()) {

@@ -1,6 +1,5 @@
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
-import { type Deferred, deferred } from "../../../base/async.ts";
 import { EngineError, type ErrorCode, messageOf } from "../../../base/errors.ts";
 import { programPath } from "../../../base/installation.ts";
 import { NothingSelected } from "./select.ts";
@@ -19,7 +18,7 @@ export type TaskReply =
 interface Waiting {
   readonly task: FilesTask;
   readonly onBytes: (bytes: Uint8Array) => void;
-  readonly done: Deferred<string>;
+  readonly done: PromiseWithResolvers<string>;
 }
 
 const idleMs = 30_000;
@@ -57,7 +56,7 @@ export class FilesThreads implements AsyncDisposable {
    */
   async run(task: FilesTask, signal: AbortSignal, onBytes: Waiting["onBytes"] = () => {}): Promise<string> {
     signal.throwIfAborted();
-    const done = deferred<string>();
+    const done = Promise.withResolvers<string>();
     const isReceiving = task.kind === "receive";
     if (isReceiving) this.#receiving += 1;
     this.#waiting[isReceiving ? "unshift" : "push"]({ task, done, onBytes });
@@ -128,7 +127,7 @@ export class FilesThreads implements AsyncDisposable {
   }
 }
 
-function settle(done: Deferred<string>, reply: TaskReply): void {
+function settle(done: PromiseWithResolvers<string>, reply: TaskReply): void {
   switch (reply.kind) {
     case "done":
       done.resolve(reply.result);

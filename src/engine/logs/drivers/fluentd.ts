@@ -1,6 +1,5 @@
 import { on } from "node:events";
 import type { Socket } from "node:net";
-import { anySignal } from "../../../base/async.ts";
 import { newHexId } from "../../../base/ids.ts";
 import { Encoded, encode } from "../../../wire/msgpack/mod.ts";
 import { StreamConnection } from "./connection.ts";
@@ -35,7 +34,7 @@ export function openFluentd({ options, id, name, tag, attributes }: Destination,
       const chunk = wantsAck ? Buffer.from(newHexId(random).slice(0, 32), "hex").toString("base64") : undefined;
       const packets = messages.map((message, at) => packetOf(message, at === messages.length - 1 ? chunk : undefined));
       const socket = await connection.socket(outer);
-      const signal = timeoutMs > 0 ? anySignal(outer, clock.timeout(timeoutMs)) : outer;
+      const signal = timeoutMs > 0 ? AbortSignal.any([outer, clock.timeout(timeoutMs)]) : outer;
       const answered = chunk && acknowledgement(socket, chunk, signal);
       await Promise.all([connection.write(packets, signal), answered]);
     },

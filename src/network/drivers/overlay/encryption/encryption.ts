@@ -1,6 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { deferred, withSignal } from "../../../../base/async.ts";
+import { withSignal } from "../../../../base/async.ts";
 import type { Clock } from "../../../../base/clock.ts";
 import { crashPoint } from "../../../../base/crash-point.ts";
 import { EngineError } from "../../../../base/errors.ts";
@@ -35,7 +35,7 @@ export class Encryption {
   #ring: KeyRing | undefined;
   #generation = 0;
   #keysSinceMs: number | undefined;
-  #haveKeys = deferred<void>();
+  #haveKeys = Promise.withResolvers<void>();
   #lingering: Disposable | undefined;
   #isRecovered = false;
   /** Whether all states from before the restart have been removed. */
@@ -62,7 +62,7 @@ export class Encryption {
       this.#ring = undefined;
       this.#keysSinceMs = undefined;
       this.#lingering?.[Symbol.dispose]();
-      this.#haveKeys = deferred();
+      this.#haveKeys = Promise.withResolvers();
       return;
     }
     const next = ringOf(keys);
