@@ -87,6 +87,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "api/swarm-cli-versions": ["manager"],
   "api/tcp-and-tls": ["daemon"],
   backup: ["cli", "daemon", "store"],
+  cli: ["ui"],
   "cluster-store": ["gossip/serf"],
   daemon: ["api"],
   "daemon/live-restore": ["engine"],

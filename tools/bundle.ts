@@ -4,6 +4,7 @@
 // requests its callers.)
 //   bundle.ts OUTFILE MADE_OF       weftd for a checkout; the first line of the file is MADE_OF
 //   bundle.ts --programs DIRECTORY  all programs and the dashboard's page, for a package that may be installed anywhere
+//   bundle.ts --client DIRECTORY    weft without the modules for Linux hosts, and the dashboard's page
 import { mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -23,6 +24,30 @@ const ownAddress: Plugin = {
       const text = await readFile(path, "utf8");
       return { contents: text.replaceAll("import.meta.url", JSON.stringify(pathToFileURL(path).href)), loader: "ts" };
     });
+  },
+};
+
+/**
+ * Loads koffi when the first module that uses it runs. An `import` of it would move to the top of the bundle, and load
+ * the native library for every command.
+ */
+const lazyKoffi: Plugin = {
+  name: "lazy-koffi",
+  setup(plugins) {
+    plugins.onResolve({ filter: /^koffi$/ }, ({ kind, path }) =>
+      kind === "require-call" ? { path, external: true } : { path, namespace: "lazy" },
+    );
+    plugins.onLoad({ filter: /^koffi$/, namespace: "lazy" }, () => ({ contents: 'export default require("koffi");' }));
+  },
+};
+
+/** Leaves out the modules that `weft` imports only for commands which the client does not have. */
+const withoutHostModules: Plugin = {
+  name: "without-host-modules",
+  setup(plugins) {
+    plugins.onResolve({ filter: /^\.\.\/(host|lab|take-over)\/mod\.ts$/ }, ({ kind, path }) =>
+      kind === "dynamic-import" ? { path, external: true } : undefined,
+    );
   },
 };
 
@@ -75,13 +100,28 @@ async function bundleForCheckout(outfile: string, madeOf: string): Promise<void>
   }
 }
 
-async function bundlePrograms(directory: string): Promise<void> {
-  await bundle({
-    entryPoints: Object.entries(programs).map(([out, source]) => ({ out, in: `${home}src/${source}` })),
+function optionsFor(sources: Readonly<Record<string, string>>, directory: string): BuildOptions {
+  return {
+    entryPoints: Object.entries(sources).map(([out, source]) => ({ out, in: `${home}src/${source}` })),
     outdir: directory,
     outExtension: { ".js": ".mjs" },
     banner: { js: requireLine },
-  });
+  };
+}
+
+async function bundlePrograms(directory: string): Promise<void> {
+  const { weft, ...others } = programs;
+  await bundle(optionsFor(others, directory));
+  await bundle({ ...optionsFor({ weft }, directory), plugins: [lazyKoffi] });
+  await addPageAndCommit(directory);
+}
+
+async function bundleClient(directory: string): Promise<void> {
+  await bundle({ ...optionsFor({ weft: programs.weft }, directory), plugins: [withoutHostModules] });
+  await addPageAndCommit(directory);
+}
+
+async function addPageAndCommit(directory: string): Promise<void> {
   await mkdir(`${directory}/page`, { recursive: true });
   // This is imported only here, so that the start of a checkout does not have to wait for it.
   const { buildPage } = await import("../src/ui/mod.ts");
@@ -90,4 +130,6 @@ async function bundlePrograms(directory: string): Promise<void> {
 }
 
 const [first = "", second = ""] = process.argv.slice(2);
-await (first === "--programs" ? bundlePrograms(second) : bundleForCheckout(first, second));
+if (first === "--programs") await bundlePrograms(second);
+else if (first === "--client") await bundleClient(second);
+else await bundleForCheckout(first, second);

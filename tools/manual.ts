@@ -5,8 +5,8 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { helpOf } from "../src/cli/command.ts";
-import { commands, sections } from "../src/cli/commands.ts";
+import { type Command, helpOf } from "../src/cli/command.ts";
+import { commands, sections, whyUnavailable } from "../src/cli/commands.ts";
 import { helpText } from "../src/daemon/help.ts";
 import { openApiFile } from "./api/openapi.ts";
 import { apiPage } from "./api/reference-page.ts";
@@ -20,10 +20,17 @@ const generated = Object.entries({
   "docs/openapi.yaml": openApiFile,
 });
 
+function availabilityOf(section: readonly Command[]): string {
+  if (section.every((command) => whyUnavailable(command, "package") !== undefined)) return "Only in a checkout";
+  return section.every((command) => whyUnavailable(command, "client") !== undefined)
+    ? "Not in the client for laptops"
+    : "";
+}
+
 /** All commands with their help texts, as Markdown. */
 function commandsPage(): string {
   const rows = sections.flatMap((section) => [
-    `| **${section.title}** | ${section.needsCheckout === true ? "Only in a checkout" : ""} |`,
+    `| **${section.title}** | ${availabilityOf(section.commands)} |`,
     ...section.commands.map(
       ({ name, summary }) => `| [\`weft ${name}\`](#weft-${name.replace(" ", "-")}) | ${summary} |`,
     ),

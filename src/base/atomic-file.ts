@@ -30,7 +30,8 @@ export function writeFileAtomic(
       await rm(temporary, { force: true });
       throw error;
     }
-    if (!flush) return;
+    // The client also runs on Windows, which cannot sync a directory.
+    if (!flush || process.platform === "win32") return;
     await using directory = await open(dirname(path), "r");
     await directory.sync();
   });

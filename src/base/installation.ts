@@ -23,6 +23,14 @@ export const isCheckout = own.endsWith(".ts");
 /** The directory of this installation, without a final slash. */
 export const home = fileURLToPath(new URL(isCheckout ? "../.." : "..", own)).replace(/\/$/, "");
 
+/** The client is an npm package for any system, with only the commands that call the API. */
+export type Installation = "checkout" | "package" | "client";
+export const installation: Installation = isCheckout
+  ? "checkout"
+  : existsSync(`${home}/lib/weftd.mjs`)
+    ? "package"
+    : "client";
+
 /** The script that starts weftd with its own Node. */
 export const launcher = isCheckout ? `${home}/weftd` : `${home}/tools/package/weftd`;
 

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { createReadStream, existsSync } from "node:fs";
+import { createReadStream } from "node:fs";
 import { open, readdir, readFile, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { addAbortSignal } from "node:stream";
@@ -125,7 +125,15 @@ async function removeAbandonedParts(file: string): Promise<void> {
   // The user may be allowed to write to a directory, but not to list it or to remove others' files.
   for (const name of await readdir(dirname(file)).catch(() => [])) {
     const pid = name.startsWith(prefix) ? /^(\d+)-[0-9a-f]{8}$/.exec(name.slice(prefix.length))?.[1] : undefined;
-    if (pid !== undefined && !existsSync(`/proc/${pid}`)) await rm(join(dirname(file), name)).catch(() => {});
+    if (pid !== undefined && !isRunning(Number(pid))) await rm(join(dirname(file), name)).catch(() => {});
+  }
+}
+
+function isRunning(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "ESRCH";
   }
 }
 

@@ -20,7 +20,7 @@ for (const command of commands) {
       assert.ok(other === command || !help.includes(`${other.summary}\n`), `it tells of ${other.name} too`);
     }
     assert.ok(help.includes(example));
-    assert.ok(overview({ isCheckout: true }).includes(`  ${name} `));
+    assert.ok(overview("checkout").includes(`  ${name} `));
     // The example ends at a redirection. In `eval "$(…)"` only the command inside counts.
     const [, words = ""] = /weft ([^<)]+)/.exec(example) ?? [];
     const found = findCommand(words.trim().split(/\s+/));
@@ -65,7 +65,7 @@ for (const command of commands) {
 test("a command that is not there is distinguished from one that is half said", () => {
   assert.throws(
     () => findCommand(["dmeo"]),
-    /^Error: unknown command "dmeo"; did you mean "demo"\? '.\/weft help' lists them$/,
+    /^Error: unknown command "dmeo"; did you mean "demo"\? 'weft help' lists them$/,
   );
   assert.throws(
     () => findCommand(["lab", "upp"]),
@@ -106,7 +106,7 @@ test("options that contradict or need each other are refused before anything run
 });
 
 test("an installed weft lists all commands but those that need the sources", () => {
-  const help = overview({ isCheckout: false });
+  const help = overview("package");
   for (const { name } of commands)
     assert.equal(help.includes(`\n  ${name}  `), !/^(test|bench|package)\b/.test(name), name);
 });

@@ -1,3 +1,4 @@
+import type { Installation } from "../base/installation.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { addressCommands } from "./address.ts";
 import { backupCommands } from "./backup.ts";
@@ -26,23 +27,36 @@ import { volumeCommands } from "./volume.ts";
 interface Section {
   readonly title: string;
   readonly commands: readonly Command[];
-  /** Whether its commands need Weft's sources. An installed `weft help` leaves it out. */
-  readonly needsCheckout?: boolean;
 }
 
 /** The commands by what an operator wants to do, in the order of `weft help`. */
 export const sections: readonly Section[] = [
-  { title: "Run this host", commands: [...hostCommands, takeOverCommand, ...backupCommands] },
+  { title: "Run this host", commands: [...hostCommands, takeOverCommand] },
+  { title: "Back up a host", commands: backupCommands },
   { title: "Find problems", commands: [...doctorCommands, dashboardCommand, firewallCommand, bugReportCommand] },
   { title: "Manage services", commands: [rebalanceCommand, ...volumeCommands, ...dataCommands, ...registryCommands] },
   { title: "Publish services", commands: [...httpCommands, ...addressCommands] },
   { title: "Protect traffic", commands: [...policyCommands, flowsCommand, rotateKeysCommand] },
   { title: "Connect hosts and laptops", commands: [...underlayCommands, forwardCommand, ...peerCommands] },
   { title: "Try Weft on one machine", commands: [...demoCommands, ...labCommands] },
-  { title: "Develop Weft", commands: scriptCommands, needsCheckout: true },
+  { title: "Develop Weft", commands: scriptCommands },
 ];
 
 export const commands: readonly Command[] = sections.flatMap((section) => section.commands);
+
+/** The commands that do not work through the API, but on the Linux host where they run. */
+const localCommands = new Set([...hostCommands, takeOverCommand, ...demoCommands, ...labCommands]);
+
+/** Says why an installation lacks a command; undefined if it has it. */
+export function whyUnavailable(command: Command, installation: Installation): string | undefined {
+  if (scriptCommands.includes(command) && installation !== "checkout") {
+    return "this command needs Weft's sources: run './weft' in a checkout";
+  }
+  if (localCommands.has(command) && installation === "client") {
+    return `weft ${command.name} works on the Linux host where it runs, and this is only Weft's client: run it on the host`;
+  }
+  return undefined;
+}
 
 export interface Found {
   readonly command: Command;
@@ -66,7 +80,7 @@ export function findCommand(args: readonly string[]): Found {
   if (first === "registry" && second === "") return { command: commandOf("registry ls"), rest: [] };
   if (only === undefined) {
     const known = commands.map(({ name }) => name.split(" ")[0] ?? name);
-    throw new Error(`unknown command "${first}"; ${orMeant(first, known)}'./weft help' lists them`);
+    throw new Error(`unknown command "${first}"; ${orMeant(first, known)}'weft help' lists them`);
   }
   const known = group.map(({ name }) => name.slice(first.length + 1));
   const words = known.join(", ");
@@ -96,8 +110,11 @@ function commandOf(name: string): Command {
 }
 
 /** The text of `weft help`. Pure. */
-export function overview({ isCheckout }: { readonly isCheckout: boolean }): string {
-  const shown = sections.filter(({ needsCheckout }) => isCheckout || needsCheckout !== true);
+export function overview(installation: Installation): string {
+  const isAvailable = (command: Command) => whyUnavailable(command, installation) === undefined;
+  const shown = sections
+    .map((section) => ({ title: section.title, commands: section.commands.filter(isAvailable) }))
+    .filter((section) => section.commands.length > 0);
   const builtIn = [
     { name: "help", summary: "Show this list, or the help of a command" },
     { name: "version", summary: "Show Weft's version and commit" },

@@ -5,6 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { setTimeout } from "node:timers/promises";
 import { EngineError, messageOf, toErrorCode } from "../base/errors.ts";
 import { allVisible, visible } from "../base/foreign-text.ts";
+import { installation } from "../base/installation.ts";
 import { parseJsonObject } from "../base/json.ts";
 import type { Environment } from "./context.ts";
 import { type Endpoint, endpointOf } from "./endpoint.ts";
@@ -92,12 +93,17 @@ async function refusalIn(reply: IncomingMessage, request: { endpoint: Endpoint; 
   );
 }
 
+/** The client has no weftd beside it, so a local daemon is seldom the one that its user means. */
+const clientAdvice = "name a Weft host with DOCKER_HOST=ssh://USER@HOST or 'docker context use'";
+const startAdvice =
+  installation === "client" ? clientAdvice : "start weftd with 'weft up', or set DOCKER_HOST to another daemon";
+
 function reasonOf(error: unknown): string {
   switch ((error as NodeJS.ErrnoException).code) {
     case "ENOENT":
-      return "weftd does not run, because its socket does not exist; start it with 'weft up', or set DOCKER_HOST to another daemon";
+      return `weftd does not run, because its socket does not exist; ${startAdvice}`;
     case "ECONNREFUSED":
-      return "nothing listens there; start weftd with 'weft up', or set DOCKER_HOST to another daemon";
+      return `nothing listens there; ${startAdvice}`;
     case "ECONNRESET":
       return "it closed the connection; it may be restarting";
     case "EACCES":

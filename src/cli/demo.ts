@@ -1,5 +1,5 @@
-import { demo, demoClusterStore, demoHttp, demoPolicy, openLabPaths } from "../lab/mod.ts";
 import type { Command } from "./command.ts";
+import { loadLab } from "./lab.ts";
 import { printLine } from "./output.ts";
 
 export const demoCommands: readonly Command[] = [
@@ -8,6 +8,7 @@ export const demoCommands: readonly Command[] = [
     summary: "Start three hosts on this machine with a swarm, an overlay network and a service; print each command",
     example: "weft demo",
     run: async (_given, signal) => {
+      const { demo, openLabPaths } = await loadLab();
       await demo(openLabPaths(process.env), printLine, signal);
       return 0;
     },
@@ -17,6 +18,7 @@ export const demoCommands: readonly Command[] = [
     summary: "Show HTTP routing on three hosts: services behind one port, by host name and path",
     example: "weft demo http",
     run: async (_given, signal) => {
+      const { demoHttp, openLabPaths } = await loadLab();
       await demoHttp(openLabPaths(process.env), printLine, signal);
       return 0;
     },
@@ -26,6 +28,7 @@ export const demoCommands: readonly Command[] = [
     summary: "Show network policy on three hosts: a stack under requests is audited and locked down",
     example: "weft demo policy",
     run: async (_given, signal) => {
+      const { demoPolicy, openLabPaths } = await loadLab();
       await demoPolicy(openLabPaths(process.env), printLine, signal);
       return 0;
     },
@@ -35,6 +38,7 @@ export const demoCommands: readonly Command[] = [
     summary: "Show an overlay network without a swarm: three hosts that share an etcd",
     example: "weft demo cluster-store",
     run: async (_given, signal) => {
+      const { demoClusterStore, openLabPaths } = await loadLab();
       await demoClusterStore(openLabPaths(process.env), printLine, signal);
       return 0;
     },

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { rootCertificates } from "node:tls";
-import { callDaemon } from "./daemon.ts";
+import { callDaemon, sendToDaemon } from "./daemon.ts";
 import { endpointOf } from "./endpoint.ts";
 
 const { signal } = new AbortController();
@@ -23,6 +23,7 @@ async function withDirectory(run: (directory: string) => Promise<void>): Promise
 test("a daemon is found as the docker command finds it", () => {
   const names = [
     [{ DOCKER_HOST: "unix:///run/a.sock", DOCKER_TLS_VERIFY: "1" }, "/run/a.sock"],
+    [{ DOCKER_HOST: "npipe:////./pipe/docker_engine" }, "//./pipe/docker_engine"],
     [{ DOCKER_HOST: "tcp://192.0.2.1" }, "192.0.2.1:2375"],
     [{ DOCKER_HOST: "tcp://192.0.2.1:99" }, "192.0.2.1:99"],
     [{ DOCKER_HOST: "tcp://192.0.2.1", DOCKER_TLS: "1", DOCKER_CERT_PATH: "/none" }, "192.0.2.1:2376"],
@@ -73,6 +74,8 @@ test("a daemon is reached by ssh, through the docker command over there", () =>
       assert.deepEqual(await callDaemon("/info", environment, signal), { asked: "/info" });
       const output = "-l me -p 2222 -- host1 docker --host 'unix:///run/it'\\''s;id/$x.sock' system dial-stdio\n";
       assert.equal((await readFile(`${directory}/said`, "utf8")).replace(/^.*-T /, ""), output);
+      await writeFile(ssh, "#!/bin/sh\nexec sleep 600\n");
+      await assert.rejects(sendToDaemon({ path: "/info", timeoutMs: 50 }, environment, signal), /no answer in 0.05 s/);
       await writeFile(ssh, "#!/bin/sh\nexit 255\n");
       await assert.rejects(callDaemon("/info", environment, signal), /Cannot reach weftd at ssh:\/\/me@host1:2222/);
     } finally {

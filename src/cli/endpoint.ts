@@ -1,13 +1,13 @@
-import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import http, { type ClientRequest, type IncomingMessage, type RequestOptions } from "node:http";
 import https from "node:https";
-import type { Socket } from "node:net";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
 import { EngineError, messageOf } from "../base/errors.ts";
-import { hostPaths, permittedSocket } from "../host/mod.ts";
+import { installation } from "../base/installation.ts";
+import { hostPaths, permittedSocket } from "../host/socket/mod.ts";
+import { CommandSocket } from "./command-socket.ts";
 import { contextIn, currentContext, type DaemonAddress, type Environment } from "./context.ts";
 
 /** The address of a daemon, and how to connect to it. */
@@ -18,15 +18,21 @@ export interface Endpoint {
   readonly request: (options: RequestOptions, onResponse: (response: IncomingMessage) => void) => ClientRequest;
 }
 
+const dockerSocket = process.platform === "win32" ? "//./pipe/docker_engine" : "/var/run/docker.sock";
+
 /**
- * Finds the daemon that the docker command would ask. But on a host with a weftd it is that one, whatever the current
- * context is.
+ * Finds the daemon that the docker command would call. But on a host with a weftd it is that one, whatever the current
+ * context is. The client package always follows the context, because Docker Desktop has a local socket too.
  */
 export function endpointOf(environment: Environment): Endpoint {
   const address = addressInVariables(environment) ?? contextIn(environment);
   if (address !== undefined) return endpointAt(address);
+  if (installation === "client") {
+    const current = currentContext(environment);
+    return current === undefined ? socketAt(dockerSocket) : endpointAt(current);
+  }
   const own = permittedSocket() ?? hostPaths.socket;
-  const local = [own, "/var/run/docker.sock"].find((path) => existsSync(path));
+  const local = [own, dockerSocket].find((path) => existsSync(path));
   const current = local === undefined ? currentContext(environment) : undefined;
   return current === undefined ? socketAt(local ?? own) : endpointAt(current);
 }
@@ -43,7 +49,8 @@ function addressInVariables(environment: Environment): DaemonAddress | undefined
 }
 
 function endpointAt({ address, source, tls }: DaemonAddress): Endpoint {
-  if (address.startsWith("unix://")) return socketAt(address.slice("unix://".length));
+  const [, path] = /^(?:unix|npipe):\/\/(.*)$/.exec(address) ?? [];
+  if (path !== undefined) return socketAt(path);
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url?.protocol === "ssh:" && url.hostname !== "" && url.password === "") return overSsh(url);
   if (url?.protocol !== "tcp:") {
@@ -67,10 +74,7 @@ function withoutBrackets(hostname: string): string {
   return hostname.replace(/^\[(.*)\]$/, "$1");
 }
 
-/**
- * Connects by ssh as the docker command does: the docker command on the other host connects to its daemon. The messages
- * of ssh are shown to the user.
- */
+/** Connects by ssh as the docker command does: the docker command on the other host connects to its daemon. */
 function overSsh(url: URL): Endpoint {
   const { hostname, port, username, pathname } = url;
   const options = [
@@ -80,17 +84,9 @@ function overSsh(url: URL): Endpoint {
   ];
   // The path is quoted, because the shell on the other host parses the command again.
   const socket = pathname.length > 1 ? ["--host", quoted(`unix://${decoded(pathname)}`)] : [];
-  const command = ["ssh", ...options, "--", withoutBrackets(hostname), "docker", ...socket, "system", "dial-stdio"];
-  const connect = () => {
-    // The child's descriptor 3 is a socket, which serves as both its input and its output.
-    const child = spawn("sh", ["-c", 'exec "$@" <&3 >&3 3>&-', "sh", ...command], {
-      stdio: ["ignore", "ignore", "inherit", "pipe"],
-    });
-    child.unref();
-    return child.stdio[3] as Socket;
-  };
+  const args = [...options, "--", withoutBrackets(hostname), "docker", ...socket, "system", "dial-stdio"];
   const agent = new http.Agent({ keepAlive: true });
-  agent.createConnection = connect;
+  agent.createConnection = () => new CommandSocket("ssh", args);
   return { name: url.href, request: (wanted, onResponse) => http.request({ ...wanted, agent }, onResponse) };
 }
 

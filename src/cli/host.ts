@@ -1,4 +1,4 @@
-import { hostDown, hostPaths, hostRestart, hostStatus, hostUp, isService, releaseDockerNames } from "../host/mod.ts";
+import { hostPaths } from "../host/socket/mod.ts";
 import type { Command } from "./command.ts";
 import { formatStoppedRoutes } from "./http.ts";
 import { printLine } from "./output.ts";
@@ -9,6 +9,9 @@ import { callWeft } from "./weft-api.ts";
  */
 const exitOfStatus = { answers: 0, silent: 1, stopped: 3 } as const;
 
+/** The module loads kernel code, which help texts and the other commands must do without. */
+const loadHost = () => import("../host/mod.ts");
+
 /** The commands for the weftd on this host itself. */
 export const hostCommands: readonly Command[] = [
   {
@@ -17,6 +20,7 @@ export const hostCommands: readonly Command[] = [
     handsOn: "weftd: 'weftd --help' lists them",
     example: "weft up --live-restore",
     run: async ({ words }, signal) => {
+      const { hostUp } = await loadHost();
       await hostUp(words, printLine, signal);
       return 0;
     },
@@ -26,13 +30,17 @@ export const hostCommands: readonly Command[] = [
     summary: "Show whether weftd runs on this host, and where its socket and log are",
     details: "The exit status is 0 if weftd answers, 1 if it runs but does not answer, and 3 if it does not run.",
     example: "weft status",
-    run: async () => exitOfStatus[await hostStatus(printLine)],
+    run: async () => {
+      const { hostStatus } = await loadHost();
+      return exitOfStatus[await hostStatus(printLine)];
+    },
   },
   {
     name: "restart",
     summary: "Restart weftd; containers keep running",
     example: "weft restart",
     run: async () => {
+      const { hostRestart } = await loadHost();
       await hostRestart(printLine);
       process.stdout.write(await stoppedRoutes());
       return 0;
@@ -48,6 +56,7 @@ export const hostCommands: readonly Command[] = [
     },
     example: "weft down --all",
     run: async (given, signal) => {
+      const { hostDown } = await loadHost();
       if (given.has("release")) await release(signal);
       else await hostDown({ everything: given.has("all") }, printLine, signal);
       return 0;
@@ -59,6 +68,7 @@ export const hostCommands: readonly Command[] = [
 async function release(signal: AbortSignal): Promise<void> {
   const { canGoBack, goBack } = await import("../take-over/mod.ts");
   if (canGoBack()) return await goBack({ leave: true }, printLine, signal);
+  const { hostDown, isService, releaseDockerNames } = await loadHost();
   await hostDown({ everything: true }, printLine, signal);
   if (isService()) await releaseDockerNames();
 }

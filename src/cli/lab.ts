@@ -1,7 +1,9 @@
 import { EngineError } from "../base/errors.ts";
-import { labDown, labEnv, labStatus, labUp, openLabPaths } from "../lab/mod.ts";
 import type { Command } from "./command.ts";
 import { print, printLine } from "./output.ts";
+
+/** The module loads kernel code, which help texts and the other commands must do without. */
+export const loadLab = () => import("../lab/mod.ts");
 
 /**
  * The commands for labs: hosts in network namespaces of this machine, each with its own weftd. WEFT_LAB selects another
@@ -20,6 +22,7 @@ export const labCommands: readonly Command[] = [
     options: { "data-network": { about: "give each host a second interface, for --data-path-addr" } },
     example: "weft lab up 3",
     run: async ({ words, has }, signal) => {
+      const { labUp, openLabPaths } = await loadLab();
       const paths = openLabPaths(process.env);
       const isCounted = words[0] !== undefined && !words[0].startsWith("-");
       const [count, flags] = isCounted ? [words[0] ?? "", words.slice(1)] : ["3", words];
@@ -41,6 +44,7 @@ export const labCommands: readonly Command[] = [
     takes: [{ name: "I", about: "the number of the host that plain docker commands go to", isOptional: true }],
     example: 'eval "$(./weft lab env 1)"',
     run: async ({ words: [host] }) => {
+      const { labEnv, openLabPaths } = await loadLab();
       const paths = openLabPaths(process.env);
       for (const line of await labEnv(paths, host === undefined ? undefined : wholeNumber(host))) printLine(line);
       return 0;
@@ -52,6 +56,7 @@ export const labCommands: readonly Command[] = [
     options: { json: { about: "print JSON" } },
     example: "weft lab status",
     run: async ({ has }) => {
+      const { labStatus, openLabPaths } = await loadLab();
       const hosts = (await labStatus(openLabPaths(process.env))).map(({ host, pid, answering }) => {
         const { hostname, address, socket, logFile } = host;
         const state = answering ? "up" : pid === undefined ? "down" : "not answering";
@@ -69,6 +74,7 @@ export const labCommands: readonly Command[] = [
     summary: "Remove the lab with all its hosts",
     example: "weft lab down",
     run: async () => {
+      const { labDown, openLabPaths } = await loadLab();
       await labDown(openLabPaths(process.env), printLine);
       return 0;
     },

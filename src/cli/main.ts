@@ -1,8 +1,8 @@
 import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { messageOf } from "../base/errors.ts";
-import { isCheckout, packageVersion, sourceCommit } from "../base/installation.ts";
+import { installation, packageVersion, sourceCommit } from "../base/installation.ts";
 import { helpOf, parseArguments, UsageError, usageOf } from "./command.ts";
-import { findCommand, groupOf, groupOverview, isCommand, overview } from "./commands.ts";
+import { findCommand, groupOf, groupOverview, isCommand, overview, whyUnavailable } from "./commands.ts";
 import { printLine } from "./output.ts";
 
 async function main(args: readonly string[], signal: AbortSignal): Promise<number> {
@@ -20,6 +20,8 @@ async function main(args: readonly string[], signal: AbortSignal): Promise<numbe
     process.stdout.write(helpOf(command));
     return 0;
   }
+  const reason = whyUnavailable(command, installation);
+  if (reason !== undefined) throw new Error(reason);
   return (await command.run(parseArguments(command, rest), signal)) ?? 0;
 }
 
@@ -28,7 +30,7 @@ function printHelp(words: readonly string[]): number {
   const [first = ""] = words;
   const group = words.length === 1 && !isCommand(first) ? groupOf(first) : [];
   const [only, another] = group;
-  if (first === "") process.stdout.write(overview({ isCheckout }));
+  if (first === "") process.stdout.write(overview(installation));
   else if (another !== undefined) process.stdout.write(groupOverview(group));
   else process.stdout.write(helpOf(only ?? findCommand(words).command));
   return 0;

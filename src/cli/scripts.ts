@@ -1,6 +1,5 @@
 import { spawn } from "node:child_process";
-import { EngineError } from "../base/errors.ts";
-import { home, isCheckout } from "../base/installation.ts";
+import { home } from "../base/installation.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { oneOf, wholeNumber } from "./option-values.ts";
 
@@ -102,7 +101,11 @@ export const scriptCommands: readonly Command[] = [
     summary: "Build Debian packages for amd64 and arm64, and an archive for npm",
     takes: [{ name: "DIRECTORY", about: "where to write them (default dist)", isOptional: true }],
     options: {
-      only: { value: "KIND", about: "build only one: amd64, arm64 or npm", takes: oneOf("amd64", "arm64", "npm") },
+      only: {
+        value: "KIND",
+        about: "build only one: amd64, arm64, npm or client",
+        takes: oneOf("amd64", "arm64", "npm", "client"),
+      },
     },
     example: "weft package /tmp/packages",
     run: (given) => runScript("tools/package/build.ts", [given.words[0] ?? "", given.value("only") ?? ""]),
@@ -111,9 +114,6 @@ export const scriptCommands: readonly Command[] = [
 
 /** Runs a script in its own process. `script` is relative to the project. */
 function runScript(script: string, args: readonly string[]): Promise<number> {
-  if (!isCheckout) {
-    throw new EngineError("unsupported", "this command needs Weft's sources: run './weft' in a checkout");
-  }
   const child = spawn(process.execPath, [`${home}/${script}`, ...args], { stdio: "inherit" });
   return new Promise((resolve, reject) => {
     child.on("error", reject);

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import * as z from "zod";
 import { home, packageVersion } from "../../src/base/installation.ts";
+import { buildClient } from "./client/build.ts";
 import { completionOf } from "./completion.ts";
 
 const architectures = [
@@ -168,6 +169,7 @@ try {
   buildCommon(common);
   for (const one of architectures) if (only === "" || only === one.debian) buildFor(one, common, output);
   if (only === "" || only === "npm") buildForNpm(output);
+  if (only === "" || only === "client") say(buildClient(output));
 } finally {
   rmSync(common, { recursive: true, force: true });
 }

@@ -1,0 +1,3 @@
+/** Where this host's weftd listens. Unlike the rest of `host`, this loads no kernel code, so it works on any system. */
+export { permittedSocket } from "../docker-names.ts";
+export { hostPaths } from "../model.ts";
