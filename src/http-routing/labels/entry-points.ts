@@ -1,9 +1,16 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { EntryPoint, ProxySettings } from "../haproxy/settings.ts";
+import type { TraefikSettings } from "../traefik-settings/model.ts";
 import { LabelError } from "./values.ts";
 
-/** The part of a set of proxies that says where it listens. */
-export type Listening = Pick<ProxySettings, "httpPort" | "httpsPort" | "entryPoints">;
+/** The part of a set of proxies that Traefik's labels are read against. */
+export interface Listening extends Pick<ProxySettings, "httpPort" | "httpsPort" | "entryPoints"> {
+  /**
+   * Missing if release 0.2.0 or an earlier one switched Traefik's labels on. Such proxies serve only the routers that
+   * 0.2.0 served, so that an upgrade opens no route.
+   */
+  readonly traefik?: TraefikSettings;
+}
 
 /**
  * Completes the settings of proxies that release 0.1.0 set up. If all routers of the swarm name the same entry point, it
