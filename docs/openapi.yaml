@@ -618,6 +618,33 @@ paths:
                               const: ""
                             - type: string
                               pattern: ^\/[^\0]{1,1000}$
+                        dnsProvider:
+                          description: Writes DNS records with lego; null for none.
+                          anyOf:
+                            - type: object
+                              properties:
+                                name:
+                                  type: string
+                                secret:
+                                  type: string
+                                  minLength: 1
+                                  description: The name of the secret with lines NAME=value.
+                                resolvers:
+                                  default: []
+                                  maxItems: 10
+                                  type: array
+                                  items:
+                                    type: string
+                              required:
+                                - name
+                                - secret
+                            - type: "null"
+                        challenge:
+                          description: How the authority checks names without `*`.
+                          type: string
+                          enum:
+                            - http
+                            - dns
                         binding:
                           type: object
                           properties:

@@ -222,6 +222,9 @@ setup_test_peers() {
   unpack_packages here registry docker-registry
   unpack_packages here cfssl golang-cfssl
   unpack_packages here ethtool ethtool
+  unpack_packages bookworm lego lego
+  # bind9-dnsutils has installed the libraries that these need.
+  unpack_packages here named bind9 bind9-libs
   unpack_packages here faketime libfaketime
   unpack_packages trixie docker-26.1 docker.io docker-cli
   unpack_packages bookworm etcd-3.4 etcd-server

@@ -8,6 +8,8 @@ interface GroupOptions {
   readonly cwd?: string;
   /** The time between SIGTERM and SIGKILL. Without it there is only SIGKILL. */
   readonly graceMs?: number;
+  /** Whether standard output counts as standard error, for a program that reports its errors there. */
+  readonly withStdout?: boolean;
 }
 
 interface ProgramEnd {
@@ -24,23 +26,30 @@ interface ProgramEnd {
  */
 export async function runInGroup(
   [program, ...args]: readonly [string, ...string[]],
-  { graceMs, ...options }: GroupOptions,
+  { graceMs, withStdout = false, ...options }: GroupOptions,
   signal: AbortSignal,
 ): Promise<ProgramEnd> {
   signal.throwIfAborted();
-  const child = spawn(program, args, { ...options, detached: true, stdio: ["ignore", "ignore", "pipe"] });
+  const child = spawn(program, args, {
+    ...options,
+    detached: true,
+    stdio: ["ignore", withStdout ? "pipe" : "ignore", "pipe"],
+  });
+  const pipes = [child.stdout, child.stderr].filter((pipe) => pipe !== null);
   const { promise, resolve, reject } = Promise.withResolvers<ProgramEnd>();
   let stderr = "";
   child.once("error", reject);
   child.once("close", (code, killedBy) => resolve({ status: code ?? String(killedBy), stderr }));
-  child.stderr.setEncoding("utf8").on("data", (text: string) => {
-    stderr = (stderr + text).slice(-maxStderrLength);
-  });
+  for (const pipe of pipes) {
+    pipe.setEncoding("utf8").on("data", (text: string) => {
+      stderr = (stderr + text).slice(-maxStderrLength);
+    });
+  }
   using _aborting = addAbortListener(signal, () => {
     const { pid, exitCode, signalCode } = child;
     if (pid === undefined || (exitCode ?? signalCode) !== null) {
       // The program has ended by itself, and something that it has left running holds the pipe.
-      child.stderr.destroy();
+      for (const pipe of pipes) pipe.destroy();
       return;
     }
     signalGroup(pid, graceMs === undefined ? "SIGKILL" : "SIGTERM");

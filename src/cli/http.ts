@@ -9,6 +9,7 @@ import { callWeft } from "./weft-api.ts";
 const asks = "Run it on a manager, or name one in DOCKER_HOST.";
 
 const logLevels = ["errors", "all"] as const;
+const challenges = ["http", "dns"] as const;
 
 const clusterOption = {
   value: "NAME",
@@ -43,6 +44,25 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
       dns: {
         value: "FILE",
         about: "a program on every manager that writes DNS records, for wildcard certificates; '' for none",
+      },
+      "dns-provider": {
+        value: "NAME",
+        about: "write DNS records at this provider of lego, such as cloudflare or route53; '' for none",
+      },
+      "dns-secret": {
+        value: "NAME",
+        about: "the secret with the provider's variables, as lines NAME=value",
+        requires: ["dns-provider"],
+      },
+      "dns-resolvers": {
+        value: "HOST:PORT,...",
+        about: "public name servers for checking the records, if the managers' own have another view of the domain",
+        requires: ["dns-provider"],
+      },
+      challenge: {
+        value: "KIND",
+        about: "http or dns: how the authority checks ordinary names (default http; dns with --dns-provider)",
+        takes: oneOf(...challenges),
       },
       log: {
         value: "WHAT",
@@ -140,14 +160,26 @@ async function authorityOf({ has, value }: Pick<ParsedArguments, "has" | "value"
   const url = value("ca") ?? (has("staging") ? "staging" : undefined);
   if (url === "none") return null;
   const [email, root, eab, dns] = [value("email"), value("ca-root"), value("eab"), value("dns")];
-  if ([url, email, root, eab, dns].every((one) => one === undefined)) return undefined;
+  const dnsProvider = dnsProviderOf({ value });
+  const challenge = challenges.find((kind) => kind === value("challenge"));
+  if ([url, email, root, eab, dns, dnsProvider, challenge].every((one) => one === undefined)) return undefined;
   return {
     ...(url !== undefined && { directoryUrl: url }),
     ...(email !== undefined && { email }),
     ...(root !== undefined && { rootPem: await readFile(root, "utf8") }),
     ...(dns !== undefined && { dnsProgram: dns === "" ? "" : resolve(dns) }),
+    ...(dnsProvider !== undefined && { dnsProvider }),
+    ...(challenge !== undefined && { challenge }),
     ...(eab !== undefined && { binding: await readBinding(eab) }),
   };
+}
+
+function dnsProviderOf({ value }: Pick<ParsedArguments, "value">) {
+  const [name, secret] = [value("dns-provider"), value("dns-secret")];
+  if (name === undefined) return undefined;
+  if (name === "") return null;
+  if (secret === undefined) throw new Error("--dns-provider requires --dns-secret, the secret with the credentials");
+  return { name, secret, resolvers: partsOf(value("dns-resolvers") ?? "") };
 }
 
 async function readBinding(file: string) {

@@ -19,8 +19,10 @@ export {
   withChoice,
 } from "./orders/account.ts";
 export { newAccountKey, thumbprintOf } from "./orders/account-key.ts";
-export { runOrders } from "./orders/orders.ts";
-export { ordersSwarm } from "./orders/swarm.ts";
+export { orderCertificate } from "./orders/authority.ts";
+export { checkProvider } from "./orders/lego.ts";
+export { type OrdersOptions, runOrders } from "./orders/orders.ts";
+export { ordersSwarm, readDnsCredentials } from "./orders/swarm.ts";
 export { HttpProxy } from "./proxy.ts";
 export { hasHaproxy, withProxyImage } from "./proxy-image.ts";
 export {

@@ -28,6 +28,16 @@ const authorityBody = z.object({
   email: z.union([z.literal(""), z.email()]).optional(),
   rootPem: z.string().optional(),
   dnsProgram: z.union([z.literal(""), z.string().regex(/^\/[^\0]{1,1000}$/)]).optional(),
+  dnsProvider: z
+    .object({
+      name: z.string(),
+      secret: z.string().min(1).describe("The name of the secret with lines NAME=value."),
+      resolvers: z.array(z.string()).max(10).default([]),
+    })
+    .nullable()
+    .optional()
+    .describe("Writes DNS records with lego; null for none."),
+  challenge: z.enum(["http", "dns"]).optional().describe("How the authority checks names without `*`."),
   binding: z
     .object({ keyId: z.string().regex(/^\S{1,500}$/), macKey: z.string().regex(/^[\w-]{1,1000}={0,2}$/) })
     .optional(),

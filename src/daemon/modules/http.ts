@@ -1,13 +1,20 @@
 import { Scope } from "../../base/scope.ts";
 import type { HostContainers } from "../../engine/mod.ts";
-import { HttpProxy, ordersSwarm, type ReceivedRoutes, runOrders } from "../../http-routing/mod.ts";
+import {
+  HttpProxy,
+  type OrdersOptions,
+  orderCertificate,
+  ordersSwarm,
+  type ReceivedRoutes,
+  runOrders,
+} from "../../http-routing/mod.ts";
 import type { NetworkModule } from "../../network/mod.ts";
 import type { OpenSwarm } from "../../node/mod.ts";
 import type { ModuleContext } from "./context.ts";
 
 /** Opens the proxy for HTTP requests to services, and on managers what orders its certificates. */
 export function openHttpRouting(
-  { base: { clock }, log }: ModuleContext,
+  { base: { clock }, log, options: { config } }: ModuleContext,
   {
     containers,
     network,
@@ -36,6 +43,10 @@ export function openHttpRouting(
     onChange: (listener) => swarm.changes(listener),
     nowMs: () => clock.wall().getTime(),
   });
-  orders.keep("http-certificates", (until) => runOrders({ swarm: ordering, clock, log: log("http") }, until));
+  const order: OrdersOptions["order"] = (account, names, signal) => {
+    const environment = { ...process.env, ...config().registry.proxyEnvironment };
+    return orderCertificate(account, { names, environment, directory: `${config().execRoot}/lego` }, signal);
+  };
+  orders.keep("http-certificates", (until) => runOrders({ swarm: ordering, order, clock, log: log("http") }, until));
   return stack;
 }

@@ -32,6 +32,16 @@ export interface AuthorityChoice {
   readonly rootPem?: string | undefined;
   /** The path of a program that writes DNS records. Every manager has it. */
   readonly dnsProgram?: string | undefined;
+  /** Takes the place of `dnsProgram`. */
+  readonly dnsProvider?: DnsProviderChoice | undefined;
+  readonly challenge?: "http" | "dns" | undefined;
+}
+
+export interface DnsProviderChoice {
+  readonly name: string;
+  /** The name of the secret with the provider's variables. */
+  readonly secret: string;
+  readonly resolvers: readonly string[];
 }
 
 // Each leader reads what the one before it has written into the labels, which may have run another release.
@@ -40,6 +50,8 @@ const choiceMessage = messageOf<AuthorityChoice>({
   email: z.string().default(""),
   rootPem: z.string().optional(),
   dnsProgram: z.string().optional(),
+  dnsProvider: z.object({ name: z.string(), secret: z.string(), resolvers: z.array(z.string()).readonly() }).optional(),
+  challenge: z.enum(["http", "dns"]).optional(),
 });
 const failureMessage = messageOf<Failure>({
   count: countField.default(1),
@@ -90,11 +102,19 @@ export function withBinding(keyPem: string, { keyId, macKey }: { readonly keyId:
 }
 
 export function accountOf(choice: AuthorityChoice, key: Uint8Array) {
-  const { directoryUrl, email, rootPem, dnsProgram } = choice;
+  const { directoryUrl, email, rootPem, dnsProgram, challenge } = choice;
   const text = new TextDecoder().decode(key);
   const [, keyId, macKey] = bindingLine.exec(text) ?? [];
   const binding = keyId === undefined || macKey === undefined ? undefined : { keyId, macKey: new Secret(macKey) };
-  const account: AcmeAccount = { directoryUrl, email, rootPem, dnsProgram, keyPem: new Secret(text), binding };
+  const account: AcmeAccount = {
+    directoryUrl,
+    email,
+    rootPem,
+    dnsProgram,
+    challenge,
+    keyPem: new Secret(text),
+    binding,
+  };
   const isPublic = Object.values<string>(authorities).includes(directoryUrl);
   return { ...account, isPublic, isTrial: directoryUrl === authorities.staging };
 }

@@ -1,8 +1,10 @@
 import { createHmac, createPrivateKey, createPublicKey, type KeyObject, sign } from "node:crypto";
-import { Agent } from "node:https";
 import * as z from "zod";
+import { systemClock } from "../../base/clock.ts";
+import { HttpAgents } from "../../base/http-agents.ts";
 import { fetchText, type HttpResponse } from "../../base/http-client.ts";
 import { parseJsonObject } from "../../base/json.ts";
+import type { ProxyEnvironment } from "../../base/proxy-variables.ts";
 import { getOwn } from "../../base/records.ts";
 import type { Secret } from "../../base/secret.ts";
 
@@ -35,6 +37,7 @@ export interface AcmeOptions {
   readonly rootPem: string | undefined;
   /** Ties the new account to an account that its owner already has with the authority. */
   readonly binding: AccountBinding | undefined;
+  readonly environment: ProxyEnvironment;
 }
 
 /** A key that some authorities give their customers (RFC 8555 section 7.3.4). */
@@ -53,7 +56,7 @@ const maxNonces = 5;
 export class AcmeClient {
   readonly #options: AcmeOptions;
   readonly #key: KeyObject;
-  readonly #agent: Agent;
+  readonly #agents: HttpAgents;
   #directory: Readonly<Record<string, unknown>> = {};
   #nonce = "";
   #account = "";
@@ -61,7 +64,8 @@ export class AcmeClient {
   constructor(options: AcmeOptions) {
     this.#options = options;
     this.#key = createPrivateKey(options.keyPem.reveal());
-    this.#agent = new Agent({ keepAlive: true, ...(options.rootPem !== undefined && { ca: options.rootPem }) });
+    const agent = { keepAlive: true, ...(options.rootPem !== undefined && { ca: options.rootPem }) };
+    this.#agents = new HttpAgents(options.environment, agent, systemClock);
   }
 
   /** Finds the key's account, or creates it. */
@@ -95,7 +99,7 @@ export class AcmeClient {
   }
 
   close(): void {
-    this.#agent.destroy();
+    this.#agents[Symbol.dispose]();
   }
 
   /** The account's key, signed with the binding's key. */
@@ -131,7 +135,8 @@ export class AcmeClient {
 
   async #send(method: string, url: string, body: string | undefined, signal: AbortSignal): Promise<HttpResponse> {
     const headers = { "user-agent": "weft", ...(body !== undefined && { "content-type": "application/jose+json" }) };
-    const request = { url, method, headers, body, agent: this.#agent, timeoutMs: responseTimeoutMs, maxBytes };
+    const transport = this.#agents.request.bind(this.#agents);
+    const request = { url, method, headers, body, transport, timeoutMs: responseTimeoutMs, maxBytes };
     const response = await fetchText(request, signal);
     this.#nonce = String(response.headers["replay-nonce"] ?? "");
     return response;

@@ -12,7 +12,7 @@ import { routeTable } from "../table.ts";
 import { accountOf, withBinding } from "./account.ts";
 import { newAccountKey, thumbprintOf } from "./account-key.ts";
 import { NameRefusal } from "./acme.ts";
-import { orderCertificate } from "./authority.ts";
+import { type AcmeAccount, orderCertificate } from "./authority.ts";
 import { checkChallengePath } from "./self-check.ts";
 import { hasNoPebble, startTestAuthority } from "./testing.ts";
 
@@ -58,15 +58,17 @@ test("an authority asks the proxy and gives a certificate", { skip }, async () =
   const late = { address: "127.0.0.1", port: Number(new URL(records).port) };
   assert.deepEqual(await selfCheck("a.example", [late, ...nodes]), { kind: "unsure" });
 
-  await assert.rejects(orderCertificate(accountWith(key), ["a.example"], never), /externalAccountBinding/);
-  const pem = await orderCertificate(account, ["a.example", "b.example"], never);
+  const order = (chosen: AcmeAccount, names: readonly string[]) =>
+    orderCertificate(chosen, { names, environment: {}, directory: join(proxy.directory, "lego") }, never);
+  await assert.rejects(order(accountWith(key), ["a.example"]), /externalAccountBinding/);
+  const pem = await order(account, ["a.example", "b.example"]);
   const certificate = readCertificate("ordered", new TextEncoder().encode(pem));
   assert.deepEqual(certificate.names, ["a.example", "b.example"]);
   await haproxy.serve({ ...served, certificates: [certificate] }, never);
   // Now the account exists already, and plain requests are redirected to HTTPS.
-  await orderCertificate(account, ["a.example", "b.example"], never);
+  await order(account, ["a.example", "b.example"]);
 
-  await assert.rejects(orderCertificate(account, ["a.example", "unrouted.example"], never), (error) => {
+  await assert.rejects(order(account, ["a.example", "unrouted.example"]), (error) => {
     return error instanceof NameRefusal && error.refused === "unrouted.example" && /503/.test(error.message);
   });
 
@@ -79,11 +81,13 @@ case $1 in add) to=set-txt;; *) to=clear-txt;; esac
 exec curl -sS -d ${body} ${records}/$to`;
   await writeFile(program, script, { mode: 0o755 });
   const all = ["*.a.example", "a.example"];
-  const wide = await orderCertificate({ ...account, dnsProgram: program }, all, never);
+  const wide = await order({ ...account, dnsProgram: program }, all);
   assert.deepEqual(readCertificate("wide", new TextEncoder().encode(wide)).names, all);
   const log = await readFile(`${program}.log`, "utf8");
   assert.equal(log, "add _acme-challenge.a.example\nremove _acme-challenge.a.example\n");
+  const unreachable = await order({ ...account, dnsProgram: program, challenge: "dns" }, ["unrouted.example"]);
+  assert.deepEqual(readCertificate("by-dns", new TextEncoder().encode(unreachable)).names, ["unrouted.example"]);
   await writeFile(program, "#!/bin/sh\necho no such zone >&2; exit 1", { mode: 0o755 });
-  const other = orderCertificate({ ...account, dnsProgram: program }, ["*.b.example"], never);
+  const other = order({ ...account, dnsProgram: program }, ["*.b.example"]);
   await assert.rejects(other, /dns add _acme-challenge\.b\.example failed on the leading manager: no such zone/);
 });

@@ -1,15 +1,17 @@
 // The X.509 library reads decorator metadata, so the polyfill must come first.
-import { backoffMs } from "../../base/retry.ts";
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as x509 from "@peculiar/x509";
 import * as z from "zod";
 import { messageOf } from "../../base/errors.ts";
+import type { ProxyEnvironment } from "../../base/proxy-variables.ts";
+import { backoffMs } from "../../base/retry.ts";
 import type { Secret } from "../../base/secret.ts";
 import { thumbprintOf } from "./account-key.ts";
 import { type AccountBinding, AcmeClient, NameRefusal } from "./acme.ts";
 import { addRecord, type DnsRecord, recordFor, removeRecord } from "./dns-record.ts";
+import { type DnsProvider, orderWithLego } from "./lego.ts";
 
 /** An authority that gives certificates by ACME (RFC 8555), and our account there. */
 export interface AcmeAccount {
@@ -21,6 +23,9 @@ export interface AcmeAccount {
   readonly binding?: AccountBinding | undefined;
   /** The program that writes DNS records when the authority requests them; see `addRecord`. */
   readonly dnsProgram?: string | undefined;
+  readonly dnsProvider?: DnsProvider | undefined;
+  /** How the authority checks names without `*`. The default is HTTP. */
+  readonly challenge?: "http" | "dns" | undefined;
 }
 
 const problem = z.object({ detail: z.string().optional() }).nullish();
@@ -53,71 +58,100 @@ type AcmeObject = z.output<typeof acmeObject>;
 
 const orderMs = 120_000;
 /** The longest time for an order whose names are proved by DNS records. */
-const slowOrderMs = 30 * 60_000;
+const dnsOrderMs = 30 * 60_000;
 const nameMs = 2000;
 const pollBackoff = { firstMs: 250, maxMs: 5000 };
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
+/** The things that an order needs of the manager on which it runs. */
+export interface OrderHost {
+  /** weftd's variables, with its proxies and PATH. */
+  readonly environment: ProxyEnvironment;
+  /** A directory in memory for lego's files. */
+  readonly directory: string;
+}
+
+/** Whether the authority checks a name by a DNS record. Otherwise it sends an HTTP request to any node. */
+export function usesDns({ challenge }: Pick<AcmeAccount, "challenge">, name: string): boolean {
+  return challenge === "dns" || name.startsWith("*.");
+}
+
 /**
- * Orders one certificate for the names. The authority may ask any node, because every proxy can answer it. `*.` names
- * are proved by DNS records.
+ * Orders one certificate for the names.
  * @returns the private key, the certificate and its chain.
  * @throws with the authority's reason; a `NameRefusal` if the reason is one of several names.
  */
 export async function orderCertificate(
   account: AcmeAccount,
-  names: readonly string[],
+  { names, environment, directory }: OrderHost & { readonly names: readonly string[] },
   signal: AbortSignal,
 ): Promise<string> {
-  const isSlow = names.some((name) => name.startsWith("*."));
-  const until = AbortSignal.any([
-    signal,
-    AbortSignal.timeout((isSlow ? slowOrderMs : orderMs) + names.length * nameMs),
-  ]);
+  const hasDns = names.some((name) => usesDns(account, name));
+  const timeout = AbortSignal.timeout((hasDns ? dnsOrderMs : orderMs) + names.length * nameMs);
+  const until = AbortSignal.any([signal, timeout]);
+  const { dnsProvider: provider, dnsProgram } = account;
   const records: DnsRecord[] = [];
-  const client = new AcmeClient({ ...account, binding: account.binding });
-  const read = async (url: string) => acmeObject.parse(JSON.parse((await client.post(url, undefined, until)).text));
+  const client = new AcmeClient({ ...account, binding: account.binding, environment });
   try {
     await client.open(account.email, until);
-    const made = await client.post("newOrder", { identifiers: names.map((value) => ({ type: "dns", value })) }, until);
-    const orderUrl = String(made.headers["location"]);
-    const order = acmeObject.parse(JSON.parse(made.text));
-    const requested: { readonly url: string; readonly name: string }[] = [];
-    for (const url of order.authorizations ?? []) {
-      const { status, challenges = [], identifier: { value = "" } = {}, wildcard = false } = await read(url);
-      if (status === "valid") continue;
-      const kind = wildcard ? "dns-01" : "http-01";
-      const challenge = challenges.find(({ type }) => type === kind);
-      if (challenge === undefined) throw new Error(`the authority does not offer ${kind} for ${value}`);
-      const name = wildcard ? `*.${value}` : value;
-      if (wildcard) {
-        const record = recordFor(value, `${challenge.token}.${thumbprintOf(account.keyPem.reveal())}`);
-        records.push(record);
-        await addRecord(account.dnsProgram, record, until).catch((error: unknown) => {
-          until.throwIfAborted();
-          throw new NameRefusal(name, messageOf(error));
-        });
-      }
-      await client.post(challenge.url, {}, until);
-      requested.push({ url, name });
-    }
-    for (const { url, name } of requested) {
-      await settled(() => read(url), until).catch((error: unknown) => {
+    const { keyPem, csr } = await newRequest(names);
+    const chain =
+      hasDns && provider !== undefined
+        ? await orderWithLego({ provider, account, csrPem: csr.toString("pem"), directory, environment }, until)
+        : await orderDirectly(client, { account, names, csr: csr.toString("base64url"), records }, until);
+    return `${keyPem}\n${chain}`;
+  } finally {
+    client.close();
+    // A record that is left behind does no harm, and must not make the order fail.
+    for (const record of records) await removeRecord(dnsProgram, record, signal).catch(() => {});
+  }
+}
+
+interface DirectOrder {
+  readonly account: AcmeAccount;
+  readonly names: readonly string[];
+  readonly csr: string;
+  /** Gets the DNS records that the caller must remove. */
+  readonly records: DnsRecord[];
+}
+
+async function orderDirectly(
+  client: AcmeClient,
+  { account, names, csr, records }: DirectOrder,
+  until: AbortSignal,
+): Promise<string> {
+  const read = async (url: string) => acmeObject.parse(JSON.parse((await client.post(url, undefined, until)).text));
+  const made = await client.post("newOrder", { identifiers: names.map((value) => ({ type: "dns", value })) }, until);
+  const orderUrl = String(made.headers["location"]);
+  const order = acmeObject.parse(JSON.parse(made.text));
+  const requested: { readonly url: string; readonly name: string }[] = [];
+  for (const url of order.authorizations ?? []) {
+    const { status, challenges = [], identifier: { value = "" } = {}, wildcard = false } = await read(url);
+    if (status === "valid") continue;
+    const name = wildcard ? `*.${value}` : value;
+    const kind = usesDns(account, name) ? "dns-01" : "http-01";
+    const challenge = challenges.find(({ type }) => type === kind);
+    if (challenge === undefined) throw new Error(`the authority does not offer ${kind} for ${value}`);
+    if (kind === "dns-01") {
+      const record = recordFor(value, `${challenge.token}.${thumbprintOf(account.keyPem.reveal())}`);
+      records.push(record);
+      await addRecord(account.dnsProgram, record, until).catch((error: unknown) => {
         until.throwIfAborted();
         throw new NameRefusal(name, messageOf(error));
       });
     }
-    const { keyPem, csr } = await newRequest(names);
-    await client.post(order.finalize ?? "", { csr }, until);
-    const { certificate = "" } = await settled(() => read(orderUrl), until);
-    return `${keyPem}\n${(await client.post(certificate, undefined, until)).text}`;
-  } finally {
-    client.close();
-    for (const record of records) {
-      // A record that is left behind does no harm, and must not make the order fail.
-      await removeRecord(account.dnsProgram, record, signal).catch(() => {});
-    }
+    await client.post(challenge.url, {}, until);
+    requested.push({ url, name });
   }
+  for (const { url, name } of requested) {
+    await settled(() => read(url), until).catch((error: unknown) => {
+      until.throwIfAborted();
+      throw new NameRefusal(name, messageOf(error));
+    });
+  }
+  await client.post(order.finalize ?? "", { csr }, until);
+  const { certificate = "" } = await settled(() => read(orderUrl), until);
+  return (await client.post(certificate, undefined, until)).text;
 }
 
 /**
@@ -136,7 +170,9 @@ async function settled(read: () => Promise<AcmeObject>, signal: AbortSignal): Pr
   }
 }
 
-async function newRequest(all: readonly string[]): Promise<{ readonly keyPem: string; readonly csr: string }> {
+async function newRequest(
+  all: readonly string[],
+): Promise<{ readonly keyPem: string; readonly csr: x509.Pkcs10CertificateRequest }> {
   const keys = (await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"])) as CryptoKeyPair;
   const names = new x509.SubjectAlternativeNameExtension(all.map((value) => ({ type: "dns" as const, value })));
   const crypto = webcrypto as Crypto;
@@ -145,8 +181,5 @@ async function newRequest(all: readonly string[]): Promise<{ readonly keyPem: st
     crypto,
   );
   const key = await webcrypto.subtle.exportKey("pkcs8", keys.privateKey);
-  return {
-    keyPem: x509.PemConverter.encode(key, "PRIVATE KEY"),
-    csr: Buffer.from(made.rawData).toString("base64url"),
-  };
+  return { keyPem: x509.PemConverter.encode(key, "PRIVATE KEY"), csr: made };
 }

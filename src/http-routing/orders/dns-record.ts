@@ -36,7 +36,7 @@ export function removeRecord(program: string | undefined, record: DnsRecord, sig
 
 async function run(program: string | undefined, words: readonly string[], signal: AbortSignal): Promise<void> {
   if (program === undefined)
-    throw new Error("wildcard names need a program that writes DNS records: weft http enable --dns");
+    throw new Error("nothing writes DNS records: run weft http enable with --dns-provider or --dns");
   const failure = (reason: string, cause?: unknown) =>
     new Error(`${[program, ...words.slice(0, 2)].join(" ")} failed on the leading manager: ${reason}`, { cause });
   const late = AbortSignal.timeout(programMs);

@@ -5,7 +5,7 @@ import { type ProxyCertificate, readCertificate } from "../certificates.ts";
 import type { RoutedService } from "../model.ts";
 import { thumbprintOf } from "./account-key.ts";
 import { NameRefusal } from "./acme.ts";
-import { type AcmeAccount, orderCertificate } from "./authority.ts";
+import { type AcmeAccount, usesDns } from "./authority.ts";
 import { type Failure, namesByOrder, needlessNames, orderTime, wantedNames } from "./schedule.ts";
 import { checkChallengePath, type ProxyNode, type SelfCheckResult } from "./self-check.ts";
 
@@ -41,7 +41,8 @@ export interface OrdersOptions {
   readonly swarm: OrdersSwarm;
   readonly clock: Clock;
   readonly log: Log;
-  readonly order?: typeof orderCertificate;
+  /** See `orderCertificate`. */
+  readonly order: (account: AcmeAccount, names: readonly string[], signal: AbortSignal) => Promise<string>;
   readonly selfCheck?: typeof checkChallengePath;
 }
 
@@ -81,7 +82,7 @@ export async function runOrders(options: OrdersOptions, signal: AbortSignal): Pr
  * @returns how long nothing else is to do.
  */
 async function orderNext(options: OrdersOptions, closedSince: Map<string, number>, signal: AbortSignal) {
-  const { swarm, clock, log, order = orderCertificate } = options;
+  const { swarm, clock, log, order } = options;
   const account = await swarm.account();
   if (account === undefined) return maxWaitMs;
   const nowMs = clock.wall().getTime();
@@ -160,8 +161,7 @@ async function openNames(
   const shut = new Map<string, string>();
   const paths = await Promise.all(
     names.map((name): SelfCheckResult | Promise<SelfCheckResult> => {
-      // For `*.` names the authority asks DNS, not our nodes.
-      return name.startsWith("*.") ? { kind: "open" } : selfCheck(nodes, { name, thumbprint }, signal);
+      return usesDns(account, name) ? { kind: "open" } : selfCheck(nodes, { name, thumbprint }, signal);
     }),
   );
   for (const [index, name] of names.entries()) {

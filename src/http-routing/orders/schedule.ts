@@ -23,15 +23,19 @@ const privateEndings = ["localhost", "local", "internal", "test", "lan", "home.a
 
 /**
  * The names that want an automatic certificate: names with routes whose HTTPS ends at the proxies.
- * @param authority `isPublic`: the authority only knows names that everybody can resolve; `dnsProgram`: `*.` names are
- * possible.
+ * @param authority `isPublic`: the authority only knows names that everybody can resolve; `*.` names need a program or
+ * a provider for DNS records.
  */
 export function wantedNames(
   services: Iterable<RoutedService>,
-  { isPublic, dnsProgram }: { readonly isPublic: boolean; readonly dnsProgram?: string | undefined },
+  {
+    isPublic,
+    dnsProgram,
+    dnsProvider,
+  }: { readonly isPublic: boolean; readonly dnsProgram?: unknown; readonly dnsProvider?: unknown },
 ): readonly string[] {
   const names = [...automaticNames(services)].filter((host) => {
-    const isOrdinary = !host.includes("*") || (dnsProgram !== undefined && host !== anyHost);
+    const isOrdinary = !host.includes("*") || ((dnsProgram ?? dnsProvider) !== undefined && host !== anyHost);
     return isOrdinary && isIP(host) === 0 && (!isPublic || isPublicName(host));
   });
   return names.sort((a, b) => (a < b ? -1 : 1));

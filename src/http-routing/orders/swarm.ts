@@ -19,6 +19,7 @@ import {
   orderedCertificate,
   withFailure,
 } from "./account.ts";
+import { parseDnsCredentials } from "./dns-credentials.ts";
 import type { OrdersSwarm } from "./orders.ts";
 
 /** The part of a manager that orders need. */
@@ -65,7 +66,9 @@ export function ordersSwarm(deps: OrdersSwarmDeps): OrdersSwarm {
       const secret = await findAccount();
       const choice = secret && choiceOf(secret);
       if (secret === undefined || choice === undefined) return undefined;
-      return accountOf(choice, (await control().secretData(secret.id)).reveal());
+      const { dnsProvider: chosen } = choice;
+      const dnsProvider = chosen && { ...chosen, credentials: () => readDnsCredentials(control(), chosen.secret) };
+      return { ...accountOf(choice, (await control().secretData(secret.id)).reveal()), dnsProvider };
     },
     services: async () => {
       const services = await control().services();
@@ -117,6 +120,19 @@ export function ordersSwarm(deps: OrdersSwarmDeps): OrdersSwarm {
     },
     onChange,
   };
+}
+
+/** @throws {EngineError} if the secret is missing or invalid. */
+export async function readDnsCredentials(
+  control: Pick<OrdersControl, "secrets" | "secretData">,
+  name: string,
+): Promise<ReadonlyMap<string, string>> {
+  const secret = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === name);
+  if (secret === undefined) {
+    const remedy = `docker secret create ${name} FILE`;
+    throw new EngineError("not-found", `the secret ${name} with the DNS credentials does not exist: ${remedy}`);
+  }
+  return parseDnsCredentials(name, (await control.secretData(secret.id)).reveal());
 }
 
 /** The settings of all sets of proxies. */

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -6,9 +7,11 @@ import {
   accountSecret,
   accountSecretName,
   authorities,
+  checkProvider,
   choiceOf,
   choiceOfService,
   newAccountKey,
+  readDnsCredentials,
   thumbprintOf,
   withBinding,
 } from "../../http-routing/mod.ts";
@@ -22,6 +25,9 @@ export interface AuthorityRequest {
   readonly email?: string | undefined;
   readonly rootPem?: string | undefined;
   readonly dnsProgram?: string | undefined;
+  /** Null removes it. */
+  readonly dnsProvider?: AuthorityChoice["dnsProvider"] | null;
+  readonly challenge?: AuthorityChoice["challenge"];
   readonly binding?: { readonly keyId: string; readonly macKey: string } | undefined;
 }
 
@@ -54,11 +60,16 @@ export async function chooseAccount(
   const account = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === accountSecretName);
   const before = account && choiceOf(account);
   const choice = cluster === "" ? changedChoice(service && (choiceOfService(service) ?? before), given) : undefined;
+  if (given?.dnsProvider) {
+    checkProvider(given.dnsProvider, process.env);
+    await readDnsCredentials(control, given.dnsProvider.secret);
+  }
   const binding = given?.binding;
   const isKept = cluster !== "" || (before?.directoryUrl === choice?.directoryUrl && binding === undefined);
   if (account !== undefined && isKept) {
     const key = new TextDecoder().decode((await control.secretData(account.id)).reveal());
-    const isSame = choice === undefined || JSON.stringify(before) === JSON.stringify(choice);
+    // The update removes the failures, so whoever has corrected a cause need not wait for the next attempt.
+    const isSame = choice === undefined || (given === undefined && isDeepStrictEqual(before, choice));
     const update = async () => {
       if (isSame) return;
       const { annotations } = accountSecret(choice, key);
@@ -88,11 +99,23 @@ function changedChoice(before: AuthorityChoice | undefined, given: GivenAuthorit
   }
   // The root certificate belongs to one authority, so it is only kept if the authority stays.
   const rootPem = given.rootPem ?? (directoryUrl === before?.directoryUrl ? before.rootPem : undefined);
-  const { dnsProgram = before?.dnsProgram ?? "" } = given;
-  return {
-    directoryUrl,
-    email: email ?? "",
-    ...(rootPem !== undefined && { rootPem }),
-    ...(dnsProgram !== "" && { dnsProgram }),
-  };
+  return { directoryUrl, email: email ?? "", ...(rootPem !== undefined && { rootPem }), ...changedDns(before, given) };
+}
+
+/** A program and a provider replace each other. A provider checks all names, unless the request says otherwise. */
+function changedDns(before: AuthorityChoice | undefined, given: AuthorityRequest) {
+  if (given.dnsProgram && given.dnsProvider) {
+    throw new EngineError("invalid", "DNS records are written by a program or by a provider: leave one out");
+  }
+  const { dnsProgram = given.dnsProvider ? "" : (before?.dnsProgram ?? "") } = given;
+  const { dnsProvider = given.dnsProgram ? null : before?.dnsProvider } = given;
+  if (!dnsProgram && !dnsProvider) {
+    if (given.challenge !== "dns") return {};
+    throw new EngineError(
+      "invalid",
+      "the DNS challenge needs something that writes records: add --dns-provider or --dns",
+    );
+  }
+  const { challenge = before?.challenge ?? (dnsProvider ? "dns" : undefined) } = given;
+  return { ...(dnsProvider ? { dnsProvider } : { dnsProgram }), ...(challenge !== undefined && { challenge }) };
 }
