@@ -562,7 +562,25 @@ paths:
                     - errors
                     - all
                 readsTraefik:
+                  description: "`true` also reads Traefik's settings again."
                   type: boolean
+                traefikService:
+                  description: The service with Traefik's settings; empty for none.
+                  type: string
+                traefikFiles:
+                  description: Traefik's static settings and the files of its file provider. Names end with `.yml` or `.toml`.
+                  maxItems: 200
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      name:
+                        type: string
+                      text:
+                        type: string
+                    required:
+                      - name
+                      - text
                 httpsPort:
                   type: integer
                   minimum: 1
@@ -675,6 +693,169 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/HttpEnabled"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/http/preview:
+    post:
+      operationId: postHttpPreview
+      summary: List what enabling with these settings would do to each route
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                cluster:
+                  default: ""
+                  type: string
+                  pattern: ^(?:[a-z0-9](?:[\w-]{0,38}[a-z0-9])?)?$
+                constraints:
+                  description: The nodes with proxies, as in `--constraint`.
+                  type: array
+                  items:
+                    type: string
+                httpPort:
+                  type: integer
+                  minimum: 1
+                  maximum: 65535
+                log:
+                  type: string
+                  enum:
+                    - errors
+                    - all
+                readsTraefik:
+                  description: "`true` also reads Traefik's settings again."
+                  type: boolean
+                traefikService:
+                  description: The service with Traefik's settings; empty for none.
+                  type: string
+                traefikFiles:
+                  description: Traefik's static settings and the files of its file provider. Names end with `.yml` or `.toml`.
+                  maxItems: 200
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      name:
+                        type: string
+                      text:
+                        type: string
+                    required:
+                      - name
+                      - text
+                httpsPort:
+                  type: integer
+                  minimum: 1
+                  maximum: 65535
+                entryPoints:
+                  description: The ports by the names that Traefik's labels use.
+                  type: object
+                  propertyNames:
+                    type: string
+                    pattern: ^[^\s,=A-Z]{1,64}$
+                  additionalProperties:
+                    type: object
+                    properties:
+                      port:
+                        type: integer
+                        minimum: 1
+                        maximum: 65535
+                      address:
+                        anyOf:
+                          - type: string
+                            format: ipv4
+                            pattern: ^(?:(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\.){3}(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])$
+                          - type: string
+                            format: ipv6
+                            pattern: ^(([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,7}:|([0-9a-fA-F]{1,4}:){1,6}:[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,5}(:[0-9a-fA-F]{1,4}){1,2}|([0-9a-fA-F]{1,4}:){1,4}(:[0-9a-fA-F]{1,4}){1,3}|([0-9a-fA-F]{1,4}:){1,3}(:[0-9a-fA-F]{1,4}){1,4}|([0-9a-fA-F]{1,4}:){1,2}(:[0-9a-fA-F]{1,4}){1,5}|[0-9a-fA-F]{1,4}:((:[0-9a-fA-F]{1,4}){1,6})|:((:[0-9a-fA-F]{1,4}){1,7}|:))$
+                    required:
+                      - port
+                authority:
+                  description: The ACME server and account; null for no certificates.
+                  anyOf:
+                    - type: object
+                      properties:
+                        directoryUrl:
+                          anyOf:
+                            - type: string
+                              enum:
+                                - production
+                                - staging
+                            - type: string
+                              format: uri
+                        email:
+                          anyOf:
+                            - type: string
+                              const: ""
+                            - type: string
+                              format: email
+                              pattern: ^(?:[A-Za-z0-9_'+\-]+\.)*[A-Za-z0-9_'+\-]*[A-Za-z0-9_+-]@(?:[A-Za-z0-9][A-Za-z0-9\-]*\.)+[A-Za-z]{2,}$
+                        rootPem:
+                          type: string
+                        dnsProgram:
+                          anyOf:
+                            - type: string
+                              const: ""
+                            - type: string
+                              pattern: ^\/[^\0]{1,1000}$
+                        dnsProvider:
+                          description: Writes DNS records with lego; null for none.
+                          anyOf:
+                            - type: object
+                              properties:
+                                name:
+                                  type: string
+                                secret:
+                                  type: string
+                                  minLength: 1
+                                  description: The name of the secret with lines NAME=value.
+                                resolvers:
+                                  default: []
+                                  maxItems: 10
+                                  type: array
+                                  items:
+                                    type: string
+                              required:
+                                - name
+                                - secret
+                            - type: "null"
+                        challenge:
+                          description: How the authority checks names without `*`.
+                          type: string
+                          enum:
+                            - http
+                            - dns
+                        binding:
+                          type: object
+                          properties:
+                            keyId:
+                              type: string
+                              pattern: ^\S{1,500}$
+                            macKey:
+                              type: string
+                              pattern: ^[\w-]{1,1000}={0,2}$
+                          required:
+                            - keyId
+                            - macKey
+                    - type: "null"
+                trusted:
+                  type: array
+                  items:
+                    anyOf:
+                      - type: string
+                        format: cidrv4
+                        pattern: ^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\.){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\/([0-9]|[1-2][0-9]|3[0-2])$
+                      - type: string
+                        format: ipv4
+                        pattern: ^(?:(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\.){3}(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])$
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/HttpPreview"
         default:
           $ref: "#/components/responses/Error"
   /weft/http/disable:
@@ -2529,10 +2710,32 @@ components:
               - name
               - isServing
               - fault
+        pending:
+          type: array
+          items:
+            type: object
+            properties:
+              command:
+                type: string
+              notes:
+                type: array
+                items:
+                  type: string
+                description: Which of Traefik's settings were read, and which were not.
+              routes:
+                type: array
+                items:
+                  $ref: "#/components/schemas/RouteEffect"
+            required:
+              - command
+              - notes
+              - routes
+          description: The routes that an upgrade has left as they were, with the command that changes them.
       required:
         - isEnabled
         - routes
         - nodes
+        - pending
     RouteReport:
       type: object
       properties:
@@ -2562,6 +2765,24 @@ components:
         - certificate
         - leadsTo
         - fault
+    RouteEffect:
+      type: object
+      properties:
+        route:
+          type: string
+        service:
+          type: string
+        effect:
+          type: string
+          description: "`opens`, `closes`, `changes`, `stays open` or `stays closed`."
+        reason:
+          type: string
+          description: Why the route is not served afterwards; empty if it is.
+      required:
+        - route
+        - service
+        - effect
+        - reason
     HttpEnabled:
       type: object
       properties:
@@ -2582,11 +2803,37 @@ components:
           items:
             type: string
           description: The ids of nodes that could run one, but are not trusted with the certificates' keys.
+        notes:
+          type: array
+          items:
+            type: string
+          description: Which of Traefik's settings were read, and which were not.
+        routes:
+          type: array
+          items:
+            $ref: "#/components/schemas/RouteEffect"
       required:
         - httpPort
         - withTraefik
         - unable
         - untrusted
+        - notes
+        - routes
+    HttpPreview:
+      type: object
+      properties:
+        notes:
+          type: array
+          items:
+            type: string
+          description: Which of Traefik's settings were read, and which were not.
+        routes:
+          type: array
+          items:
+            $ref: "#/components/schemas/RouteEffect"
+      required:
+        - notes
+        - routes
     PeerStatus:
       type: object
       properties:

@@ -10,6 +10,7 @@ import { formatEnabled, formatStatus, formatStoppedRoutes, httpCommands, setting
 const route = { route: "a.example/", service: "shop", running: 2, wanted: 2, certificate: "-", leadsTo: "", fault: "" };
 const status: HttpStatus = {
   isEnabled: true,
+  pending: [],
   routes: [route, { ...route, route: "b.example/", fault: "no port is known: set com.docker.lb.port" }],
   nodes: [
     { name: "host1", isServing: true, fault: "" },

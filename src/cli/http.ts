@@ -1,9 +1,11 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import type { HttpEnabled, HttpStatus } from "../api/mod.ts";
+import type { HttpEnabled, HttpPreview, HttpStatus } from "../api/mod.ts";
+import { getOwn } from "../base/records.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { isPort, listOf, networks, oneOf, partsOf, portNumber } from "./option-values.ts";
-import { print } from "./output.ts";
+import { print, table } from "./output.ts";
+import { readTraefikFiles } from "./traefik-files.ts";
 import { callWeft } from "./weft-api.ts";
 
 const asks = "Run it on a manager, or name one in DOCKER_HOST.";
@@ -69,7 +71,17 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
         about: "errors or all: the requests in docker service logs weft-http (default errors)",
         takes: oneOf(...logLevels),
       },
-      "traefik-labels": { about: "also read Traefik's labels, as far as they are supported" },
+      "traefik-labels": { about: "also read Traefik's labels, and keep the settings of the swarm's Traefik service" },
+      "traefik-service": {
+        value: "NAME",
+        about: "like --traefik-labels, with the settings of this service; '' to go by labels alone",
+      },
+      "traefik-file": {
+        value: "PATH",
+        about: "like --traefik-labels, with Traefik's YAML or TOML file, or a directory of them; can be repeated",
+        isRepeated: true,
+      },
+      "dry-run": { about: "list each route as served or not, and change nothing" },
       entrypoint: {
         value: "NAME=PORT,...",
         about: "the port, or ADDRESS:PORT, of each entry point that Traefik's labels name; '' for none",
@@ -92,6 +104,14 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
     example: "weft http enable --email ops@example.com",
     run: async (given, signal) => {
       const body = await settingsOf(given);
+      // An older manager would ignore these options and open routes. It refuses the preview.
+      if (["dry-run", "traefik-service", "traefik-file"].some(given.has)) {
+        const preview = await callWeft("POST /weft/http/preview", { body }, signal);
+        if (given.has("dry-run")) {
+          process.stdout.write(formatPreview(preview));
+          return 0;
+        }
+      }
       const response = await callWeft("POST /weft/http/enable", { body }, signal);
       process.stdout.write(formatEnabled(response));
       return 0;
@@ -129,6 +149,7 @@ export async function settingsOf({ value, has }: Pick<ParsedArguments, "has" | "
   const log = logLevels.find((level) => level === value("log"));
   const authority = await authorityOf({ has, value });
   const [constraint, entryPoints] = [value("constraint"), value("entrypoint")];
+  const [traefikService, traefikFiles] = [value("traefik-service"), value("traefik-file")];
   return {
     cluster: value("cluster") ?? "",
     ...(constraint !== undefined && { constraints: partsOf(constraint) }),
@@ -137,6 +158,8 @@ export async function settingsOf({ value, has }: Pick<ParsedArguments, "has" | "
     ...(authority !== undefined && { authority }),
     ...(log !== undefined && { log }),
     ...(has("traefik-labels") && { readsTraefik: true }),
+    ...(traefikService !== undefined && { traefikService }),
+    ...(traefikFiles !== undefined && { traefikFiles: await readTraefikFiles(partsOf(traefikFiles)) }),
     ...(entryPoints !== undefined && { entryPoints: Object.fromEntries(partsOf(entryPoints).map(entryPointOf)) }),
     ...(trust !== undefined && { trusted: partsOf(trust) }),
   };
@@ -188,13 +211,15 @@ async function readBinding(file: string) {
   throw new Error(`${file} must contain two words for --eab: the key id and the HMAC key`);
 }
 
-/** The output of `weft http enable`. An older manager does not send `untrusted`. Pure. */
+/** The output of `weft http enable`. An older manager does not send all fields. Pure. */
 export function formatEnabled({
   httpPort,
   withTraefik,
   unable,
   untrusted = [],
-}: Omit<HttpEnabled, "untrusted"> & Partial<HttpEnabled>): string {
+  notes = [],
+  routes = [],
+}: Omit<HttpEnabled, "untrusted" | "notes" | "routes"> & Partial<HttpEnabled>): string {
   const lines = [`HTTP routing is enabled: port ${httpPort} of every node serves the services with routes.`];
   if (withTraefik.length > 0) {
     lines.push(
@@ -211,22 +236,58 @@ export function formatEnabled({
       `No proxy runs on ${id}, which joined later. If it may have the certificates' keys, run: docker node update --label-add weft.trusted=true ${id}`,
     );
   }
-  return `${lines.join("\n")}\n`;
+  const changed = routes.filter(({ effect }) => effect !== "stays open");
+  return `${[...lines, ...notes].join("\n")}\n${formatEffects(changed)}`;
+}
+
+/** The output of `weft http enable --dry-run`. Pure. */
+export function formatPreview({ notes, routes }: HttpPreview): string {
+  const lines = [...notes, ...(routes.length === 0 ? ["No service has a route."] : []), "Nothing was changed."];
+  return `${formatEffects(routes)}${lines.join("\n")}\n`;
+}
+
+const effectTexts: Readonly<Record<string, string>> = {
+  opens: "served (new)",
+  changes: "served (with other middlewares, TLS or proxies)",
+  "stays open": "served",
+  closes: "not served (closes)",
+  "stays closed": "not served",
+};
+
+function formatEffects(routes: HttpPreview["routes"]): string {
+  const rows = routes.map(({ route, service, effect, reason }) => {
+    return [route, service, `${getOwn(effectTexts, effect) ?? effect}${reason === "" ? "" : `: ${reason}`}`];
+  });
+  return rows.length === 0 ? "" : table([["ROUTE", "SERVICE", "RESULT"], ...rows]);
+}
+
+/** An older manager does not send `pending`. */
+type Status = Omit<HttpStatus, "pending"> & Partial<HttpStatus>;
+
+/** Lists what an upgrade has left as it was, with the command that changes it. Pure. */
+function formatPending({ pending = [] }: Status): string {
+  const texts = pending.map(({ command, notes, routes }) => {
+    const lines = [...notes, `When all nodes are upgraded, run: ${command}`];
+    return `HTTP routes are served as before the upgrade, and should change:\n${formatEffects(routes)}${lines.join("\n")}\n`;
+  });
+  return texts.join("");
 }
 
 /**
  * Lists the routes with an entry point that the proxies do not know. Release 0.1.0 served them, so an upgrade stops
- * them. Empty if there are none. Pure.
+ * them. Then lists the pending changes. Empty if there is neither. Pure.
  */
-export function formatStoppedRoutes({ isEnabled, routes }: HttpStatus): string {
+export function formatStoppedRoutes(status: Status): string {
+  const { isEnabled, routes } = status;
   const stopped = routes.filter(({ fault: problem }) => problem.includes("weft http enable --entrypoint"));
-  if (!isEnabled || stopped.length === 0) return "";
+  if (!isEnabled || stopped.length === 0) return formatPending(status);
   const lines = stopped.map(({ route, service, fault: problem }) => `  ${route} (${service}): ${problem}\n`);
-  return `These HTTP routes are not served:\n${lines.join("")}`;
+  return `These HTTP routes are not served:\n${lines.join("")}${formatPending(status)}`;
 }
 
 /** The output of `weft http status`. Pure. */
-export function formatStatus({ isEnabled, routes, nodes }: HttpStatus): string {
+export function formatStatus(status: Status): string {
+  const { isEnabled, routes, nodes } = status;
   const cells = [
     ["ROUTE", "SERVICE", "TASKS", "CERTIFICATE", "STATUS"],
     ...routes.map(({ route, service, running, wanted, certificate, leadsTo, fault: problem }) => [
@@ -238,10 +299,10 @@ export function formatStatus({ isEnabled, routes, nodes }: HttpStatus): string {
     ]),
   ];
   const widths = [0, 1, 2, 3].map((column) => Math.max(...cells.map((row) => (row[column] ?? "").length)));
-  const table = cells.map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join("  "));
-  if (!isEnabled) return `${table.join("\n")}\nHTTP routing is not enabled. Run: weft http enable\n`;
+  const lines = cells.map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join("  "));
+  if (!isEnabled) return `${lines.join("\n")}\nHTTP routing is not enabled. Run: weft http enable\n`;
   const missing = nodes
     .filter(({ isServing }) => !isServing)
     .map(({ name, fault: problem }) => `${name}: no proxy runs, ${problem || "see docker service ps weft-http"}`);
-  return `${[...table, ...missing].join("\n")}\n`;
+  return `${[...lines, ...missing].join("\n")}\n${formatPending(status)}`;
 }

@@ -79,6 +79,8 @@ export const causes = {
   ...workloadCauses,
   WEFT620: "a task runs on another node than its data",
   WEFT621: "a task waits for the node that has its volume",
+  WEFT630: "HTTP routes are served without Traefik's settings",
+  WEFT631: "HTTP routes are closed that could be served",
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts find no path to each other",
   WEFT703: "a tunnel runs over TCP",

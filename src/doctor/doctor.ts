@@ -5,6 +5,7 @@ import type { NetworkInspector } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import { hostChecks } from "./host/checks.ts";
 import { hasLostPackets } from "./host/full-tables.ts";
+import { httpRoutesCheck, readPendingRoutes } from "./host/http-routes.ts";
 import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
@@ -103,7 +104,10 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const second = isOver ? first : await readHost(sources, signal);
       const workloads =
         only.length === 0 || only.includes(workloadCheck.name) ? await readWorkloads(options) : undefined;
-      const { findings, checks } = diagnoseHost([first, { ...second, tries, missingFiles, peers, workloads }], only);
+      const pendingRoutes =
+        only.length === 0 || only.includes(httpRoutesCheck.name) ? await readPendingRoutes(options) : undefined;
+      const requested = { tries, missingFiles, peers, workloads, pendingRoutes };
+      const { findings, checks } = diagnoseHost([first, { ...second, ...requested }], only);
       return {
         node: options.node,
         time: clock.wall().toISOString(),

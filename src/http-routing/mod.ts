@@ -33,8 +33,14 @@ export {
   proxyServiceName,
   settingsOfProxy,
 } from "./proxy-service.ts";
+export { decodeRules, encodeRules, type LabelRules, proxySetOf, withRules } from "./proxy-sets.ts";
 export { ReceivedRoutes } from "./received-routes.ts";
 export { type CertificateFacts, type RouteRefusal, refusedRoutes, reportRoutes } from "./report.ts";
+export { type RouteEffect, routeEffects } from "./route-changes.ts";
 export { type RouteChange, RoutePublisher, type SwarmObjects, type Touched, touchedBy } from "./route-publisher.ts";
 export { isRouted, readService, type SwarmFacts } from "./service.ts";
 export { swarmFacts } from "./swarm-facts.ts";
+export { runsTraefik } from "./traefik-settings/container.ts";
+export { defaultTraefik, SettingsError, type TraefikSettings } from "./traefik-settings/model.ts";
+export type { SettingsFile } from "./traefik-settings/options.ts";
+export { portsOf, type ReadSettings, readTraefikSettings } from "./traefik-settings/read.ts";

@@ -16,7 +16,7 @@ import {
   RestartPolicy_RestartCondition,
 } from "../wire/gen/swarm_types_pb.ts";
 import { files } from "./haproxy/config.ts";
-import { defaultSettings, type ProxySettings, parseSettings } from "./haproxy/settings.ts";
+import { defaultSettings, formatSettings, type ProxySettings, parseSettings } from "./haproxy/settings.ts";
 import { proxyImage, supervisorPath } from "./proxy-image.ts";
 
 const serviceName = "weft-http";
@@ -99,7 +99,7 @@ export function needsTrust({ task }: Pick<ServiceSpec, "task">): boolean {
 function proxyContainer(settings: ProxySettings): ContainerSpec {
   return create(ContainerSpecSchema, {
     image: proxyImage,
-    labels: { [proxyLabel]: JSON.stringify(settings) },
+    labels: { [proxyLabel]: formatSettings(settings) },
     command: [
       ...["perl", supervisorPath, `${directory}/${files.config}`],
       ...[`0.0.0.0:${ports.http}`, `0.0.0.0:${ports.https}`, `@${innerSocket}`],

@@ -6,14 +6,17 @@ import { PortConfig_Protocol } from "../wire/gen/swarm_types_pb.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import { withClients } from "./labels/clients.ts";
 import { hasDockerLb, namesCertificate, readDockerLb } from "./labels/docker-lb.ts";
+import type { Listening } from "./labels/entry-points.ts";
 import { hasHrm, readHrm } from "./labels/hrm.ts";
-import type { ServiceFacts } from "./labels/target.ts";
+import type { NetworkRule, ServiceFacts } from "./labels/target.ts";
 import { hasTraefik, readTraefik } from "./labels/traefik.ts";
-import { type SharedNames, traefikLabels, traefikLinks } from "./labels/traefik-names.ts";
+import { type SharedNames, traefikLinks } from "./labels/traefik-names.ts";
+import type { AppliedLabels, TraefikView } from "./labels/traefik-view.ts";
 import { parseCluster } from "./labels/values.ts";
 import { readDrainMs, readWeftLabels } from "./labels/weft.ts";
 import type { Entry, EntryOptions, LabelProblem, Reading, RoutedService } from "./model.ts";
 import { certificateLabel } from "./node-messages.ts";
+import { type ProxySet, proxySet, proxySetOf, setByTraefik } from "./proxy-sets.ts";
 
 export interface ReadService {
   /** The service for the proxies. It has no entries if its labels cannot be followed. */
@@ -32,8 +35,11 @@ export interface SwarmFacts {
   readonly networkOf: (id: string) => NetworkFacts | undefined;
   /** A secret by its name. */
   readonly secretOf: (name: string) => NamedSecret | undefined;
-  /** The names in all services' Traefik labels. */
-  readonly traefikNames: () => SharedNames;
+  /** The names in all services' Traefik labels, as a set of proxies sees them. */
+  readonly traefikNames: (view?: TraefikView) => SharedNames;
+  readonly proxySets: () => readonly ProxySet[];
+  /** The number of services with routes on a network. */
+  readonly routedOn: (id: string) => number;
 }
 
 export interface NamedSecret {
@@ -48,7 +54,7 @@ export interface NamedSecret {
 export function isRouted(service: Service, proxies?: readonly ProxySettings[]): boolean {
   const labels = service.spec?.annotations?.labels ?? {};
   const readsTraefik = proxies === undefined || proxies.some((one) => one.readsTraefik);
-  return hasDockerLb(labels) || hasHrm(labels) || (readsTraefik && hasTraefik(labels));
+  return hasDockerLabels(labels) || (readsTraefik && hasTraefik(labels));
 }
 
 /** Whether the service's labels name secrets, so that the service has to be read again when secrets change. Cheap. */
@@ -58,15 +64,50 @@ export function namesSecrets(service: Service): boolean {
 
 /** The names by which other services' labels may affect this service. Cheap. */
 export function namesConsumed(service: Service): readonly string[] {
-  return traefikLinks(service.spec?.annotations?.labels ?? {}).consumed;
+  if (!isRouted(service)) return [];
+  const labels = service.spec?.annotations?.labels ?? {};
+  const networks = networksOf(service);
+  return [
+    ...traefikLinks(labels).consumed,
+    ...(hasTraefik(labels) || networks.length > 1 ? [setsLink] : []),
+    ...(networks.length > 1 ? networks.map(networkLink) : []),
+  ];
+}
+
+const setsLink = "sets of proxies";
+
+function networkLink(id: string): string {
+  return `network ${id}`;
+}
+
+/** The names of a service that decide the routes of all others: as a set of proxies, or by its networks. */
+function swarmLinks(before: Service | undefined, after: Service | undefined): readonly string[] {
+  const [old = "", next = ""] = [before, after].map((one) => {
+    const { settings, rules } = (one && proxySetOf(one)) ?? {};
+    return settings && JSON.stringify([settings, rules]);
+  });
+  const [left, joined] = [before, after].map((one) => new Set(one && isRouted(one) ? networksOf(one) : []));
+  return [
+    ...(old === next ? [] : [setsLink]),
+    ...[...(left?.symmetricDifference(joined ?? left) ?? [])].map(networkLink),
+  ];
+}
+
+export function networksOf({ spec }: Service): readonly string[] {
+  const ofTask = spec?.task?.networks ?? [];
+  return (ofTask.length > 0 ? ofTask : (spec?.networks ?? [])).map(({ target }) => target);
 }
 
 /** The names by which a change of one service's labels may affect other services. Cheap. */
 export function namesProvided(before: Service | undefined, after: Service | undefined): readonly string[] {
   const labelsOf = (service: Service | undefined) => service?.spec?.annotations?.labels ?? {};
   const [old, next] = [labelsOf(before), labelsOf(after)];
-  const isSame = JSON.stringify([...traefikLabels(old)]) === JSON.stringify([...traefikLabels(next)]);
-  return isSame ? [] : [...traefikLinks(old).provided, ...traefikLinks(next).provided];
+  // Any label may decide whether Traefik's constraints let the others count.
+  const isSame = JSON.stringify(old) === JSON.stringify(next);
+  return [
+    ...(isSame ? [] : [...traefikLinks(old).provided, ...traefikLinks(next).provided]),
+    ...swarmLinks(before, after),
+  ];
 }
 
 /**
@@ -83,7 +124,7 @@ export function readService(
   const createdMs = createdAt === undefined ? 0 : timestampMs(createdAt);
   const name = service.spec?.annotations?.name ?? "";
   try {
-    const { faults: problems, ...read } = readLabels(factsOf(service, swarm), proxies, swarm.traefikNames);
+    const { faults: problems, ...read } = readLabels(factsOf(service, swarm), servingOf(service, swarm, proxies));
     const entries = read.entries.map((entry) => withClients(entry, service.spec?.annotations?.labels ?? {}));
     return { service: { id: service.id, name, createdMs, ...read, entries }, faults: problems };
   } catch (error) {
@@ -96,21 +137,17 @@ export function readService(
 type ReadLabels = Omit<RoutedService, "id" | "name" | "createdMs"> & Pick<Reading, "faults">;
 
 /** Reads the labels of all kinds. Docker's labels win over Traefik's, which may be left from an earlier proxy. */
-function readLabels(
-  facts: ServiceFacts,
-  proxies: readonly ProxySettings[],
-  traefikNames: SwarmFacts["traefikNames"],
-): ReadLabels {
+function readLabels(facts: ServiceFacts, serving: Serving): ReadLabels {
   const { labels } = facts;
-  const serving = proxies.find(({ cluster }) => cluster === (labels[clusterLabel] ?? ""));
-  const isDocker = hasDockerLb(labels) || hasHrm(labels);
-  const readings = isDocker ? [readDockerLb(facts), readHrm(facts)] : [readTraefik(facts, serving, traefikNames())];
+  const isDocker = serving.traefik === undefined;
+  const readings =
+    serving.traefik === undefined ? [readDockerLb(facts), readHrm(facts)] : [readTraefikAs(facts, serving.traefik)];
   const problems = readings.flatMap((reading) => reading.faults);
   const requested = readings.flatMap((reading) => reading.entries);
   try {
     const own = readWeftLabels(labels);
     const drainMs = readDrainMs(labels);
-    const cluster = parseCluster(clusterLabel, labels[clusterLabel] ?? "");
+    const cluster = parseCluster(clusterLabel, serving.cluster);
     const { hasNoTls } = own;
     const requesting = readings.flatMap((reading) => reading.redirects ?? []);
     const redirects = hasNoTls === true ? requesting.map((one) => ({ ...one, hasNoTls })) : requesting;
@@ -130,6 +167,55 @@ function readLabels(
 }
 
 const clusterLabel = "com.docker.lb.service_cluster";
+
+/** The proxies that serve a service. */
+interface Serving {
+  readonly cluster: string;
+  /** Set if its routes are in Traefik's labels. */
+  readonly traefik?: TraefikReading;
+}
+
+interface TraefikReading extends AppliedLabels {
+  readonly listening: Listening | undefined;
+  readonly names: SharedNames;
+}
+
+function servingOf(service: Service, swarm: SwarmFacts, proxies: readonly ProxySettings[]): Serving {
+  const { name = "", labels = {} } = service.spec?.annotations ?? {};
+  if (hasDockerLabels(labels)) return { cluster: labels[clusterLabel] ?? "" };
+  const set = setOf(service, swarm);
+  const cluster = set?.settings.cluster ?? labels[clusterLabel] ?? "";
+  const settings = proxies.find((one) => one.cluster === cluster);
+  const view = (set ?? (settings && proxySet(settings, undefined)))?.view;
+  const applied = view?.apply({ name, labels }) ?? { labels, faults: [] };
+  return { cluster, traefik: { ...applied, listening: view?.listening ?? settings, names: swarm.traefikNames(view) } };
+}
+
+function hasDockerLabels(labels: Readonly<Record<string, string>>): boolean {
+  return hasDockerLb(labels) || hasHrm(labels);
+}
+
+/** The set that the service's label names, else the one whose Traefik serves it, else the first. */
+function setOf(service: Service, { proxySets, networkOf }: SwarmFacts): ProxySet | undefined {
+  const labels = service.spec?.annotations?.labels ?? {};
+  const cluster = labels[clusterLabel];
+  const networks = networksOf(service).flatMap((id) => networkOf(id)?.name ?? []);
+  const chosen =
+    cluster !== undefined || hasDockerLabels(labels) ? undefined : setByTraefik(proxySets(), { labels, networks });
+  return chosen ?? proxySets().find(({ settings }) => settings.cluster === (cluster ?? ""));
+}
+
+function readTraefikAs(facts: ServiceFacts, { labels, faults, listening, names }: TraefikReading): Reading {
+  const reading = readTraefik({ ...facts, labels }, listening, names);
+  return { ...reading, faults: [...faults, ...reading.faults] };
+}
+
+function networkRuleOf(service: Service, swarm: SwarmFacts): NetworkRule | undefined {
+  const { rules } = setOf(service, swarm) ?? {};
+  const { routedOn } = swarm;
+  if (hasDockerLabels(service.spec?.annotations?.labels ?? {})) return rules && { routedOn };
+  return rules?.traefik && { routedOn, traefik: rules.traefik };
+}
 
 function problemOf({ hosts, path }: Entry, reason: string): LabelProblem {
   return { route: `${hosts.join()}${path}`, reason };
@@ -160,10 +246,10 @@ function checkedEntry(entry: Entry): { readonly entry?: Entry; readonly fault?: 
   return { entry: { ...rest, options: kept } };
 }
 
-function factsOf({ spec, endpoint }: Service, { networkOf, secretOf }: SwarmFacts): ServiceFacts {
-  const ofTask = spec?.task?.networks ?? [];
-  const configs = ofTask.length > 0 ? ofTask : (spec?.networks ?? []);
-  const networks = configs.flatMap(({ target }) => {
+function factsOf(service: Service, swarm: SwarmFacts): ServiceFacts {
+  const { spec, endpoint } = service;
+  const { networkOf, secretOf } = swarm;
+  const networks = networksOf(service).flatMap((target) => {
     const network = networkOf(target);
     return network?.driver === "overlay" ? [{ id: target, name: network.name }] : [];
   });
@@ -175,6 +261,8 @@ function factsOf({ spec, endpoint }: Service, { networkOf, secretOf }: SwarmFact
     labels,
     publishedPorts: ports.filter(({ protocol }) => protocol === PortConfig_Protocol.TCP).map((port) => port.targetPort),
     networks,
+    // Finding the rule takes a search of all services.
+    ...((networks.length > 1 || !hasDockerLabels(labels)) && { networkRule: () => networkRuleOf(service, swarm) }),
     secretOf: (name) => {
       const secret = secretOf(name);
       if (secret === undefined) return undefined;

@@ -1,6 +1,8 @@
 import type { Secret, Service } from "../wire/gen/swarm_objects_pb.ts";
 import { SharedNames } from "./labels/traefik-names.ts";
-import type { SwarmFacts } from "./service.ts";
+import type { TraefikView } from "./labels/traefik-view.ts";
+import { type ProxySet, proxySetOf } from "./proxy-sets.ts";
+import { isRouted, networksOf, type SwarmFacts } from "./service.ts";
 
 /** The objects of the swarm that labels can name. Searches secrets and services only when a label names one. */
 export function swarmFacts(
@@ -8,16 +10,35 @@ export function swarmFacts(
   secrets: () => readonly Secret[],
   services: () => readonly Service[],
 ): SwarmFacts {
-  let names: SharedNames | undefined;
+  const names = new Map<TraefikView | undefined, SharedNames>();
+  let sets: readonly ProxySet[] | undefined;
+  let routed: ReadonlyMap<string, readonly string[]> | undefined;
   return {
     networkOf,
     secretOf: (name) => {
       const found = secrets().find(({ spec }) => spec?.annotations?.name === name);
       return found && { id: found.id, labels: found.spec?.annotations?.labels ?? {} };
     },
-    traefikNames: () => {
-      names ??= new SharedNames(services().map(({ spec }) => spec?.annotations?.labels ?? {}));
-      return names;
+    traefikNames: (view) => {
+      const found = names.get(view) ?? namesOf(services(), view);
+      names.set(view, found);
+      return found;
+    },
+    proxySets: () => {
+      sets ??= services().flatMap((service) => proxySetOf(service) ?? []);
+      return sets;
+    },
+    routedOn: (id) => {
+      routed ??= Map.groupBy(
+        services().flatMap((one) => (isRouted(one) ? networksOf(one) : [])),
+        String,
+      );
+      return routed.get(id)?.length ?? 0;
     },
   };
+}
+
+function namesOf(services: readonly Service[], view: TraefikView | undefined): SharedNames {
+  const all = services.flatMap(({ spec }) => spec?.annotations ?? []);
+  return view?.namesOf(all) ?? new SharedNames(all.map(({ labels }) => labels));
 }

@@ -4,7 +4,14 @@
  */
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
 export { type HostProbe, probeHost } from "./host-probe.ts";
-export { enableProxies, findService, isProxyService, proxySettingsOf } from "./http-proxies/enable.ts";
+export { disableProxies, enableProxies, findService, isProxyService, proxySettingsOf } from "./http-proxies/enable.ts";
+export {
+  type PendingChange,
+  pendingChanges,
+  planProxies,
+  readRoutingObjects,
+  routingFacts,
+} from "./http-proxies/plan.ts";
 export { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "./resources/derived.ts";
 export { type FloatingAddress, floatingAddressKind } from "./resources/floating-address.ts";
 export {

@@ -32,6 +32,8 @@ function readLabels(input: Buffer): void {
     networkOf: () => ({ name: "cloth", driver: "overlay" }),
     secretOf: () => undefined,
     traefikNames: () => new SharedNames([labels]),
+    proxySets: () => [],
+    routedOn: () => 0,
   };
   const read = readService(create(ServiceSchema, { id: "s1", spec }), swarm, [
     { ...defaultSettings, readsTraefik: true },

@@ -48,7 +48,13 @@ export const httpSettingsBody = z.object({
   constraints: z.array(z.string()).exactOptional().describe("The nodes with proxies, as in `--constraint`."),
   httpPort: fields.httpPort.exactOptional(),
   log: fields.log.exactOptional(),
-  readsTraefik: fields.readsTraefik.exactOptional(),
+  readsTraefik: fields.readsTraefik.exactOptional().describe("`true` also reads Traefik's settings again."),
+  traefikService: z.string().exactOptional().describe("The service with Traefik's settings; empty for none."),
+  traefikFiles: z
+    .array(z.object({ name: z.string(), text: z.string() }))
+    .max(200)
+    .exactOptional()
+    .describe("Traefik's static settings and the files of its file provider. Names end with `.yml` or `.toml`."),
   httpsPort: fields.httpsPort.exactOptional(),
   entryPoints: fields.entryPoints.exactOptional().describe("The ports by the names that Traefik's labels use."),
   authority: authorityBody.nullable().optional().describe("The ACME server and account; null for no certificates."),

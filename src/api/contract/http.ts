@@ -12,10 +12,27 @@ const routeReport = namedObject("RouteReport", {
   fault: z.string().describe("Why the route is not served; empty if it is."),
 });
 
+const routeEffect = namedObject("RouteEffect", {
+  route: z.string(),
+  service: z.string(),
+  effect: z.string().describe("`opens`, `closes`, `changes`, `stays open` or `stays closed`."),
+  reason: z.string().describe("Why the route is not served afterwards; empty if it is."),
+});
+
+const effects = {
+  notes: z.array(z.string()).describe("Which of Traefik's settings were read, and which were not."),
+  routes: z.array(routeEffect),
+};
+const httpPreview = namedObject("HttpPreview", effects);
+export type HttpPreview = JsonOf<typeof httpPreview>;
+
 const httpStatus = namedObject("HttpStatus", {
   isEnabled: z.boolean(),
   routes: z.array(routeReport),
   nodes: z.array(z.object({ name: z.string(), isServing: z.boolean(), fault: z.string() })),
+  pending: z
+    .array(z.object({ command: z.string(), ...effects }))
+    .describe("The routes that an upgrade has left as they were, with the command that changes them."),
 });
 export type HttpStatus = JsonOf<typeof httpStatus>;
 
@@ -26,6 +43,7 @@ const httpEnabled = namedObject("HttpEnabled", {
   untrusted: z
     .array(z.string())
     .describe("The ids of nodes that could run one, but are not trusted with the certificates' keys."),
+  ...effects,
 });
 export type HttpEnabled = JsonOf<typeof httpEnabled>;
 
@@ -35,6 +53,11 @@ export const httpOperations = {
     summary: "Switch HTTP routing on, or change the settings that are given",
     body: httpClusterBody.extend(httpSettingsBody.shape),
     response: httpEnabled,
+  },
+  "POST /weft/http/preview": {
+    summary: "List what enabling with these settings would do to each route",
+    body: httpClusterBody.extend(httpSettingsBody.shape),
+    response: httpPreview,
   },
   "POST /weft/http/disable": { summary: "Switch HTTP routing off", body: httpClusterBody, response: z.object({}) },
 } satisfies Operations;

@@ -4,7 +4,6 @@ import {
   ableLabel,
   accountSecretName,
   type CertificateFacts,
-  defaultSettings,
   failuresOf,
   isRouted,
   KnownCertificates,
@@ -13,15 +12,18 @@ import {
   readService,
   refusedRoutes,
   reportRoutes,
-  type SwarmFacts,
-  swarmFacts,
 } from "../../http-routing/mod.ts";
 import {
+  disableProxies,
   enableProxies,
   findService,
   isProxyService,
   isTrusted,
+  pendingChanges,
+  planProxies,
   proxySettingsOf,
+  readRoutingObjects,
+  routingFacts,
   type ServiceRecords,
   trustLabel,
 } from "../../swarm/mod.ts";
@@ -39,24 +41,33 @@ import { routeRefusal } from "./route-policy.ts";
 export const weftHttpRoutes: readonly Route[] = [
   jsonRoute("GET /weft/http", status),
   jsonRoute("POST /weft/http/enable", enable),
+  jsonRoute("POST /weft/http/preview", preview),
   jsonRoute("POST /weft/http/disable", disable),
 ];
 
-async function enable(call: Call, { swarm }: ApiModules) {
-  const control = swarm.control();
+async function planOf(call: Call, modules: ApiModules) {
   const body = await call.json();
   const about = "settings of the HTTP proxies";
   const { cluster } = decodeBody(httpClusterBody, body, about);
-  const name = proxyServiceName(cluster);
-  const before = await findService(swarm, name);
-  if (before !== undefined && !isProxyService(before)) {
-    const reason = `there is already another service named ${name}; remove or rename it`;
-    throw new EngineError("conflict", `cannot enable HTTP routing: ${reason}`);
-  }
-  const { thumbprint: _, ...kept } = before === undefined ? { ...defaultSettings, cluster } : proxySettingsOf(before);
-  const placement = before?.spec?.task?.placement?.constraints ?? [];
-  const { authority, constraints = placement, ...given } = decodeBody(httpSettingsBody, body, about);
-  const settings = await enableProxies(swarm, { before, settings: { ...kept, ...given }, constraints, authority });
+  const { authority, constraints, ...given } = decodeBody(httpSettingsBody, body, about);
+  const plan = planProxies(await readRoutingObjects(modules.swarm.control(), modules.networks), { ...given, cluster });
+  return { ...plan, authority, constraints: constraints ?? plan.before?.spec?.task?.placement?.constraints ?? [] };
+}
+
+async function preview(call: Call, modules: ApiModules) {
+  const { notes, portHint, routes } = await planOf(call, modules);
+  return { notes: portHint === undefined ? notes : [...notes, portHint], routes };
+}
+
+async function enable(call: Call, modules: ApiModules) {
+  const { swarm } = modules;
+  const control = swarm.control();
+  const plan = await planOf(call, modules);
+  const settings = await enableProxies(swarm, plan).catch((error: unknown) => {
+    const isPortTaken = error instanceof EngineError && error.message.includes("is already in use by service");
+    if (!isPortTaken || plan.portHint === undefined) throw error;
+    throw new EngineError(error.code, `${error.message}. ${plan.portHint}`, { cause: error });
+  });
   const nodes = await swarm.nodes();
   const unread = settings.readsTraefik
     ? []
@@ -67,6 +78,8 @@ async function enable(call: Call, { swarm }: ApiModules) {
     withTraefik,
     unable: nodes.filter((node) => !isAble(node)).map(hostnameOf),
     untrusted: nodes.filter((node) => isAble(node) && !isTrusted(node)).map(({ id }) => id),
+    notes: plan.notes,
+    routes: plan.routes,
   };
 }
 
@@ -77,7 +90,7 @@ async function disable(call: Call, { swarm }: ApiModules) {
     const of = given.cluster === "" ? "" : ` with proxies ${given.cluster}`;
     throw new EngineError("not-found", `HTTP routing${of} is not enabled in this swarm`);
   }
-  await swarm.control().removeService(service.id);
+  await disableProxies(swarm, service);
   return {};
 }
 
@@ -97,7 +110,8 @@ async function status(_call: Call, { swarm, networks, clock }: ApiModules) {
     (task) => task.status?.state === TaskState.RUNNING && !lostNodes.has(task.nodeId),
   );
   const serving = new Set(running.map(({ nodeId }) => nodeId));
-  const facts = await factsOf({ swarm, networks });
+  const objects = await readRoutingObjects(control, networks);
+  const facts = routingFacts(objects);
   const proxies = sets.map(({ settings }) => settings);
   const read = services.flatMap((service) => readService(service, facts, proxies)?.service ?? []);
   return {
@@ -113,6 +127,7 @@ async function status(_call: Call, { swarm, networks, clock }: ApiModules) {
       isServing: first === undefined || serving.has(node.id),
       fault: problemOf(node),
     })),
+    pending: pendingChanges(objects),
   };
 }
 
@@ -135,22 +150,15 @@ export async function withRouteProblems<T extends readonly string[] | null>(
   if (!isRouted(service)) return warnings;
   const proxies = (await modules.swarm.control().services()).filter(isProxyService).map(proxySettingsOf);
   if (proxies.length === 0) return warnings;
-  const read = readService(service, await factsOf(modules), proxies);
+  const read = readService(
+    service,
+    routingFacts(await readRoutingObjects(modules.swarm.control(), modules.networks)),
+    proxies,
+  );
   if (read === undefined) return warnings;
   const problems = [...read.faults, ...refusedRoutes(service, read.service, await routeRefusal(modules))];
   if (problems.length === 0) return warnings;
   return [...(warnings ?? []), ...problems.map(({ route, reason }) => `HTTP route ${route} is not served: ${reason}`)];
-}
-
-async function factsOf({ swarm, networks }: Pick<ApiModules, "swarm" | "networks">): Promise<SwarmFacts> {
-  const known = new Map((await networks.list()).map(({ id, spec }) => [id, spec]));
-  const secrets = await swarm.control().secrets();
-  const services = await swarm.control().services();
-  return swarmFacts(
-    (id) => known.get(id),
-    () => secrets,
-    () => services,
-  );
 }
 
 function isUp({ status }: Node): boolean {

@@ -5,6 +5,7 @@ import { cause, type HostCheck } from "./check.ts";
 import { edgeChecks } from "./edge.ts";
 import { findEncryptionProblems } from "./encryption.ts";
 import { fullestTracking, fullTablesCheck } from "./full-tables.ts";
+import { httpRoutesCheck } from "./http-routes.ts";
 import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
@@ -213,6 +214,7 @@ export const hostChecks: readonly HostCheck[] = [
   },
   peerCheck,
   ...edgeChecks,
+  httpRoutesCheck,
   workloadCheck,
 ];
 

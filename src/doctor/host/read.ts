@@ -19,7 +19,7 @@ export interface ReadOptions {
   readonly kernel: Kernel;
   readonly load: Pick<LoadReader, "read">;
   readonly containers: Pick<ContainerList, "list">;
-  readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
+  readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall" | "localIdsOfPredefined">;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay" | "control">;
   readonly examiner: Pick<NetworkInspector, "claims" | "tableUsage" | "outsideServers">;
   readonly edge: Pick<Edge, "report" | "peers">;

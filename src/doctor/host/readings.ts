@@ -4,7 +4,7 @@ import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipProblems } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport, TableUsage } from "../../network/mod.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../../problems/mod.ts";
-import type { VolumeStatus } from "../../swarm/mod.ts";
+import type { PendingChange, VolumeStatus } from "../../swarm/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
 import type { HostLoad } from "./load.ts";
 
@@ -55,6 +55,8 @@ export interface HostReadings {
   readonly missingFiles?: MissingFiles | undefined;
   /** Missing in regular checks. */
   readonly workloads?: WorkloadReadings | undefined;
+  /** Missing in regular checks. */
+  readonly pendingRoutes?: readonly PendingChange[] | undefined;
   /** Undefined for regular looks, which send nothing. */
   readonly tries: HostProbes | undefined;
 }

@@ -16,6 +16,8 @@ export interface ProxySettings {
   readonly thumbprint?: string;
   /** Whether services with Traefik's labels are served, too. */
   readonly readsTraefik: boolean;
+  /** Set if Traefik's labels may only be read together with its settings, which the proxies' service has. */
+  readonly followsTraefik?: true;
   /**
    * The ports that Traefik's labels call entry points, by name in lower case. `web`, `websecure`, `http` and `https`
    * need no entry. Missing if release 0.1.0 set up the proxies, which served every entry point.
@@ -58,11 +60,17 @@ export const settingsFields = {
 const settingsMessage = messageOf<ProxySettings>({
   ...settingsFields,
   entryPoints: settingsFields.entryPoints.exactOptional(),
+  followsTraefik: z.literal(true).exactOptional(),
   thumbprint: z
     .string()
     .regex(/^[\w-]+$/)
     .exactOptional(),
 });
+
+/** Release 0.2.0 would serve Traefik's routers without its settings, so the label tells it not to read them. */
+export function formatSettings(settings: ProxySettings): string {
+  return JSON.stringify(settings.followsTraefik === true ? { ...settings, readsTraefik: false } : settings);
+}
 
 /**
  * Reads the settings from a label. Settings that release 0.1.0 did not write get their defaults. Undefined if the
@@ -71,7 +79,8 @@ const settingsMessage = messageOf<ProxySettings>({
 export function parseSettings(text: string): ProxySettings | undefined {
   try {
     const { entryPoints: _, ...defaults } = defaultSettings;
-    return settingsMessage.parse({ ...defaults, ...parseJsonObject(text) });
+    const settings = settingsMessage.parse({ ...defaults, ...parseJsonObject(text) });
+    return settings.followsTraefik === true ? { ...settings, readsTraefik: true } : settings;
   } catch {
     return undefined;
   }

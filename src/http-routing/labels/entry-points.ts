@@ -1,6 +1,7 @@
 import { shell } from "../../base/foreign-text.ts";
+import { getOwn } from "../../base/records.ts";
 import type { EntryPoint, ProxySettings } from "../haproxy/settings.ts";
-import type { TraefikSettings } from "../traefik-settings/model.ts";
+import type { TraefikEntryPoint, TraefikSettings } from "../traefik-settings/model.ts";
 import { LabelError } from "./values.ts";
 
 /** The part of a set of proxies that Traefik's labels are read against. */
@@ -48,18 +49,69 @@ export function routerPorts(label: string, text = "", proxies: Listening): Route
   const ports = text.split(",").map((given) => {
     const name = given.trim().toLowerCase();
     const { port, address } = known.get(name) ?? {};
-    if (port === undefined) {
-      reasons.push(
-        `${name || '""'} is unknown: set its port with ${shell`weft http enable --entrypoint ${name || "NAME"}=PORT`}`,
-      );
-    } else if (address !== undefined) {
-      reasons.push(`${name} is port ${port} only at ${address}, but these proxies answer on every address of a node`);
-    } else {
-      reasons.push(`${name} is port ${port}, but these proxies use ${httpPort} and ${httpsPort}`);
-    }
+    reasons.push(
+      port === undefined
+        ? `${name || '""'} is unknown: ${portRemedy(name)}`
+        : whyElsewhere(name, { port, address }, proxies),
+    );
     return address === undefined ? port : undefined;
   });
   const found = { isForHttp: ports.includes(httpPort), isForHttps: ports.includes(httpsPort) };
   if (found.isForHttp || found.isForHttps) return found;
   throw new LabelError(label, reasons.join("; "));
+}
+
+function portRemedy(name: string): string {
+  return `set its port with ${shell`weft http enable --entrypoint ${name || "NAME"}=PORT`}`;
+}
+
+function whyElsewhere(
+  name: string,
+  { port, address }: { readonly port: number; readonly address?: string | undefined },
+  { httpPort, httpsPort }: Listening,
+): string {
+  return address === undefined
+    ? `${name} is port ${port}, but these proxies use ${httpPort} and ${httpsPort}`
+    : `${name} is port ${port} only at ${address}, but these proxies answer on every address of a node`;
+}
+
+/** An entry point of Traefik, and what becomes of it. */
+export interface PlacedEntryPoint extends TraefikEntryPoint {
+  /** The standard name of the proxies' port that replaces it. */
+  readonly servedAs?: "web" | "websecure";
+  /** Why none does. */
+  readonly problem?: string;
+}
+
+/**
+ * Finds the entry points that the proxies' two ports replace: those that Traefik published as 80 and 443, whatever ports
+ * the proxies have while Traefik still runs. Without such, those with the proxies' own ports. `--entrypoint` wins. Pure.
+ */
+export function placeEntryPoints(proxies: Listening, traefik: TraefikSettings): ReadonlyMap<string, PlacedEntryPoint> {
+  const publishedOf = (port: number) =>
+    traefik.service?.ports?.flatMap(({ target, published }) => (target === port ? published : [])) ?? [port];
+  const own = Object.entries(traefik.entryPoints ?? {});
+  const published = own.flatMap(([, { port }]) => publishedOf(port));
+  const replaced = {
+    httpPort: published.includes(80) ? 80 : proxies.httpPort,
+    httpsPort: published.includes(443) ? 443 : proxies.httpsPort,
+  };
+  const place = (name: string, { address }: EntryPoint, ports: readonly number[], by: typeof replaced) => {
+    if (address === undefined && ports.includes(by.httpPort)) return { servedAs: "web" } as const;
+    if (address === undefined && ports.includes(by.httpsPort)) return { servedAs: "websecure" } as const;
+    const [port] = ports;
+    return {
+      problem: port
+        ? `the entry point ${whyElsewhere(name, { port, address }, { ...proxies, ...by })}`
+        : `Traefik publishes no port for the entry point ${name}: ${portRemedy(name)}`,
+    };
+  };
+  const placed = new Map<string, PlacedEntryPoint>(
+    own.map(([name, point]) => [name, { ...point, ...place(name, point, publishedOf(point.port), replaced) }]),
+  );
+  for (const [name, given] of Object.entries(proxies.entryPoints ?? {})) {
+    const point = getOwn(traefik.entryPoints, name) ?? { port: given.port, isDefault: false, middlewares: [] };
+    placed.set(name, { ...point, ...place(name, given, [given.port], proxies) });
+  }
+  return placed;
 }

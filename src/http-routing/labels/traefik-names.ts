@@ -136,7 +136,7 @@ export class SharedNames {
     const own = namesIn(record);
     const away = new Set(
       [...own.callers].flatMap(([name, callers]) =>
-        name.startsWith(`${protocol}.`) && this.#defining.has(name) ? callers : [],
+        name.startsWith(`${protocol}.`) && !name.includes("@") && this.#defining.has(name) ? callers : [],
       ),
     );
     const labels = this.#withBorrowed(own);

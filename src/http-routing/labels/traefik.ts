@@ -85,7 +85,7 @@ function unclear(labels: Labels, enable: string): readonly LabelProblem[] {
 }
 
 /** Whether the router requests TLS. As in Traefik, any text in `tls` but `true` overrules the labels below it. */
-function hasTls(labels: Labels, router: string): boolean {
+export function hasTls(labels: Labels, router: string): boolean {
   const own = `http.routers.${router}.tls`;
   const value = labels.get(own);
   if (value !== undefined && value !== "") return value.toLowerCase() === "true";

@@ -7,8 +7,10 @@ import {
   needsTrust,
   type ProxySettings,
   proxyService,
+  proxySetOf,
   settingsOfProxy,
   withChoice,
+  withRules,
 } from "../../http-routing/mod.ts";
 import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -16,13 +18,12 @@ import { AnnotationsSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { isTrusted, trustLabel } from "../state/trust.ts";
 import type { ServiceChanges, ServiceRecords, Swarm } from "../swarm.ts";
 import { type AuthorityRequest, chooseAccount } from "./account.ts";
+import { removeSavedRules, saveRules } from "./label-rules.ts";
+import type { ProxiesPlan } from "./plan.ts";
 
 type Manager = Pick<Swarm, "control" | "nodes" | "findNode" | "updateNode">;
 
-export interface EnableRequest {
-  /** The service of this set of proxies, if it exists. */
-  readonly before: Service | undefined;
-  readonly settings: Omit<ProxySettings, "thumbprint">;
+export interface EnableRequest extends Pick<ProxiesPlan, "before" | "settings" | "rules"> {
   readonly constraints: readonly string[];
   readonly authority: AuthorityRequest | null | undefined;
 }
@@ -40,7 +41,7 @@ export async function enableProxies(swarm: Manager, request: EnableRequest): Pro
   });
   const { thumbprint } = account;
   const settings: ProxySettings = { ...request.settings, ...(thumbprint !== undefined && { thumbprint }) };
-  const spec = withChoice(proxyService(settings, constraints), account.choice);
+  const spec = withRules(withChoice(proxyService(settings, constraints), account.choice), request.rules);
   // The nodes that are there when HTTP routing is turned on are trusted. Those that join later are not, because they
   // may use a stolen token. The service reports that this was done, so it is written afterwards.
   const newlyTrusted = (await hasTrustedNodes(control)) ? [] : (await swarm.nodes()).filter((node) => !isTrusted(node));
@@ -56,8 +57,14 @@ export async function enableProxies(swarm: Manager, request: EnableRequest): Pro
   crashPoint("http.service");
   // This comes after the service, so that the account stays if the service was refused.
   await account.store();
+  await removeSavedRules(control, settings.cluster);
   if (settings.cluster === "") await updateOtherSets(control, thumbprint);
   return settings;
+}
+
+export async function disableProxies(swarm: Manager, service: Service): Promise<void> {
+  await saveRules(swarm.control(), service);
+  await swarm.control().removeService(service.id);
 }
 
 /** Gives the other sets of proxies the account of the first, because each answers the authority's challenges itself. */
@@ -69,7 +76,8 @@ async function updateOtherSets(
     const { thumbprint: before, ...kept } = proxySettingsOf(service);
     if (kept.cluster === "" || before === thumbprint) continue;
     const settings = { ...kept, ...(thumbprint !== undefined && { thumbprint }) };
-    await putService(control, proxyService(settings, service.spec?.task?.placement?.constraints ?? []), service);
+    const spec = proxyService(settings, service.spec?.task?.placement?.constraints ?? []);
+    await putService(control, withRules(spec, proxySetOf(service)?.rules), service);
   }
 }
 
