@@ -12,6 +12,7 @@ export const programs = {
   weft: "cli/main.ts",
   "files-helper": "engine/files/helper.ts",
   "build-files": "engine/builds/files/thread.ts",
+  "haproxy-supervisor": "http-routing/haproxy/supervisor-main.ts",
   "stall-watchdog": "daemon/stalls/watchdog.ts",
   "store-worker": "store/sqlite-worker.ts",
 } as const;

@@ -24,6 +24,7 @@ export { checkProvider } from "./orders/lego.ts";
 export { type OrdersOptions, runOrders } from "./orders/orders.ts";
 export { ordersSwarm, readDnsCredentials } from "./orders/swarm.ts";
 export { HttpProxy } from "./proxy.ts";
+export { withSupervisor } from "./proxy-container.ts";
 export { hasHaproxy, withProxyImage } from "./proxy-image.ts";
 export {
   ableLabel,

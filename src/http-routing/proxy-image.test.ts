@@ -30,7 +30,7 @@ test("the proxies' image is made once, and another one of its name is not taken 
   await pull();
   assert.equal(await images.toRun(proxyImage), here);
   assert.equal(made, 1);
-  here = { ...here, config: { ...plain, env: ["PERL5OPT=-Mmine"] } };
+  here = { ...here, config: { ...plain, env: ["NODE_OPTIONS=--require=/mine"] } };
   await assert.rejects(images.toRun(proxyImage), isMissing);
   await pull();
   assert.equal(made, 2);

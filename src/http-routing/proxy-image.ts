@@ -5,11 +5,9 @@ import { buffer } from "node:stream/consumers";
 import { pack } from "tar-stream";
 import { EngineError, hasCode } from "../base/errors.ts";
 import type { Images, ImageToRun } from "../engine/mod.ts";
-import { supervisor } from "./haproxy/supervisor.ts";
 
 /** The image of the proxies' containers. Nodes build it themselves, and no registry is asked. */
 export const proxyImage = "weft-http:1";
-export const supervisorPath = "/supervisor";
 
 const program = "/usr/sbin/haproxy";
 
@@ -79,7 +77,6 @@ function rootFiles(): Promise<Buffer> {
     archive.entry({ name, type: "symlink", linkname: `usr/${name}`, mtime });
   }
   for (const name of ["usr", "run", "tmp", "etc"]) archive.entry({ name, type: "directory", mode: 0o755, mtime });
-  archive.entry({ name: supervisorPath.slice(1), mode: 0o755, mtime }, supervisor);
   archive.finalize();
   return buffer(archive);
 }

@@ -17,7 +17,7 @@ import {
 } from "../wire/gen/swarm_types_pb.ts";
 import { files } from "./haproxy/config.ts";
 import { defaultSettings, formatSettings, type ProxySettings, parseSettings } from "./haproxy/settings.ts";
-import { proxyImage, supervisorPath } from "./proxy-image.ts";
+import { proxyImage } from "./proxy-image.ts";
 
 const serviceName = "weft-http";
 /** The label of the proxies' containers that holds their settings. */
@@ -36,7 +36,7 @@ const required = [`engine.labels.${ableLabel.name}==${ableLabel.value}`, trusted
 export const directory = "/run/http";
 
 /** The ports inside the container, to which the mesh leads the published ports. */
-const ports = { http: 80, https: 443 } as const;
+export const ports = { http: 80, https: 443 } as const;
 export const innerSocket = "weft-http";
 
 /**
@@ -93,15 +93,15 @@ export function needsTrust({ task }: Pick<ServiceSpec, "task">): boolean {
 }
 
 /**
- * The container of a proxy. Services keep the specification that they were created with: if you change this one, let
- * `settingsIn` accept the previous one, too.
+ * The container of a proxy in its service. Managers and nodes of every release recognise a proxy by exactly this
+ * specification, so it must not change. Only nodes up to release 0.2.0 run its commands: see `withSupervisor`.
  */
 function proxyContainer(settings: ProxySettings): ContainerSpec {
   return create(ContainerSpecSchema, {
     image: proxyImage,
     labels: { [proxyLabel]: formatSettings(settings) },
     command: [
-      ...["perl", supervisorPath, `${directory}/${files.config}`],
+      ...["perl", "/supervisor", `${directory}/${files.config}`],
       ...[`0.0.0.0:${ports.http}`, `0.0.0.0:${ports.https}`, `@${innerSocket}`],
     ],
     healthcheck: readiness,

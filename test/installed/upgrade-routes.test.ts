@@ -36,3 +36,38 @@ test("an upgrade lists the routes that stop, with the command that brings them b
   await host.ok("weft http enable --entrypoint public=80");
   await host.until(request, "200");
 });
+
+test("a proxy of release 0.2.0 serves through an upgrade, and the next one needs no Perl", async () => {
+  await using hosts = await BootedHosts.open("proxy");
+  const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
+  const host = await hosts.boot("one", "trixie");
+  await host.apt("install --no-install-recommends haproxy curl");
+  await host.ok("systemctl disable --now haproxy");
+  await install(host, released, "--no-install-recommends");
+  await importToolbox(host);
+  await host.ok(`docker swarm init --advertise-addr ${host.address}; weft http enable`);
+  await host.ok("docker network create -d overlay web");
+  const labels = "-l com.docker.lb.hosts=one.example -l com.docker.lb.port=80";
+  await host.ok(`docker service create -q --no-resolve-image --name site --network web --init ${labels} toolbox httpd -f -h /etc`);
+  const serves = (name: string) =>
+    host.until(`curl -s -m 5 -o /dev/null -w '%{http_code}' -H 'Host: ${name}' http://${host.address}/passwd`, "200");
+  const proxy = () => host.ok("docker ps -q --filter name=weft-http");
+  const crash = `kill -9 $(docker top $(docker ps -q --filter name=weft-http) -o pid,comm | awk '$2 == "haproxy" { print $1 }')`;
+  await serves("one.example");
+  const before = await proxy();
+
+  await install(host, current, "--no-install-recommends");
+  await host.ok("docker service update -q --label-add com.docker.lb.hosts=two.example site");
+  await serves("two.example");
+  await host.ok(crash);
+  await serves("two.example");
+  assert.equal(await proxy(), before);
+
+  await host.ok("rm /usr/bin/perl*; docker service update -q --force weft-http");
+  await serves("two.example");
+  const after = await proxy();
+  assert.notEqual(after, before);
+  await host.ok(crash);
+  await serves("two.example");
+  assert.equal(await proxy(), after);
+});

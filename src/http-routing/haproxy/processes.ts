@@ -3,7 +3,7 @@ import { withSignal } from "../../base/async.ts";
 import { Condition } from "../../base/condition.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
 import { files } from "./config.ts";
-import { crashMark, processesMark, refusedMark } from "./supervisor.ts";
+import { statusSuffixes } from "./supervisor.ts";
 
 /** The first process of a container describes HAProxy's processes in files beside the configuration. */
 export class Processes {
@@ -22,8 +22,8 @@ export class Processes {
     if (this.#isWatching) return;
     this.#isWatching = true;
     const watcher = watch(this.#folder.path, { persistent: false, signal }, (_event, name) => {
-      if (name === `${files.config}.${crashMark}`) this.#onCrash();
-      if (name === `${files.config}.${processesMark}`) this.#notify();
+      if (name === `${files.config}.${statusSuffixes.crashed}`) this.#onCrash();
+      if (name === `${files.config}.${statusSuffixes.processes}`) this.#notify();
     });
     // The directory cannot be watched any more, because the container has ended.
     watcher.on("error", () => this.#notify());
@@ -40,18 +40,18 @@ export class Processes {
 
   /** Why HAProxy refused the configuration of the start with this name; undefined if it did not. */
   refusal(generation: string): string | undefined {
-    const [name, ...reason] = this.#read(refusedMark).split("\n");
+    const [name, ...reason] = this.#read(statusSuffixes.refused).split("\n");
     return name === generation ? reason.join("\n") : undefined;
   }
 
   #count(): number {
-    return Number(this.#read(processesMark));
+    return Number(this.#read(statusSuffixes.processes));
   }
 
   /** The content of one of these files; empty if the file does not exist yet. */
-  #read(mark: string): string {
+  #read(suffix: string): string {
     try {
-      return this.#folder.read(`${files.config}.${mark}`).toString();
+      return this.#folder.read(`${files.config}.${suffix}`).toString();
     } catch {
       return "";
     }

@@ -7,12 +7,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
+import { programPath } from "../../base/installation.ts";
 import { freePort } from "../../base/testing-port.ts";
 import { InsideDirectory } from "../../engine/mod.ts";
+import { files } from "./config.ts";
 import type { ConnectionLimits } from "./connection-limits.ts";
 import { Haproxy } from "./haproxy.ts";
 import { defaultSettings, type ProxySettings } from "./settings.ts";
-import { supervisor } from "./supervisor.ts";
+import { statusSuffixes, supervisorArguments } from "./supervisor.ts";
 
 export const hasNoHaproxy = existsSync("/usr/sbin/haproxy") ? false : "needs haproxy";
 
@@ -30,17 +32,17 @@ export async function startTestProxy(): Promise<TestProxy> {
   const directory = await mkdtemp(join(tmpdir(), "weft-haproxy-"));
   const [port, securePort] = [await freePort(), await freePort()];
   const innerSocket = `weft-http-test-${port}`;
-  const addresses = [...[port, securePort].map((one) => `127.0.0.1:${one}`), `@${innerSocket}`];
-  // The first process of a container ignores signals until it can handle them.
-  const program = `$SIG{HUP} = "IGNORE"; ${supervisor}`;
-  const child = spawn("perl", ["-e", program, "--", `${directory}/haproxy.cfg`, ...addresses], {
+  const sockets = [...[port, securePort].map((one) => ({ host: "127.0.0.1", port: one })), { name: innerSocket }];
+  const config = `${directory}/${files.config}`;
+  const child = spawn(process.execPath, supervisorArguments(programPath("haproxy-supervisor"), { config, sockets }), {
     stdio: ["ignore", "inherit", "inherit"],
   });
   let lost = 0;
   const root = openSync("/", "r");
   const folder = new InsideDirectory(root, directory);
   closeSync(root);
-  while (!(await isListening(port))) await sleep(20);
+  // From then on it handles signals.
+  while (!existsSync(`${config}.${statusSuffixes.processes}`)) await sleep(20);
   return {
     directory,
     port,

@@ -17,7 +17,7 @@ import {
   withDefaultPrivileges,
   withDefaultUlimits,
 } from "../../engine/mod.ts";
-import { isProxyTask } from "../../http-routing/mod.ts";
+import { isProxyTask, withSupervisor } from "../../http-routing/mod.ts";
 import { taskHasPolicy } from "../../swarm/state/policy.ts";
 import { taskName } from "../../swarm/state/tasks.ts";
 import { type TaskNode, taskScope } from "../../swarm/templates/task-scope.ts";
@@ -50,7 +50,7 @@ export function taskContainer(
   task: Task,
   context: { readonly node: TaskNode; readonly defaults: ContainerDefaults; readonly files: readonly MountSpec[] },
 ): TaskContainer {
-  const container = containerOf(task);
+  const container = isProxyTask(task) ? withSupervisor(containerOf(task)) : containerOf(task);
   refuseIsolation(container.isolation);
   const { defaults } = context;
   const scope = taskScope(task, context.node);
