@@ -3,8 +3,10 @@
 // lines. (There is no source map, because it would cost a quarter of a second at every start: the library for the log
 // requests its callers.)
 //   bundle.ts OUTFILE MADE_OF       weftd for a checkout; the first line of the file is MADE_OF
+//   bundle.ts OUTFILE MADE_OF COPY  the same, with the files in COPY instead of those of their names in src
 //   bundle.ts --programs DIRECTORY  all programs and the dashboard's page, for a package that may be installed anywhere
 //   bundle.ts --client DIRECTORY    weft without the modules for Linux hosts, and the dashboard's page
+import { existsSync } from "node:fs";
 import { mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -17,15 +19,16 @@ const home = fileURLToPath(new URL("..", import.meta.url));
  * Keeps the address of each source in a bundle for a checkout. The programs that weftd starts there are sources, and
  * base/installation.ts finds them from its own address.
  */
-const ownAddress: Plugin = {
+const ownAddress = (copy: string | undefined): Plugin => ({
   name: "own-address",
   setup(plugins) {
     plugins.onLoad({ filter: /\/src\/.*\.ts$/ }, async ({ path }) => {
-      const text = await readFile(path, "utf8");
+      const replacement = copy === undefined ? path : path.replace(`${home}src`, () => copy);
+      const text = await readFile(existsSync(replacement) ? replacement : path, "utf8");
       return { contents: text.replaceAll("import.meta.url", JSON.stringify(pathToFileURL(path).href)), loader: "ts" };
     });
   },
-};
+});
 
 /**
  * Loads koffi when the first module that uses it runs. An `import` of it would move to the top of the bundle, and load
@@ -80,7 +83,7 @@ async function bundle(options: BuildOptions): Promise<void> {
   }
 }
 
-async function bundleForCheckout(outfile: string, madeOf: string): Promise<void> {
+async function bundleForCheckout(outfile: string, madeOf: string, copy: string | undefined): Promise<void> {
   // Several processes may build the file at the same time, while others start from it. So each writes a file of its own
   // and moves the complete one into place.
   const fresh = `${outfile}.${process.pid}`;
@@ -89,7 +92,7 @@ async function bundleForCheckout(outfile: string, madeOf: string): Promise<void>
       entryPoints: [`${home}src/${programs.weftd}`],
       outfile: fresh,
       banner: { js: `// ${madeOf}\n${requireLine}` },
-      plugins: [ownAddress],
+      plugins: [ownAddress(copy)],
     });
     // The file is synced first, because after a power cut an incomplete one would keep weftd from starting.
     await using file = await open(fresh, "r+");
@@ -129,7 +132,7 @@ async function addPageAndCommit(directory: string): Promise<void> {
   await writeFile(`${directory}/commit`, sourceCommit());
 }
 
-const [first = "", second = ""] = process.argv.slice(2);
+const [first = "", second = "", third] = process.argv.slice(2);
 if (first === "--programs") await bundlePrograms(second);
 else if (first === "--client") await bundleClient(second);
-else await bundleForCheckout(first, second);
+else await bundleForCheckout(first, second, third);

@@ -67,7 +67,7 @@ function types(): readonly string[] {
 
 /** Checks that the lockfiles do not name the registry with which they were made. */
 function lockfiles(): readonly string[] {
-  return ["package-lock.json", "test/clients/package-lock.json"]
+  return ["package-lock.json", "test/clients/package-lock.json", "tools/coverage/libraries/package-lock.json"]
     .filter((path) => readFileSync(`${home}${path}`, "utf8").includes('"resolved"'))
     .map((path) => `${path} holds download addresses; see .npmrc`);
 }

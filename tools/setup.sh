@@ -286,17 +286,27 @@ setup_browser() {
 # packages. The latter are only for the tests and are not put into node_modules.
 setup_test_clients() {
   need_packages docker-compose python3-docker
-  clients=$home/.weft/tools/clients
-  cmp -s "$home/test/clients/package-lock.json" "$clients/.done" && return 0
-  say "installing the packages of test/clients into .weft/tools/clients (npm ci)"
-  rm -rf "$clients"
-  mkdir -p "$clients"
-  cp "$home/.npmrc" "$home/test/clients/package.json" "$home/test/clients/package-lock.json" "$clients/"
-  (cd "$clients" && npm ci) >"$home/.weft/npm.log" 2>&1 </dev/null || {
+  install_locked test/clients clients
+}
+
+setup_coverage() {
+  install_locked tools/coverage/libraries coverage
+}
+
+# install_locked DIRECTORY NAME: installs the npm packages of a directory's lockfile into .weft/tools/NAME.
+install_locked() {
+  locked=$home/.weft/tools/$2
+  cmp -s "$home/$1/package-lock.json" "$locked/.done" && return 0
+  command -v npm >/dev/null || setup_npm
+  say "installing the packages of $1 into .weft/tools/$2 (npm ci)"
+  rm -rf "$locked"
+  mkdir -p "$locked"
+  cp "$home/.npmrc" "$home/$1/package.json" "$home/$1/package-lock.json" "$locked/"
+  (cd "$locked" && npm ci) >"$home/.weft/npm.log" 2>&1 </dev/null || {
     tail -n 5 "$home/.weft/npm.log" >&2
-    fail "npm ci failed for test/clients (check the network; full output: $home/.weft/npm.log)"
+    fail "npm ci failed for $1 (check the network; full output: $home/.weft/npm.log)"
   }
-  cp "$home/test/clients/package-lock.json" "$clients/.done"
+  cp "$home/$1/package-lock.json" "$locked/.done"
 }
 
 # Installs QEMU (about 90 MB) and unpacks Debian's cloud kernel (about 110 MB), which tools/hosts/full-kernel boots. The

@@ -29,8 +29,9 @@ export const scriptCommands: readonly Command[] = [
     details:
       "`all` runs every test but those in emulated machines, `kernel` runs those, and `changed` the tests for the sources that you have changed. Any part of a path, such as network/dns, chooses the files that have it. Part of a test's name may follow.",
     takes: [{ name: "WHAT", about: "all, kernel, changed, a part, or a path", isOptional: true, isRepeated: true }],
+    options: { coverage: { about: "report by module what the tests and their daemons have run" } },
     example: "weft test changed",
-    run: ({ words }) => runScript("tools/test-runner/main.ts", words),
+    run: ({ words, has }) => runScript("tools/test-runner/main.ts", has("coverage") ? ["--coverage", ...words] : words),
   },
   {
     name: "test faults",

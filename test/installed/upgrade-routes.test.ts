@@ -48,7 +48,9 @@ test("a proxy of release 0.2.0 serves through an upgrade, and the next one needs
   await host.ok(`docker swarm init --advertise-addr ${host.address}; weft http enable`);
   await host.ok("docker network create -d overlay web");
   const labels = "-l com.docker.lb.hosts=one.example -l com.docker.lb.port=80";
-  await host.ok(`docker service create -q --no-resolve-image --name site --network web --init ${labels} toolbox httpd -f -h /etc`);
+  await host.ok(
+    `docker service create -q --no-resolve-image --name site --network web --init ${labels} toolbox httpd -f -h /etc`,
+  );
   const serves = (name: string) =>
     host.until(`curl -s -m 5 -o /dev/null -w '%{http_code}' -H 'Host: ${name}' http://${host.address}/passwd`, "200");
   const proxy = () => host.ok("docker ps -q --filter name=weft-http");

@@ -225,7 +225,7 @@ function needsOf(parts: readonly Part[]): readonly string[] {
 }
 
 if (import.meta.main) {
-  const words = process.argv.slice(2);
+  const words = process.argv.slice(2).filter((word) => word !== "--coverage");
   const isFaults = words[0] === "faults" || words[0] === "soak";
   const selection =
     isFaults || words[0] === "fuzz" || words[0] === "simulated-faults"
@@ -233,5 +233,5 @@ if (import.meta.main) {
       : chooseTests(fileURLToPath(new URL("../..", import.meta.url)), words);
   // If the words are invalid, the run itself reports it.
   const needs = typeof selection === "string" ? [] : isFaults ? ["first_tests", "all_tests"] : needsOf(selection.parts);
-  process.stdout.write(`${needs.join("\n")}\n`);
+  process.stdout.write(`${[...needs, ...(process.argv.includes("--coverage") ? ["coverage"] : [])].join("\n")}\n`);
 }

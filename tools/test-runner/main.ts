@@ -90,7 +90,17 @@ async function labImages(): Promise<AsyncDisposable | undefined> {
   }
 }
 
-async function main(words: readonly string[]): Promise<number> {
+/** Lets all processes that start from now on count what they run. Its libraries are loaded only for this. */
+async function startCoverage(): Promise<() => string> {
+  const { prepareCoverage } = await import("../coverage/instrument.ts");
+  const { reportCoverage } = await import("../coverage/report.ts");
+  print("== instrumenting the sources");
+  Object.assign(process.env, prepareCoverage());
+  return reportCoverage;
+}
+
+async function main(args: readonly string[]): Promise<number> {
+  const words = args.filter((word) => word !== "--coverage");
   const selection = chooseTests(home, words);
   if (typeof selection === "string") {
     print(`weft test: ${selection}`);
@@ -106,9 +116,11 @@ async function main(words: readonly string[]): Promise<number> {
     const seconds = ((performance.now() - began) / 1000).toFixed(0);
     print(`== ${part.name}: ${passed} passed, ${failed} failed, ${skipped} skipped in ${seconds} s`);
   };
+  const reportCoverage = args.includes("--coverage") ? await startCoverage() : undefined;
   const hasLabs = !isInMachine && parts.some(({ name }) => ["integration", "alone", "full-kernel"].includes(name));
   await using _ = hasLabs ? await labImages() : undefined;
   await runParts(parts, count);
+  if (reportCoverage !== undefined) print(`\n== coverage\n${reportCoverage()}`);
   const { testName } = parts[0] ?? {};
   if (testName !== undefined && total.passed + total.failed + total.skipped === 0) {
     print(

@@ -122,7 +122,10 @@ class Supervisor {
   #reportRefusal(): void {
     if (this.#refused === this.#started) return;
     this.#refused = this.#started;
-    const { error, stdout, stderr } = spawnSync("haproxy", ["-c", "-f", this.#options.config], { encoding: "utf8", stdio: this.#stdio("pipe") });
+    const { error, stdout, stderr } = spawnSync("haproxy", ["-c", "-f", this.#options.config], {
+      encoding: "utf8",
+      stdio: this.#stdio("pipe"),
+    });
     this.#writeStatus("refused", `${this.#started}\n${error?.message ?? stdout + stderr}`);
   }
 
