@@ -98,6 +98,23 @@ export const scriptCommands: readonly Command[] = [
     },
   },
   {
+    name: "bench host",
+    summary: "Measure images, exec, logs and health checks on one host of Weft and one of Docker 28",
+    details: "Both engines use runc. The parts are images, exec, logs, names and idle.",
+    options: {
+      parts: { about: "run only these parts, separated by commas", value: "NAMES" },
+      runs: { about: "how often to measure each (default 5)", value: "COUNT", takes: wholeNumber },
+      "image-mb": { about: "the size of the image (default 342)", value: "MB", takes: wholeNumber },
+      "slow-link": { about: "reach the registry with 100 Mbit/s and a round trip of 50 ms" },
+      engine: { about: "run only this engine", value: "NAME", takes: oneOf("weft", "docker") },
+    },
+    example: "weft bench host --parts images --image-mb 3420 --runs 1",
+    run: (given) => {
+      const flags = flagsOf(given, "parts", "runs", "image-mb", "engine");
+      return runScript("bench/host-run.ts", given.has("slow-link") ? [...flags, "--slow-link"] : flags);
+    },
+  },
+  {
     name: "package",
     summary: "Build Debian packages for amd64 and arm64, and an archive for npm",
     takes: [{ name: "DIRECTORY", about: "where to write them (default dist)", isOptional: true }],

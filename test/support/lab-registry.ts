@@ -16,9 +16,24 @@ export interface LabRegistry {
   curl(...args: readonly string[]): Promise<string>;
 }
 
-export async function withLabRegistry(
+interface RegistryOptions {
+  readonly port: number;
+  readonly users?: Readonly<Record<string, string>>;
+  readonly config?: string;
+}
+
+export function withLabRegistry(
   lab: TestLab,
-  options: { readonly port: number; readonly users?: Readonly<Record<string, string>>; readonly config?: string },
+  options: RegistryOptions,
+  body: (registry: LabRegistry) => Promise<void>,
+): Promise<void> {
+  return withRegistryIn(lab.host(1).namespace, options, body);
+}
+
+/** The same in any network namespace. */
+export async function withRegistryIn(
+  namespace: string,
+  options: RegistryOptions,
   body: (registry: LabRegistry) => Promise<void>,
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "weft-registry-"));
@@ -41,18 +56,18 @@ export async function withLabRegistry(
     "-c",
     `command -v docker-registry || echo ${home}/.weft/tools/registry/usr/bin/docker-registry`,
   ]);
-  const child = spawn(
-    "nsenter",
-    [`--net=/run/netns/${lab.host(1).namespace}`, found.stdout.trim(), "serve", join(directory, "config.yml")],
-    { stdio: "ignore" },
-  );
+  const net = `--net=/run/netns/${namespace}`;
+  const child = spawn("nsenter", [net, found.stdout.trim(), "serve", join(directory, "config.yml")], {
+    stdio: "ignore",
+  });
   const ended = new Promise((resolve) => child.once("close", resolve));
-  const curl = async (...args: readonly string[]) => (await lab.inHost(1, "curl", "-s", ...args)).stdout;
+  const request = (...args: readonly string[]) => command(["nsenter", net, "curl", "-s", ...args]);
+  const curl = async (...args: readonly string[]) => (await request(...args)).stdout;
   try {
     await eventually(
       "the registry answers",
       10_000,
-      async () => (await lab.inHost(1, "curl", "-s", "-o", "/dev/null", `http://${host}/v2/`)).code === 0,
+      async () => (await request("-o", "/dev/null", `http://${host}/v2/`)).code === 0,
     );
     await body({ host, directory, curl });
   } finally {

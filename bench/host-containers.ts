@@ -1,0 +1,120 @@
+// The parts of `./weft bench host` about running containers: exec, logs, names, and a host that only runs health checks.
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { command, eventually } from "../test/support/lab.ts";
+import { docker, type Engine, home, must } from "./engines.ts";
+import type { Samples } from "./host-samples.ts";
+import { inContainer, withServer } from "./measure.ts";
+
+const inRow = 20;
+const checkedContainers = 30;
+/** Longer than the interval of the checks, so that every container is healthy. */
+const settleMs = 15_000;
+const idleMs = 20_000;
+
+/** Runs containers on all engines until the result is disposed. `words` follow `docker run -d --name NAME`. */
+export async function runContainers(
+  { engines, signal }: Samples,
+  names: readonly string[],
+  words: (engine: Engine) => readonly string[],
+): Promise<AsyncDisposable> {
+  await using stack = new AsyncDisposableStack();
+  for (const engine of engines) {
+    // A network of the user's, because only those have the engine's name server.
+    await docker(engine, 0, "network", "create", "bench");
+    stack.defer(async () => {
+      await docker(engine, 0, "rm", "-f", ...names);
+      await docker(engine, 0, "network", "rm", "bench");
+    });
+    for (const name of names) {
+      signal.throwIfAborted();
+      await docker(engine, 0, "run", "-d", "--name", name, "--network", "bench", ...words(engine));
+    }
+  }
+  return stack.move();
+}
+
+export const sleeper = ["toolbox", "sleep", "100000"];
+
+async function repeat(engine: Engine, ...words: readonly string[]): Promise<void> {
+  for (let i = 0; i < inRow; i++) await docker(engine, 0, ...words);
+}
+
+/** Runs a docker command whose output is large, and checks its length. */
+async function discardOutput(engine: Engine, words: string, expectedBytes: number): Promise<void> {
+  const bytes = await must(["sh", "-c", `docker -H unix://${engine.hosts[0]?.socket} ${words} | wc -c`]);
+  if (Number(bytes) !== expectedBytes) throw new Error(`${words} gave ${bytes} bytes, expected ${expectedBytes}`);
+}
+
+export async function execs(samples: Samples): Promise<void> {
+  await using _ = await runContainers(samples, ["shell"], () => sleeper);
+  for (const turn of samples.turns()) {
+    await samples.time(turn, { name: `${inRow} times docker exec true`, bar: 0.9 }, () =>
+      repeat(turn.engine, "exec", "shell", "true"),
+    );
+    await samples.time(turn, { name: "500 MB out of docker exec", bar: 1 }, () =>
+      discardOutput(turn.engine, "exec shell dd if=/dev/zero bs=1000000 count=500", 500e6),
+    );
+  }
+}
+
+export async function logs(samples: Samples): Promise<void> {
+  await using _ = await runContainers(samples, ["talker"], () => ["toolbox", "seq", "2000000"]);
+  for (const engine of samples.engines) await docker(engine, 0, "wait", "talker");
+  // `--since 0s` means the current second.
+  await sleep(1000);
+  for (const turn of samples.turns()) {
+    await samples.time(turn, { name: "docker logs --since 0s, two million lines", bar: 0.1 }, () =>
+      discardOutput(turn.engine, "logs --since 0s talker", 0),
+    );
+  }
+}
+
+/** Look-ups that the engine forwards to a name server on its host. */
+export async function outsideNames(samples: Samples): Promise<void> {
+  const addressOf = (engine: Engine) => engine.hosts[0]?.address ?? "";
+  await using _ = await runContainers(samples, ["client"], (engine) => ["--dns", addressOf(engine), ...sleeper]);
+  await using directory = await mkdtempDisposable(join(tmpdir(), "weft-bench-"));
+  const questions = join(directory.path, "questions");
+  await writeFile(questions, Array.from({ length: 100_000 }, (_, i) => `host${i}.example.test A\n`).join(""));
+  for (const turn of samples.turns()) {
+    const { engine } = turn;
+    const inHost = ["nsenter", `--net=/run/netns/${engine.hosts[0]?.namespace}`];
+    const inClient = await inContainer(engine, 0, "client");
+    const server = [...inHost, process.execPath, `${home}/bench/name-server.ts`, addressOf(engine)];
+    const output = await withServer(server, async () => {
+      const dig = [...inClient, "dig", "+short", "+time=1", "+tries=1", "@127.0.0.11", "ready.test"];
+      await eventually("the name server answers", 0, async () => (await command(dig)).stdout.startsWith("192.0.2.1"));
+      return await must([...inClient, "dnsperf", "-s", "127.0.0.11", "-d", questions, "-l", "2", "-q", "20"]);
+    });
+    const heading = { name: "look-ups of outside names", unit: "queries/s", better: "more" } as const;
+    samples.add(turn, heading, Number(/Queries per second:\s*([\d.]+)/.exec(output)?.[1]));
+  }
+}
+
+/** Containers with a health check every 5 s and a line of output a second. Both engines are measured at the same time. */
+export async function idleHost(samples: Samples): Promise<void> {
+  const { engines, signal } = samples;
+  const names = Array.from({ length: checkedContainers }, (_, i) => `checked${i}`);
+  const check = ["--health-cmd", "true", "--health-interval", "5s"];
+  const talk = ["sh", "-c", "while :; do echo a line of the log; sleep 1; done"];
+  await using _ = await runContainers(samples, names, () => [...check, "toolbox", ...talk]);
+  await sleep(settleMs, undefined, { signal });
+  const name = `${checkedContainers} containers with health checks and logs`;
+  for (let run = 0; run < samples.runs; run++) {
+    const measure = async (engine: Engine) => {
+      const turn = { engine, run };
+      const cost = await samples.cost(turn, name, () => sleep(idleMs, undefined, { signal }));
+      const share = (cpuSeconds: number) => (1000 * cpuSeconds) / cost.seconds;
+      samples.add(turn, { name: `${name}: daemon`, unit: "ms/s", bar: 1 }, share(cost.daemonCpuSeconds));
+      samples.add(turn, { name: `${name}: processor time`, unit: "ms/s" }, share(cost.cpuSeconds));
+    };
+    await Promise.all(engines.map(measure));
+  }
+  for (const turn of samples.turns()) {
+    const heading = { name: `${inRow} times docker ps with them`, unit: "s", bar: 1 };
+    samples.add(turn, heading, (await samples.cost(turn, heading.name, () => repeat(turn.engine, "ps"))).seconds);
+  }
+}
