@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { pbkdf2 } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
@@ -9,6 +9,7 @@ import { systemClock } from "../../base/clock.ts";
 import type { LogOptions } from "../container-api.ts";
 import { detailsText, logAttributes } from "./attributes.ts";
 import { LogCompressor } from "./compress.ts";
+import { entryFormatter } from "./entry.ts";
 import { JsonFileLog } from "./json-file.ts";
 import { type LogLimits, parseLogLimits } from "./limits.ts";
 import type { LogSource } from "./numbered.ts";
@@ -159,6 +160,26 @@ test("since and until bound by time; torn lines and a missing file do no harm", 
   assert.equal((await read({ since: past, until: future })).lines, 1);
   assert.equal((await read({ since: future })).lines, 0);
   assert.equal((await read({ until: past })).lines, 0);
+});
+
+test("since finds the same lines as a filter, in all files, also if the clock was set back", async () => {
+  const timeOf = (second: number) => new Date(Date.UTC(2026, 11, 31, 23, 59, 50) + second * 1000).toISOString();
+  // Long lines carry the search over the ends of its blocks, and some are longer than one.
+  const line = fc.record({ second: fc.nat(20), length: fc.constantFrom(1, 1, 1, 1, 1, 60_000, 60_000, 600_000) });
+  const files = fc.tuple(fc.array(line, { maxLength: 6 }), fc.array(line, { maxLength: 6 }));
+  rotations = 1;
+  await fc.assert(
+    fc.asyncProperty(files, fc.nat(21), async ([older, newer], since) => {
+      const logOf = (one: (typeof older)[number]) => `"time":"9999 ${one.second}${"x".repeat(one.length)}\n`;
+      const textOf = (lines: typeof older) =>
+        lines.map((one) => entryFormatter("stdout", timeOf(one.second))(logOf(one))).join("");
+      writeFileSync(`${path}.1`, textOf(older));
+      writeFileSync(path, textOf(newer));
+      const wanted = [...older, ...newer].filter(({ second }) => second >= since);
+      assert.ok((await read({ since: timeOf(since) })).stdout === wanted.map(logOf).join(""));
+    }),
+    { numRuns: 40 },
+  );
 });
 
 test("files are put aside at their size, and read in order with what is kept", async () => {

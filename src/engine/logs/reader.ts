@@ -4,6 +4,7 @@ import { decompressed } from "./compress.ts";
 import type { LogStream } from "./entry.ts";
 import { type Entry, parseEntry } from "./entry.ts";
 import { type LogSource, openNumbered } from "./numbered.ts";
+import { findSince } from "./since.ts";
 import { TailCounter } from "./tail.ts";
 import { UnreadFiles } from "./unread-files.ts";
 
@@ -16,6 +17,12 @@ interface LogFile extends AsyncDisposable {
   handle(): Promise<FileHandle>;
 }
 
+/** An offset in the file with this number. */
+interface Position {
+  readonly number: number;
+  readonly offset: number;
+}
+
 /** Reads a json-file log from the oldest line; with `follow` until the run has ended. */
 export async function* readLog(source: LogSource, options: LogOptions, signal: AbortSignal): AsyncGenerator<LogLine> {
   await using stack = new AsyncDisposableStack();
@@ -23,7 +30,7 @@ export async function* readLog(source: LogSource, options: LogOptions, signal: A
   let knownEdit = source.lastEdit?.();
   const files = await openFiles(source);
   for (const file of files) stack.use(file);
-  const start = await startOf(files, source, options);
+  const start = await skipOlder(await startOf(files, source, options), { files, source, options }, signal);
   const joiner = new LineJoiner(options);
   let next = files.findIndex(({ number }) => number === start?.number);
   let file = files[next];
@@ -140,7 +147,7 @@ async function startOf(
   files: readonly LogFile[],
   source: LogSource,
   options: LogOptions,
-): Promise<{ readonly number: number; readonly offset: number } | undefined> {
+): Promise<Position | undefined> {
   const [oldest] = files;
   if (oldest === undefined) return undefined;
   if (options.tail === undefined) return { number: oldest.number, offset: 0 };
@@ -154,6 +161,31 @@ async function startOf(
     if (offset !== undefined) return { number, offset };
   }
   return { number: oldest.number, offset: 0 };
+}
+
+/** Moves the start past the entries that are older than `since`, but not past one that `until` ends the reading at. */
+async function skipOlder(
+  start: Position | undefined,
+  {
+    files,
+    source,
+    options,
+  }: { readonly files: readonly LogFile[]; readonly source: LogSource; readonly options: LogOptions },
+  signal: AbortSignal,
+): Promise<Position | undefined> {
+  const { since, until } = options;
+  if (start === undefined || since === undefined || (until !== undefined && until < since)) return start;
+  let position = start;
+  for (const file of files) {
+    const { number } = file;
+    if (number < start.number || number > (source.end?.rotations ?? number)) continue;
+    const handle = await file.handle();
+    const end = source.end?.rotations === number ? source.end.offset : (await handle.stat()).size;
+    const found = await findSince(handle, { since, start: number === start.number ? start.offset : 0, end }, signal);
+    if (found !== undefined) return { number, offset: found };
+    position = { number, offset: end };
+  }
+  return position;
 }
 
 /** Joins the parts of split lines, separately for each stream. */
