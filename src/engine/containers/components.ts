@@ -30,7 +30,6 @@ import { Forwarders } from "../logs/forwarders.ts";
 import type { ContainerRecord } from "../model.ts";
 import { observeHost } from "../runtime-spec/host.ts";
 import { cgroupDriverFor, type RuntimeSettings } from "../runtime-spec/settings.ts";
-import type { FifoPool } from "../streams/fifos.ts";
 import { holdMounts, releaseMounts } from "../volumes/hold.ts";
 import { volumesAmong } from "../volumes/model.ts";
 import type { HostVolumes } from "../volumes/open.ts";
@@ -100,7 +99,7 @@ export interface ContainerPaths {
 export type EngineComponents = ReturnType<typeof openComponents>;
 
 /** Creates the parts of this module and connects them. Nothing runs yet except the watch for killed processes. */
-export function openComponents(options: ContainersOptions, fifos: FifoPool, paths: ContainerPaths) {
+export function openComponents(options: ContainersOptions, paths: ContainerPaths) {
   const { containerd, networks, volumes, images, clock, random, log, meter = noMeter } = options;
   const runtime = { ...plainRuntime, ...options.runtime };
   const directory = new ContainerDirectory();
@@ -135,11 +134,10 @@ export function openComponents(options: ContainersOptions, fifos: FifoPool, path
   const live = (record: ContainerRecord) =>
     new LiveContainer(record, { paths, clock, watch, forwarders, log, closeInput });
 
-  const stepContext = stepContextOf(options, { fifos, records, runtime, directory });
+  const stepContext = stepContextOf(options, { records, runtime, directory });
   const steps = new StepRunner(stepContext);
   const execs: Execs = new Execs({
     containerd,
-    fifos,
     clock,
     random,
     host: observeHost,
@@ -246,7 +244,7 @@ export function openComponents(options: ContainersOptions, fifos: FifoPool, path
 
 function stepContextOf(
   options: ContainersOptions,
-  kept: Pick<StepContext, "fifos" | "records" | "runtime"> & { readonly directory: ContainerDirectory },
+  kept: Pick<StepContext, "records" | "runtime"> & { readonly directory: ContainerDirectory },
 ): StepContext {
   const { runtime, directory } = kept;
   const { engineId, containerd, networks, volumes, log, snapshotter = "overlayfs" } = options;

@@ -5,7 +5,6 @@ import { cgroupParentOf, removeUnusedCgroups } from "../../base/cgroup.ts";
 import { unmountSubpaths } from "../files/subpath.ts";
 import { recover } from "../lifecycle/recovery.ts";
 import type { ContainerRecord } from "../model.ts";
-import { FifoPool } from "../streams/fifos.ts";
 import { volumesAmong } from "../volumes/model.ts";
 import { type ContainersOptions, type EngineComponents, openComponents } from "./components.ts";
 import { undoIntents } from "./create.ts";
@@ -20,9 +19,7 @@ export async function openContainers(options: ContainersOptions, signal: AbortSi
   await mkdir(paths.data, { recursive: true, mode: 0o710 });
   await mkdir(paths.exec, { recursive: true, mode: 0o700 });
   for (const name of ["files", "subpaths"]) await mkdir(join(options.execRoot, name), { recursive: true, mode: 0o700 });
-  const fifos = new FifoPool(join(options.execRoot, "fifos"));
-  await fifos.fill();
-  const components = openComponents(options, fifos, paths);
+  const components = openComponents(options, paths);
   await recoverAll(components, signal);
   return new EngineContainers(components);
 }

@@ -15,7 +15,6 @@ import { ExecGate } from "../lifecycle/exec-gate.ts";
 import type { ContainerSpec } from "../model.ts";
 import type { OciProcess } from "../runtime-spec/oci.ts";
 import type { HostFacts } from "../runtime-spec/spec.ts";
-import { FifoPool } from "../streams/fifos.ts";
 import { Execs } from "./execs.ts";
 
 const shell: ExecSpec = {
@@ -71,7 +70,6 @@ function memory({ env = [], ...spec }: Partial<ContainerSpec> = {}) {
   const times = { isLate: false };
   const execs = new Execs({
     containerd: { tasks } as unknown as Containerd,
-    fifos: new FifoPool(join(directory, "fifos")),
     clock: {
       ...systemClock,
       timeout: (ms) => (times.isLate ? AbortSignal.abort() : systemClock.timeout(ms)),

@@ -23,7 +23,6 @@ import { parseSecurityOptions } from "../runtime-spec/security.ts";
 import type { HostFacts } from "../runtime-spec/spec.ts";
 import { resolveUser } from "../runtime-spec/users.ts";
 import { attachedTo } from "../streams/attached.ts";
-import type { FifoPool } from "../streams/fifos.ts";
 import { pipeOutputs } from "../streams/outputs.ts";
 import { ProcessIo } from "../streams/process-io.ts";
 import { accountsOf } from "./accounts.ts";
@@ -47,7 +46,6 @@ interface LiveExec {
 
 interface ExecsOptions {
   readonly containerd: Containerd;
-  readonly fifos: FifoPool;
   readonly clock: Clock;
   readonly random: Random;
   readonly host: () => HostFacts;
@@ -129,7 +127,7 @@ export class Execs implements ContainerExecs {
     const prefix = `${container.execDirectory}/${id.slice(0, 16)}-`;
     const io = new ProcessIo({
       inputPath: `${prefix}stdin`,
-      outputs: pipeOutputs({ prefix, pool: this.#options.fifos }),
+      outputs: pipeOutputs(prefix),
       tty: spec.tty,
       openStdin: spec.attachStdin && !options.detach,
       clock: this.#options.clock,
@@ -143,7 +141,7 @@ export class Execs implements ContainerExecs {
     try {
       // compat: it counts as running from here on, because clients may ask as soon as the start is answered.
       exec.state = { ...state, running: true };
-      await io.prepare(this.#options.fifos);
+      io.prepare();
       io.openOutputs();
       await tasks.exec({
         ...key,

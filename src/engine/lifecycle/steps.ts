@@ -16,7 +16,6 @@ import { runtimesOf } from "../runtime-spec/runtimes.ts";
 import { cgroupDriverFor, type RuntimeSettings } from "../runtime-spec/settings.ts";
 import { buildSpec, type HostFacts } from "../runtime-spec/spec.ts";
 import { type OciUser, resolveUser } from "../runtime-spec/users.ts";
-import type { FifoPool } from "../streams/fifos.ts";
 import { type HoldContext, holdMounts, releaseMounts } from "../volumes/hold.ts";
 import type { HostVolumes } from "../volumes/open.ts";
 import type { LiveContainer } from "./container.ts";
@@ -43,7 +42,6 @@ export interface StepContext extends HoldContext {
   readonly volumes: HostVolumes;
   readonly imageViews: ImageViews;
   readonly records: Pick<RecordWriter, "commit" | "delete">;
-  readonly fifos: FifoPool;
   readonly log: Log;
   readonly host: () => HostFacts;
   /** Called at each start, because packages come and go while weftd runs. */

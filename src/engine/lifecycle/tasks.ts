@@ -2,7 +2,6 @@ import type { Log } from "../../base/log.ts";
 import { type Containerd, isAlreadyExists, isFailedPrecondition, isNotFound, rawMessage } from "../containerd/mod.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
 import type { Runtime } from "../runtime-spec/runtimes.ts";
-import type { FifoPool } from "../streams/fifos.ts";
 import type { LiveContainer } from "./container.ts";
 
 interface TaskRequest {
@@ -20,7 +19,6 @@ interface TaskRequest {
 
 interface Context {
   readonly containerd: Containerd;
-  readonly fifos: FifoPool;
   readonly log: Log;
 }
 
@@ -40,12 +38,12 @@ export class Tasks {
 
   /** Creates the first process, which waits to be started, and connects its streams. */
   async create(container: LiveContainer, request: TaskRequest): Promise<void> {
-    const { fifos, log } = this.#context;
+    const { log } = this.#context;
     const { id, io } = container;
     await container.log.checkDriver();
     let refusal: string | undefined;
     for (const runtime of request.runtimes) {
-      await io.prepare(fifos);
+      io.prepare();
       try {
         await this.#create(container, request, runtime);
         break;

@@ -1,51 +1,11 @@
-import { execFile } from "node:child_process";
-import { closeSync, constants, mkdirSync, openSync, renameSync, rmSync } from "node:fs";
+import { closeSync, constants, openSync, rmSync } from "node:fs";
 import { Socket } from "node:net";
-import { join } from "node:path";
-import { promisify } from "node:util";
+import { makeNode } from "../../kernel/files/mod.ts";
 
-const batch = 32;
-const lowWater = 12;
-
-/**
- * Named pipes that are created in advance. Node has no mkfifo, and starting a program for each container would take
- * some milliseconds.
- */
-export class FifoPool {
-  readonly #directory: string;
-  #ready: string[] = [];
-  #next = 0;
-  #filling: Promise<void> | undefined;
-
-  /**
-   * `directory` must be on the same file system as the places where the pipes are used. Old pipes in it are removed.
-   */
-  constructor(directory: string) {
-    this.#directory = directory;
-    rmSync(directory, { recursive: true, force: true });
-    mkdirSync(directory, { recursive: true, mode: 0o700 });
-  }
-
-  /** Puts a new pipe at `path` and replaces an old one. */
-  async place(path: string): Promise<void> {
-    while (this.#ready.length === 0) await this.fill();
-    renameSync(this.#ready.pop() as string, path);
-    // Creates new pipes in the background. A failure is ignored here; it appears when there are no pipes left.
-    if (this.#ready.length < lowWater) this.fill().catch(() => {});
-  }
-
-  fill(): Promise<void> {
-    this.#filling ??= this.#make().finally(() => {
-      this.#filling = undefined;
-    });
-    return this.#filling;
-  }
-
-  async #make(): Promise<void> {
-    const paths = Array.from({ length: batch }, () => join(this.#directory, String(this.#next++)));
-    await promisify(execFile)("mkfifo", ["-m", "0600", ...paths]);
-    this.#ready.push(...paths);
-  }
+/** Makes a named pipe at `path`, and replaces an old one. */
+export function placeFifo(path: string): void {
+  rmSync(path, { force: true });
+  makeNode(path, constants.S_IFIFO | 0o600, 0);
 }
 
 /** Opens our end of a process's output. The stream ends when the process and its shim have closed their ends. */

@@ -2,7 +2,7 @@ import { closeSync, openSync, rmSync } from "node:fs";
 import type { FileWatch } from "../../kernel/spool/mod.ts";
 import type { LogStream } from "../logs/entry.ts";
 import type { Offsets } from "../logs/position.ts";
-import { type FifoPool, openReader } from "./fifos.ts";
+import { openReader, placeFifo } from "./fifos.ts";
 import type { OutputSource } from "./output-hub.ts";
 import { SpoolSource } from "./spool.ts";
 
@@ -10,7 +10,7 @@ import { SpoolSource } from "./spool.ts";
 export interface Outputs {
   pathOf(stream: LogStream): string;
   /** Creates a new place for the next run. */
-  place(stream: LogStream): Promise<void>;
+  place(stream: LogStream): void;
   /** Opens our end, also after a restart of the daemon during a run. */
   open(stream: LogStream): OutputSource;
 }
@@ -19,11 +19,11 @@ export interface Outputs {
  * Output through pipes, for execs. The process waits when they are full, and their content is lost when nobody has them
  * open any more.
  */
-export function pipeOutputs(options: { readonly prefix: string; readonly pool: FifoPool }): Outputs {
-  const pathOf = (stream: LogStream) => `${options.prefix}${stream}`;
+export function pipeOutputs(prefix: string): Outputs {
+  const pathOf = (stream: LogStream) => `${prefix}${stream}`;
   return {
     pathOf,
-    place: (stream) => options.pool.place(pathOf(stream)),
+    place: (stream) => placeFifo(pathOf(stream)),
     open: (stream) => openReader(pathOf(stream)),
   };
 }
@@ -52,7 +52,7 @@ export function spoolOutputs(options: {
   };
   return {
     pathOf,
-    async place(stream) {
+    place(stream) {
       rmSync(pathOf(stream), { force: true });
       closeSync(openSync(pathOf(stream), "wx", 0o600));
     },

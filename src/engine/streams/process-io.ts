@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import type { Readable, Writable } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
 import type { LogStream } from "../logs/entry.ts";
-import { type FifoPool, openWriter } from "./fifos.ts";
+import { openWriter, placeFifo } from "./fifos.ts";
 import { InputPort } from "./input-port.ts";
 import { OutputHub } from "./output-hub.ts";
 import type { Outputs } from "./outputs.ts";
@@ -61,10 +61,10 @@ export class ProcessIo {
   }
 
   /** Creates new streams for the next run. */
-  async prepare(pool: FifoPool): Promise<void> {
+  prepare(): void {
     const { stdin } = this.paths;
-    if (stdin !== "") await pool.place(stdin);
-    for (const stream of this.#streams()) await this.#outputs.place(stream);
+    if (stdin !== "") placeFifo(stdin);
+    for (const stream of this.#streams()) this.#outputs.place(stream);
   }
 
   /** Starts to read the output of a new run, or of one that an earlier daemon followed. */
