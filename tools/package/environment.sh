@@ -4,8 +4,10 @@
 export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"
 # As in Docker, servers are also trusted by the host's own authorities (update-ca-certificates).
 export NODE_USE_SYSTEM_CA=1
-# Memory that a pull or a load has needed is given back to the system, and not kept for each thread.
-export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-2}" MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-131072}"
+# Memory that a pull or a load has needed is given back to the system, and not kept for each thread. A few megabytes
+# stay for the next buffers of a transfer, because new pages cost more than copying the bytes.
+export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-2}" MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-8388608}"
+export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-1048576}"
 # Most objects of a request become garbage at once. Small areas for them save tens of megabytes and cost no time. The
 # garbage of the start and of bursts is collected afterwards (--expose-gc, src/daemon/compact-memory.ts).
 node_flags='--max-semi-space-size=2 --expose-gc'

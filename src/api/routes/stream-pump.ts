@@ -1,6 +1,7 @@
 import { type Readable, Transform, type Writable } from "node:stream";
+import { countSpentBytes } from "../../base/spent-buffers.ts";
 import type { Attached } from "../../engine/mod.ts";
-import { encodeFrame, type Hijacked } from "../../wire/http/mod.ts";
+import { encodeFrameHeader, type Hijacked } from "../../wire/http/mod.ts";
 import { KeyWatch } from "../parse/detach-keys.ts";
 
 /**
@@ -37,8 +38,7 @@ export async function joinStreams(
     { source: attached.stderr, number: 2 as const },
   ].flatMap(({ source, number }) => {
     if (source === undefined) return [];
-    const encode = isRaw ? (chunk: Buffer) => chunk : (chunk: Buffer) => encodeFrame(number, chunk);
-    return [pump(source, stream, encode)];
+    return [pump(source, stream, isRaw ? undefined : number)];
   });
   try {
     // If no output was requested, this ends only when the client does it.
@@ -67,11 +67,16 @@ function watchKeys(keys: readonly number[], onDetach: () => void): Transform {
   });
 }
 
-/** Copies until the source ends or the sink closes, at the sink's speed. */
-async function pump(source: Readable, sink: Writable, encode: (chunk: Buffer) => Buffer): Promise<void> {
-  for await (const chunk of source) {
+/** Copies until the source ends or the sink closes, at the sink's speed. With a `frame` number the chunks get headers. */
+async function pump(source: Readable, sink: Writable, frame: 1 | 2 | undefined): Promise<void> {
+  for await (const chunk of source as AsyncIterable<Buffer>) {
     if (sink.destroyed || sink.writableEnded) return;
-    if (!sink.write(encode(chunk as Buffer))) await drained(sink);
+    countSpentBytes(chunk.length);
+    sink.cork();
+    if (frame !== undefined) sink.write(encodeFrameHeader(frame, chunk.length));
+    sink.write(chunk);
+    sink.uncork();
+    if (sink.writableNeedDrain) await drained(sink);
   }
 }
 

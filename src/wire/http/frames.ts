@@ -12,11 +12,15 @@ const maximumPayloadBytes = 16 * 1024 * 1024;
 
 /** Encodes one frame of `application/vnd.docker.multiplexed-stream`. */
 export function encodeFrame(stream: FrameStream, payload: Uint8Array): Buffer {
-  const frame = Buffer.allocUnsafe(headerBytes + payload.length);
-  frame.writeUInt32BE(stream * 0x1000000, 0);
-  frame.writeUInt32BE(payload.length, 4);
-  frame.set(payload, headerBytes);
-  return frame;
+  return Buffer.concat([encodeFrameHeader(stream, payload.length), payload]);
+}
+
+/** Encodes the header alone, for a payload that is too large to copy. */
+export function encodeFrameHeader(stream: FrameStream, payloadBytes: number): Buffer {
+  const header = Buffer.allocUnsafe(headerBytes);
+  header.writeUInt32BE(stream * 0x1000000, 0);
+  header.writeUInt32BE(payloadBytes, 4);
+  return header;
 }
 
 /** Splits a multiplexed stream into frames. Chunks may have any size. */

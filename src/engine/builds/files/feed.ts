@@ -1,4 +1,5 @@
 import { Writable } from "node:stream";
+import { countSpentBytes } from "../../../base/spent-buffers.ts";
 import type { Source } from "../../files/unpack.ts";
 
 const ringBytes = 4 << 20;
@@ -6,12 +7,6 @@ const ringBytes = 4 << 20;
 const positions = 2 * ringBytes - 1;
 const ended = 1 << 30;
 const failed = 1 << 29;
-
-/**
- * How much may pass before the memory of the chunks is collected. That takes a quarter of a millisecond. V8 itself would
- * wait longer, and then look through the whole heap.
- */
-const collectedBytes = 4 << 20;
 
 /** Memory that two threads share: the positions of the writer and the reader, and a ring of bytes. */
 export interface FeedMemory {
@@ -40,7 +35,6 @@ export class Feed extends Writable {
     ring: takeRing(),
   };
   #written = 0;
-  #uncollected = 0;
 
   /** Ends the stream and leaves its memory to the next one. It must be called once, when the reader has ended. */
   release(): void {
@@ -50,11 +44,7 @@ export class Feed extends Writable {
 
   override _write(chunk: Uint8Array, _: BufferEncoding, done: (error?: Error | null) => void): void {
     const { state, ring } = this.memory;
-    this.#uncollected += chunk.length;
-    if (this.#uncollected > collectedBytes) {
-      globalThis.gc?.({ type: "minor", execution: "sync" });
-      this.#uncollected = 0;
-    }
+    countSpentBytes(chunk.length);
     for (let at = 0; at < chunk.length; ) {
       const read = Atomics.load(state, 1);
       const freeBytes = ringBytes - ((this.#written - read) & positions);
