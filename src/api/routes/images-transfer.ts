@@ -23,7 +23,7 @@ async function save(call: Call, modules: ApiModules, names: readonly string[]): 
   return {
     kind: "stream",
     contentType: "application/x-tar",
-    run: (out) => pipeline(Readable.from(archive), out, { end: false }),
+    run: (out) => pipeline(Readable.from(archive, { objectMode: false }), out, { end: false }),
   };
 }
 

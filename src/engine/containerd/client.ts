@@ -1,5 +1,6 @@
 import { connect as connectSocket } from "node:net";
-import { type Client, Code, ConnectError, createClient, type Interceptor } from "@connectrpc/connect";
+import type { DescMethod } from "@bufbuild/protobuf";
+import { type Client, Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
 import { Hub } from "../../base/async.ts";
 import { messageOf } from "../../base/errors.ts";
@@ -14,6 +15,8 @@ import { Namespaces } from "../../wire/gen/github.com/containerd/containerd/api/
 import { Snapshots } from "../../wire/gen/github.com/containerd/containerd/api/services/snapshots/v1/snapshots_pb.ts";
 import { Tasks } from "../../wire/gen/github.com/containerd/containerd/api/services/tasks/v1/tasks_pb.ts";
 import { Version } from "../../wire/gen/github.com/containerd/containerd/api/services/version/v1/version_pb.ts";
+import { ContentWrite } from "./content-write.ts";
+import { callError, directUnary } from "./grpc.ts";
 
 /** containerd's services in one containerd namespace, over one open HTTP/2 connection. */
 export interface Containerd extends AsyncDisposable {
@@ -31,6 +34,10 @@ export interface Containerd extends AsyncDisposable {
   readonly version: Client<typeof Version>;
   /** Called with the container's id before each call about its task. */
   readonly taskCalls: Hub<string>;
+  /** Begins a write into the content store. */
+  openWrite(signal: AbortSignal): Promise<ContentWrite>;
+  /** The directory of one of containerd's plugins; undefined if it has none here, like a snapshotter behind a socket. */
+  rootOf(type: string, id: string): Promise<string | undefined>;
   /** The same services under a lease. What they create is kept from garbage collection until the lease is deleted. */
   withLease(leaseId: string): Containerd;
 }
@@ -52,21 +59,39 @@ export function openContainerd(options: ContainerdOptions): Containerd {
     {
       createConnection: () => connectSocket(options.socketPath),
       settings: { initialWindowSize: 4 << 20 },
+      // In megabytes. Above it Node refuses responses, and the content that waits in many parallel writes counts.
+      maxSessionMemory: 1024,
     },
   );
-  return clientsOver(session, options.namespace, { leaseId: undefined, taskCalls: new Hub() });
+  return clientsOver(session, options.namespace, { leaseId: undefined, taskCalls: new Hub(), roots: new Map() });
 }
 
 function clientsOver(
   session: Http2SessionManager,
   namespace: string,
-  { leaseId, taskCalls }: { readonly leaseId: string | undefined; readonly taskCalls: Hub<string> },
+  {
+    leaseId,
+    taskCalls,
+    roots,
+  }: {
+    readonly leaseId: string | undefined;
+    readonly taskCalls: Hub<string>;
+    readonly roots: Map<string, string | undefined>;
+  },
 ): Containerd {
-  const transport = createGrpcTransport({
-    baseUrl: "http://containerd",
-    sessionManager: session,
-    interceptors: [headers(namespace, leaseId), reportError(taskCalls)],
-  });
+  const metadata = { "containerd-namespace": namespace, ...(leaseId !== undefined && { "containerd-lease": leaseId }) };
+  const headers = { ...metadata, "content-type": "application/grpc", te: "trailers" };
+  const open = ({ parent, name }: DescMethod) => session.request("POST", `/${parent.typeName}/${name}`, headers, {});
+  const library = createGrpcTransport({ baseUrl: "http://containerd", sessionManager: session });
+  const direct = directUnary(open);
+  const transport: Transport = {
+    unary(method, signal, timeoutMs, _header, input) {
+      if (method.parent === Tasks) reportTaskCall(taskCalls, input);
+      return (timeoutMs === undefined ? direct : library.unary)(method, signal, timeoutMs, metadata, input);
+    },
+    stream: (method, signal, timeoutMs, _header, input) => library.stream(method, signal, timeoutMs, metadata, input),
+  };
+  const introspection = createClient(Introspection, transport);
   return {
     namespace,
     containers: createClient(Containers, transport),
@@ -74,36 +99,38 @@ function clientsOver(
     diff: createClient(Diff, transport),
     events: createClient(Events, transport),
     images: createClient(Images, transport),
-    introspection: createClient(Introspection, transport),
+    introspection,
     leases: createClient(Leases, transport),
     namespaces: createClient(Namespaces, transport),
     snapshots: createClient(Snapshots, transport),
     tasks: createClient(Tasks, transport),
     version: createClient(Version, transport),
     taskCalls,
-    withLease: (lease) => clientsOver(session, namespace, { leaseId: lease, taskCalls }),
+    async openWrite(signal) {
+      try {
+        return new ContentWrite(await open(Content.method.write), signal);
+      } catch (error) {
+        throw callError(error, signal);
+      }
+    },
+    async rootOf(type, id) {
+      const filter = `type==${type},id==${id}`;
+      if (!roots.has(filter)) {
+        const { plugins } = await introspection.plugins({ filters: [filter] });
+        roots.set(filter, plugins[0]?.exports["root"]);
+      }
+      return roots.get(filter);
+    },
+    withLease: (lease) => clientsOver(session, namespace, { leaseId: lease, taskCalls, roots }),
     async [Symbol.asyncDispose]() {
       session.abort();
     },
   };
 }
 
-function headers(namespace: string, leaseId: string | undefined): Interceptor {
-  return (next) => (request) => {
-    request.header.set("containerd-namespace", namespace);
-    if (leaseId !== undefined) request.header.set("containerd-lease", leaseId);
-    return next(request);
-  };
-}
-
-function reportError(taskCalls: Hub<string>): Interceptor {
-  return (next) => (request) => {
-    if (request.service.typeName === Tasks.typeName && !request.stream) {
-      const { containerId } = request.message as { readonly containerId?: string };
-      if (containerId !== undefined && containerId !== "") taskCalls.emit(containerId);
-    }
-    return next(request);
-  };
+function reportTaskCall(taskCalls: Hub<string>, request: object): void {
+  const id = "containerId" in request ? request.containerId : undefined;
+  if (typeof id === "string" && id !== "") taskCalls.emit(id);
 }
 
 /** Whether containerd says that an object does not exist. */

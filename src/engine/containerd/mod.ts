@@ -14,4 +14,5 @@ export {
   openContainerd,
   rawMessage,
 } from "./client.ts";
+export type { ContentWrite, WriteRequest } from "./content-write.ts";
 export { type ContainerdProcess, type ContainerdProcessOptions, startContainerd } from "./process.ts";

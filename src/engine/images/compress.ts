@@ -1,11 +1,17 @@
-import { Readable } from "node:stream";
-import { createGzip } from "node:zlib";
 import { KeyedMutex } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { type Descriptor, mediaTypes } from "./codec.ts";
-import { coalesce, ensureLabels, findBlob, openBlob, streamBlob } from "./content.ts";
+import { ensureLabels, findBlob, openBlob, streamBlob } from "./content.ts";
+import { gzip } from "./gzip.ts";
 import type { Leased } from "./lease.ts";
+import type { Slots } from "./transfers.ts";
+
+interface CompressDeps {
+  readonly clock: Clock;
+  /** Layers wait here for the processors. */
+  readonly turns: Slots;
+}
 
 /** Names a layer's compressed archive, which containerd then keeps as long as the other one. */
 const compressedLabel = "containerd.io/gc.ref.content.gzip";
@@ -17,11 +23,11 @@ const compressedLabel = "containerd.io/gc.ref.content.gzip";
 export async function compressLayer(
   leased: Leased,
   layer: Descriptor,
-  clock: Clock,
+  deps: CompressDeps,
   signal: AbortSignal,
 ): Promise<Descriptor> {
   if (layer.mediaType !== mediaTypes.ociLayer) return layer;
-  return await compressing.run(layer.digest, () => compress(leased, layer, clock, signal));
+  return await compressing.run(layer.digest, () => compress(leased, layer, deps, signal));
 }
 
 /** Pushes of the same layer wait for each other. */
@@ -30,7 +36,7 @@ const compressing = new KeyedMutex();
 async function compress(
   { containerd, keep }: Leased,
   layer: Descriptor,
-  clock: Clock,
+  { clock, turns }: CompressDeps,
   signal: AbortSignal,
 ): Promise<Descriptor> {
   const { info } = await containerd.content.info({ digest: layer.digest }, { signal });
@@ -40,13 +46,15 @@ async function compress(
     const sizeBytes = await findBlob(containerd, known, signal);
     if (sizeBytes !== undefined) return { ...layer, mediaType: mediaTypes.ociLayerGzip, digest: known, sizeBytes };
   }
-  const ref = `weft-gzip-${layer.digest}`;
-  await using writer = await openBlob(containerd, { ref }, clock, signal);
-  if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
-  const source = Readable.from(coalesce(streamBlob(containerd, layer.digest, signal), 256 << 10));
-  const packed = source.pipe(createGzip({ level: 4 }));
-  source.once("error", (error) => packed.destroy(error));
-  for await (const chunk of coalesce(packed as AsyncIterable<Uint8Array>, 1 << 20)) await writer.write(chunk);
+  await using stack = new AsyncDisposableStack();
+  const fill = async () => {
+    const writer = stack.use(await openBlob(containerd, { ref: `weft-gzip-${layer.digest}` }, clock, signal));
+    if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
+    for await (const chunk of gzip(streamBlob(containerd, layer.digest, signal), signal)) await writer.write(chunk);
+    return writer;
+  };
+  // The next layer begins while the commit waits for the disk.
+  const writer = await turns.run(fill, signal);
   const stored = await writer.commit();
   await ensureLabels(containerd, layer.digest, { [compressedLabel]: stored.digest }, signal);
   return { ...layer, ...stored, mediaType: mediaTypes.ociLayerGzip };

@@ -1,6 +1,4 @@
 import { createHash } from "node:crypto";
-import { Readable } from "node:stream";
-import { createGzip } from "node:zlib";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -9,7 +7,8 @@ import type { Random } from "../../base/random.ts";
 import { isNotFound, rawMessage } from "../containerd/mod.ts";
 import { layersOf } from "../runtime-spec/rootfs.ts";
 import { type Descriptor, mediaTypes } from "./codec.ts";
-import { coalesce, openBlob, streamBlob } from "./content.ts";
+import { openBlob, streamBlob } from "./content.ts";
+import { gzip } from "./gzip.ts";
 import type { Leased } from "./lease.ts";
 import { type FilteredEntry, TarFilter } from "./tar-filter.ts";
 import { removeSnapshot } from "./unpack.ts";
@@ -82,11 +81,7 @@ export async function storeContainerLayer(
   const ref = `weft-commit-${newHexId(deps.random).slice(0, 16)}`;
   await using writer = await openBlob(leased.containerd, { ref }, deps.clock, signal);
   if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
-  const source = Readable.from(coalesce(plain(), 256 << 10));
-  // The level is low, because the user waits, and a push does not compress the layer again.
-  const packed = source.pipe(createGzip({ level: 4 }));
-  source.once("error", (error) => packed.destroy(error));
-  for await (const chunk of coalesce(packed as AsyncIterable<Uint8Array>, 1 << 20)) await writer.write(chunk);
+  for await (const chunk of gzip(plain(), signal)) await writer.write(chunk);
   if (filter.kept === 0) return undefined;
   const stored = await writer.commit();
   crashPoint("commit.layer");

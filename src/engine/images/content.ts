@@ -1,23 +1,24 @@
-import { createHash, type Hash } from "node:crypto";
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
 import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { getOwn } from "../../base/records.ts";
+import { countSpentBytes } from "../../base/spent-buffers.ts";
+import { WriteAction } from "../../wire/gen/github.com/containerd/containerd/api/services/content/v1/content_pb.ts";
 import {
-  WriteAction,
-  WriteContentRequestSchema,
-  type WriteContentResponse,
-} from "../../wire/gen/github.com/containerd/containerd/api/services/content/v1/content_pb.ts";
-import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
+  type Containerd,
+  type ContentWrite,
+  isAlreadyExists,
+  isNotFound,
+  type WriteRequest,
+} from "../containerd/mod.ts";
 import { digestOf } from "./codec.ts";
 
-/**
- * The size of a message. containerd accepts up to 16 MiB, but with 1 MiB a write costs four times the processor time,
- * because each large buffer on the way takes new pages from the system.
- */
-const chunkBytes = 1 << 16;
-const closeTimeoutMs = 1000;
+/** How much is read from a file, or sent to containerd, at a time. */
+const chunkBytes = 512 << 10;
+/** Many small chunks are sent before they have that size. */
+const maxHeldChunks = 256;
 const lockedRetryMs = 50;
 const lockedRetries = 100;
 
@@ -53,24 +54,23 @@ export class BlobWriter implements AsyncDisposable {
   /** The number of bytes that an earlier attempt has written. */
   readonly offset: number;
   readonly #containerd: Containerd;
-  readonly #stream: WriteStream;
+  readonly #stream: ContentWrite;
   readonly #spec: BlobSpec;
-  /**
-   * Computes the digest of the written bytes if it was not given, because containerd does not report it for existing
-   * content.
-   */
-  readonly #hash: Hash | undefined;
+  readonly #clock: Clock;
+  /** The chunks that were written but are not sent yet. */
+  readonly #held: Uint8Array[] = [];
+  #heldBytes = 0;
   #position: number;
   /** Whether bytes were written that no later attempt can continue, because their digest is not known yet. */
   #isUseless = false;
 
-  constructor(containerd: Containerd, stream: WriteStream, spec: BlobSpec, offset: number) {
+  constructor(containerd: Containerd, begun: BegunWrite, spec: BlobSpec, clock: Clock) {
     this.#containerd = containerd;
-    this.#stream = stream;
+    this.#stream = begun.stream;
     this.#spec = spec;
-    this.#hash = spec.digest === undefined ? createHash("sha256") : undefined;
-    this.offset = offset;
-    this.#position = offset;
+    this.#clock = clock;
+    this.offset = spec.digest === undefined ? 0 : begun.offset;
+    this.#position = this.offset;
   }
 
   get position(): number {
@@ -79,33 +79,38 @@ export class BlobWriter implements AsyncDisposable {
 
   /** Starts over at the first byte. */
   restart(): void {
+    this.#takeHeld();
     this.#position = 0;
   }
 
-  /** Resolves when containerd can take more. */
+  /** Resolves when containerd can take more. The data is kept, and must not change afterwards. */
   async write(data: Uint8Array): Promise<void> {
-    this.#hash?.update(data);
-    this.#isUseless = this.#hash !== undefined;
+    this.#isUseless = this.#spec.digest === undefined;
+    countSpentBytes(data.length);
     for (let at = 0; at < data.length; at += chunkBytes) {
       const piece = data.subarray(at, at + chunkBytes);
-      await this.#stream.send({ action: WriteAction.WRITE, offset: BigInt(this.#position), data: piece });
+      this.#held.push(piece);
+      this.#heldBytes += piece.length;
       this.#position += piece.length;
+      if (this.#heldBytes >= chunkBytes || this.#held.length >= maxHeldChunks) await this.#sendHeld();
     }
   }
 
   /** @throws {DigestMismatch} */
   async commit(): Promise<Stored> {
-    const { sizeBytes, labels = {} } = this.#spec;
-    const digest = this.#spec.digest ?? `sha256:${this.#hash?.digest("hex")}`;
-    await this.#stream.send({
-      action: WriteAction.COMMIT,
-      offset: BigInt(this.#position),
-      total: BigInt(sizeBytes ?? this.#position),
-      expected: digest,
-      labels: { ...labels },
-    });
+    const { ref, sizeBytes, labels = {} } = this.#spec;
+    if (this.#heldBytes > 0) await this.#sendHeld();
+    // It is asked for first, because the commit does not report the digest of content that exists already.
+    const digest = this.#spec.digest ?? (await this.#stream.call({ ref, action: WriteAction.STAT })).digest;
     try {
-      await this.#stream.committed;
+      await this.#stream.call({
+        ref,
+        action: WriteAction.COMMIT,
+        offset: BigInt(this.#position),
+        total: BigInt(sizeBytes ?? this.#position),
+        expected: digest,
+        labels: { ...labels },
+      });
       crashPoint("content.write");
     } catch (error) {
       if (/unexpected commit digest/.test(String(error))) throw new DigestMismatch(digest, { cause: error });
@@ -117,10 +122,20 @@ export class BlobWriter implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#stream.close();
+    await this.#stream.close(this.#clock);
     if (!this.#isUseless) return;
     // Deletes the content now. Otherwise containerd would delete it later, with the lease.
     await abortBlob(this.#containerd, this.#spec.ref).catch(() => {});
+  }
+
+  #sendHeld(): Promise<void> {
+    const offset = BigInt(this.#position - this.#heldBytes);
+    return this.#stream.send({ ref: this.#spec.ref, action: WriteAction.WRITE, offset }, this.#takeHeld());
+  }
+
+  #takeHeld(): readonly Uint8Array[] {
+    this.#heldBytes = 0;
+    return this.#held.splice(0);
   }
 }
 
@@ -135,25 +150,30 @@ export async function openBlob(
   signal: AbortSignal,
 ): Promise<BlobWriter | undefined> {
   const first = { action: WriteAction.STAT, expected: spec.digest ?? "", total: BigInt(spec.sizeBytes ?? 0) };
-  const stream = await beginWrite(containerd, { ref: spec.ref, ...first }, clock, signal);
-  return stream && new BlobWriter(containerd, stream, spec, Number((await stream.opened).offset));
+  const begun = await beginWrite(containerd, { ref: spec.ref, ...first }, clock, signal);
+  return begun && new BlobWriter(containerd, begun, spec, clock);
+}
+
+interface BegunWrite {
+  readonly stream: ContentWrite;
+  /** The number of bytes that containerd has. */
+  readonly offset: number;
 }
 
 /** Sends the first message of a write, and waits for the response. @returns undefined if the content already exists. */
 async function beginWrite(
   containerd: Containerd,
-  first: WriteInit & { readonly ref: string },
+  { data, ...first }: WriteRequest & { readonly data?: Uint8Array },
   clock: Clock,
   signal: AbortSignal,
-): Promise<WriteStream | undefined> {
+): Promise<BegunWrite | undefined> {
   for (let attempt = 0; ; attempt++) {
-    const stream = new WriteStream(containerd, first.ref, clock, signal);
+    const stream = await containerd.openWrite(signal);
     try {
-      await stream.send(first);
-      await stream.opened;
-      return stream;
+      const { offset } = await stream.call(first, data === undefined ? [] : [data]);
+      return { stream, offset: Number(offset) };
     } catch (error) {
-      await stream.close();
+      await stream.close(clock);
       if (isAlreadyExists(error)) return undefined;
       // The write of a client that was cut off stays locked until containerd notices, so this is tried again.
       const locked = error instanceof ConnectError && error.code === Code.Unavailable && /locked/.test(error.message);
@@ -174,11 +194,11 @@ export async function ensureBlob(
   const { bytes: data, labels } = blob;
   // One message is enough. Because its offset is 0, containerd drops what an earlier attempt has written.
   const whole = { action: WriteAction.COMMIT, expected: digest, total: BigInt(data.length), data, labels };
-  const stream = await beginWrite(containerd, { ref: `weft-${digest}`, ...whole }, clock, signal);
-  if (stream === undefined) await ensureLabels(containerd, digest, labels, signal);
+  const begun = await beginWrite(containerd, { ref: `weft-${digest}`, ...whole }, clock, signal);
+  if (begun === undefined) await ensureLabels(containerd, digest, labels, signal);
   else {
     crashPoint("content.write");
-    await stream.close();
+    await begun.stream.close(clock);
   }
   return { digest, sizeBytes: blob.bytes.length };
 }
@@ -235,120 +255,37 @@ export async function abortBlob(containerd: Containerd, ref: string): Promise<vo
   }
 }
 
-/** Joins small chunks into larger messages. */
-export async function* coalesce(source: AsyncIterable<Uint8Array>, minBytes: number): AsyncGenerator<Uint8Array> {
-  let held: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of source) {
-    held.push(chunk);
-    length += chunk.length;
-    if (length < minBytes) continue;
-    yield held.length === 1 ? chunk : Buffer.concat(held, length);
-    held = [];
-    length = 0;
-  }
-  if (length > 0) yield Buffer.concat(held, length);
+/** The file of a blob below the directory of containerd's content store. */
+export function blobFileIn(contentRoot: string, digest: string): string {
+  return join(contentRoot, "blobs", ...digest.split(":"));
 }
 
-type WriteInit = MessageInitShape<typeof WriteContentRequestSchema>;
-
-/** One `Content.Write` call. Requests are sent one at a time, and answers are read as they arrive. */
-class WriteStream {
-  readonly opened: Promise<WriteContentResponse>;
-  readonly committed: Promise<WriteContentResponse>;
-  readonly #ref: string;
-  readonly #clock: Clock;
-  readonly #abort = new AbortController();
-  readonly #responses: Promise<void>;
-  #pending: { message: WriteInit; taken: () => void } | undefined;
-  #wake: (() => void) | undefined;
-  #ended = false;
-  #failure: { readonly error: unknown } | undefined;
-  #onFailure: ((error: unknown) => void) | undefined;
-
-  constructor(containerd: Containerd, ref: string, clock: Clock, signal: AbortSignal) {
-    this.#ref = ref;
-    this.#clock = clock;
-    const opened = Promise.withResolvers<WriteContentResponse>();
-    const committed = Promise.withResolvers<WriteContentResponse>();
-    this.opened = opened.promise;
-    this.committed = committed.promise;
-    // Whoever waits for these promises sees the failure. If nobody does, it must not count as unhandled.
-    this.opened.catch(() => {});
-    this.committed.catch(() => {});
-    const options = { signal: AbortSignal.any([signal, this.#abort.signal]) };
-    this.#responses = this.#read(containerd.content.write(this.#requests(), options), opened, committed);
-  }
-
-  /** Resolves when the transport has taken the message. */
-  async send(message: WriteInit): Promise<void> {
-    if (this.#failure !== undefined) throw this.#failure.error;
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    this.#onFailure = reject;
-    this.#pending = { message, taken: resolve };
-    this.#wake?.();
-    await promise;
-  }
-
-  async close(): Promise<void> {
-    this.#ended = true;
-    this.#wake?.();
-    // Ending the call properly releases containerd's lock at once. If the call hangs, it is cancelled.
-    using _cut = this.#clock.after(closeTimeoutMs, () => this.#abort.abort(new Error("closed")));
-    await this.#responses;
-  }
-
-  async *#requests(): AsyncGenerator<WriteInit> {
-    for (;;) {
-      const { pending } = this.#take();
-      if (pending !== undefined) {
-        yield create(WriteContentRequestSchema, { ref: this.#ref, ...pending.message });
-        pending.taken();
-        continue;
-      }
-      if (this.#ended) return;
-      const { promise, resolve } = Promise.withResolvers<void>();
-      this.#wake = resolve;
-      await promise;
-    }
-  }
-
-  #take(): { pending: { message: WriteInit; taken: () => void } | undefined } {
-    const pending = this.#pending;
-    this.#pending = undefined;
-    return { pending };
-  }
-
-  async #read(
-    responses: AsyncIterable<WriteContentResponse>,
-    opened: PromiseWithResolvers<WriteContentResponse>,
-    committed: PromiseWithResolvers<WriteContentResponse>,
-  ): Promise<void> {
-    let error: unknown = new ConnectError("containerd ended the write", Code.Aborted);
-    try {
-      for await (const response of responses) {
-        opened.resolve(response);
-        if (response.action === WriteAction.COMMIT) committed.resolve(response);
-      }
-    } catch (caught) {
-      error = caught;
-    }
-    this.#failure = { error };
-    this.#ended = true;
-    this.#wake?.();
-    opened.reject(error);
-    committed.reject(error);
-    this.#onFailure?.(error);
-  }
-}
-
-/** Yields content from its start. Fails with containerd's error if it does not exist. */
+/**
+ * Yields content from its start. It is read from containerd's file, which takes a fraction of the time of its API, unless
+ * that containerd has its files elsewhere. Fails with containerd's error if the content does not exist.
+ */
 export async function* streamBlob(
   containerd: Containerd,
   digest: string,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  for await (const { data } of containerd.content.read({ digest, offset: 0n, size: 0n }, { signal })) yield data;
+  // containerd refuses a digest that is not one, so the path cannot lead elsewhere.
+  const { info } = await containerd.content.info({ digest }, { signal });
+  const root = await containerd.rootOf("io.containerd.content.v1", "content");
+  await using file = root === undefined ? undefined : await open(blobFileIn(root, digest)).catch(() => undefined);
+  const sizeBytes = Number(info?.size);
+  if (file === undefined || (await file.stat()).size !== sizeBytes) {
+    for await (const { data } of containerd.content.read({ digest, offset: 0n, size: 0n }, { signal })) yield data;
+    return;
+  }
+  for (let at = 0; at < sizeBytes; ) {
+    signal.throwIfAborted();
+    countSpentBytes(chunkBytes);
+    const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(Math.min(chunkBytes, sizeBytes - at)));
+    if (bytesRead === 0) throw new Error(`the content of ${digest} ends after ${at} of ${sizeBytes} bytes`);
+    at += bytesRead;
+    yield buffer.subarray(0, bytesRead);
+  }
 }
 
 /** containerd's label that lists the repositories of a registry that have this content. */

@@ -3,13 +3,12 @@ import { messageOf } from "../../base/errors.ts";
 import type { Containerd } from "../containerd/mod.ts";
 import type { Progress } from "../engine.ts";
 import { type Descriptor, digestOf } from "./codec.ts";
-import { abortBlob, type BlobWriter, coalesce, DigestMismatch, findBlob, openBlob } from "./content.ts";
+import { abortBlob, type BlobWriter, DigestMismatch, findBlob, openBlob } from "./content.ts";
 import type { Leased } from "./lease.ts";
 import type { Repository } from "./registry/client.ts";
 import { RegistryError, TransportError } from "./registry/errors.ts";
 
 const progressPeriodMs = 100;
-const writeBytes = 1 << 20;
 
 /** A blob was shorter or longer than its size. */
 class WrongLength extends Error {}
@@ -104,7 +103,7 @@ async function fill(writer: BlobWriter, download: Download, signal: AbortSignal)
   if (start !== writer.position) writer.restart();
   let reportedAt = Number.NEGATIVE_INFINITY;
   try {
-    for await (const chunk of coalesce(body as AsyncIterable<Uint8Array>, writeBytes)) {
+    for await (const chunk of body as AsyncIterable<Uint8Array>) {
       if (writer.position + chunk.length > totalBytes) {
         throw new WrongLength(`layer ${blob.digest} is longer than the ${totalBytes} bytes of its manifest`);
       }

@@ -9,7 +9,7 @@ import { storeImage } from "./assemble.ts";
 import type { Catalog } from "./catalog.ts";
 import { applyChanges } from "./changes.ts";
 import { type Descriptor, mediaTypes } from "./codec.ts";
-import { coalesce, openBlob } from "./content.ts";
+import { openBlob } from "./content.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import type { Platform } from "./platform.ts";
 import { canonicalString, parseReference, withDefaultTag } from "./reference.ts";
@@ -80,8 +80,7 @@ async function storeLayer(
   const ref = `weft-import-${newHexId(deps.random).slice(0, 16)}`;
   await using writer = await openBlob(leased.containerd, { ref }, deps.clock, signal);
   if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
-  for await (const chunk of coalesce(checkTar(decompress(source, signal), deps.expect, signal), 1 << 20))
-    await writer.write(chunk);
+  for await (const chunk of checkTar(decompress(source, signal), deps.expect, signal)) await writer.write(chunk);
   const stored = await writer.commit();
   crashPoint("import.layer");
   return { mediaType: mediaTypes.ociLayer, ...stored, annotations: {} };

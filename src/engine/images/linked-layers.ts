@@ -9,7 +9,7 @@ import { type Containerd, isNotFound } from "../containerd/mod.ts";
 import { storeDocuments, storeImage } from "./assemble.ts";
 import { Catalog } from "./catalog.ts";
 import { chainIds, type Descriptor, decodeConfig, type Manifest, mediaTypes } from "./codec.ts";
-import { coalesce, findBlob, openBlob } from "./content.ts";
+import { blobFileIn, findBlob, openBlob } from "./content.ts";
 import { type Leased, WorkLease } from "./lease.ts";
 import { linkLabels } from "./links.ts";
 import { hostPlatform } from "./platform.ts";
@@ -64,7 +64,7 @@ export interface LinkedImagesDeps {
 
 /** The file of a blob in a containerd's content store. */
 export function blobFile(containerdRoot: string, digest: string): string {
-  return join(containerdRoot, "io.containerd.content.v1.content/blobs", digest.replace(":", "/"));
+  return blobFileIn(join(containerdRoot, "io.containerd.content.v1.content"), digest);
 }
 
 /**
@@ -254,7 +254,7 @@ export async function ensureArchives(
     );
     if (writer === undefined) continue;
     writer.restart();
-    for await (const chunk of coalesce(joinArchive(record, directory), 1 << 20)) await writer.write(chunk);
+    for await (const chunk of joinArchive(record, directory)) await writer.write(chunk);
     await writer.commit();
   }
 }

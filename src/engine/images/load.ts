@@ -21,7 +21,7 @@ import {
   parseJson,
   shortDigest,
 } from "./codec.ts";
-import { coalesce, ensureBlob, openBlob, readBlob, type Stored } from "./content.ts";
+import { ensureBlob, openBlob, readBlob, type Stored } from "./content.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { type LegacyLayer, legacyImages } from "./legacy-archive.ts";
 import { isForPlatform, type Platform, platformString, selectPlatform } from "./platform.ts";
@@ -174,7 +174,7 @@ async function store(deps: LoadDeps, leased: Leased, entry: ArchiveEntry, signal
   const spec = { ref: `weft-load-${newHexId(deps.random).slice(0, 16)}`, sizeBytes: entry.sizeBytes };
   await using writer = await openBlob(leased.containerd, spec, deps.clock, signal);
   if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
-  for await (const chunk of coalesce(body, 1 << 20)) await writer.write(chunk);
+  for await (const chunk of body) await writer.write(chunk);
   return { ...(await writer.commit()), layerType: layerType(head), bytes: undefined };
 }
 

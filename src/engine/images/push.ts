@@ -11,7 +11,6 @@ import {
   encodeIndex,
   encodeManifest,
   type IndexEntry,
-  type Manifest,
   maxManifestBytes,
   mediaTypes,
   shortDigest,
@@ -34,7 +33,7 @@ import {
 import { openRepository, type RegistryOptions, type Repository } from "./registry/client.ts";
 import { pushError } from "./registry/errors.ts";
 import { beginUpload, hasBlob, putManifest, uploadBlob } from "./registry/upload.ts";
-import type { Slots } from "./transfers.ts";
+import { Slots } from "./transfers.ts";
 
 export interface PushDeps {
   readonly containerd: Containerd;
@@ -53,9 +52,6 @@ export interface PushRequest {
   readonly auth: RegistryAuth | undefined;
   readonly progress: (p: Progress) => void;
 }
-
-/** Makes sure that the registry has a blob. */
-type Bring = (blob: Descriptor, say: (p: Progress) => void, signal: AbortSignal) => Promise<void>;
 
 interface Chosen {
   readonly tag: string;
@@ -173,45 +169,37 @@ class Push {
   /** Brings the image to the registry, under a tag or only by its digest. @returns its manifest there. */
   async upload(tag: string | undefined, signal: AbortSignal): Promise<Descriptor> {
     const { target, document } = this.#entry;
-    const { manifest, bytes } = await this.#manifest(target, signal);
-    const origins = await this.#originsOf([...manifest.layers, manifest.config], signal);
+    const stored = await this.#readDocument(target, signal);
+    const manifest = decodeManifest(stored, target.mediaType);
+    if (manifest.kind !== "manifest") throw new EngineError("internal", "an image's record points at an index");
+    await ensureArchives(this.#leased, { diffIds: document.diffIds, layers: manifest.layers }, this.#deps, signal);
+    for (const blob of [...manifest.layers, manifest.config]) await this.#keep(blob, signal);
     using repository = await openForPush(this.#deps, this.#request, signal);
-    const bring: Bring = (blob, say, stop) => this.#bring(repository, blob, origins.get(blob.digest), say, stop);
-    await this.#uploadLayers(bring, manifest.layers, document.diffIds, signal);
-    await bring(manifest.config, () => {}, signal);
+    const layers = await this.#uploadLayers(repository, manifest.layers, document.diffIds, signal);
+    await this.#bring(repository, manifest.config, () => {}, signal);
+    // The manifest is the stored one, unless a layer had to be compressed.
+    const isStored = manifest.layers.every(({ mediaType }) => mediaType !== mediaTypes.ociLayer);
+    const bytes = isStored ? stored : encodeManifest(manifest.config, layers);
     const { mediaType } = manifest;
     const digest = await putManifest(repository, { name: tag ?? digestOf(bytes), mediaType, bytes }, signal);
     crashPoint("push.manifest");
     return { mediaType, digest, sizeBytes: bytes.length, annotations: {} };
   }
 
-  /** The manifest to push. It is the stored one, unless a layer must be compressed first. */
-  async #manifest(
-    target: Descriptor,
-    signal: AbortSignal,
-  ): Promise<{ readonly manifest: Manifest; readonly bytes: Uint8Array }> {
-    const bytes = await this.#readDocument(target, signal);
-    const manifest = decodeManifest(bytes, target.mediaType);
-    if (manifest.kind !== "manifest") throw new EngineError("internal", "an image's record points at an index");
-    if (manifest.layers.every(({ mediaType }) => mediaType !== mediaTypes.ociLayer)) return { manifest, bytes };
-    const { diffIds } = this.#entry.document;
-    await ensureArchives(this.#leased, { diffIds, layers: manifest.layers }, this.#deps, signal);
-    const layers: Descriptor[] = [];
-    for (const layer of manifest.layers) {
-      await this.#leased.keep({ id: layer.digest, type: "content" });
-      layers.push(await compressLayer(this.#leased, layer, this.#deps.clock, signal));
-    }
-    return { manifest: { ...manifest, layers }, bytes: encodeManifest(manifest.config, layers) };
-  }
-
-  /** Uploads the layers. The top layer comes first, as `docker push` lists them. Duplicate layers are pushed once. */
+  /**
+   * Uploads the layers. The top layer comes first, as `docker push` lists them. Duplicate layers are pushed once. They are
+   * compressed one after the other, so that one is sent while the next is compressed.
+   * @returns the layers as the registry has them.
+   */
   async #uploadLayers(
-    bring: Bring,
+    repository: Repository,
     layers: readonly Descriptor[],
     diffIds: readonly string[],
     signal: AbortSignal,
-  ): Promise<void> {
-    const { slots } = this.#deps;
+  ): Promise<readonly Descriptor[]> {
+    const { slots, clock } = this.#deps;
+    const turns = new Slots(() => 1);
+    const compressed = new Map<string, Descriptor>();
     const { progress } = this.#request;
     const byDigest = new Map(layers.map((layer, i) => [layer.digest, { layer, id: shortDigest(diffIds[i] ?? "") }]));
     const uploads = [...byDigest.values()].reverse();
@@ -224,8 +212,10 @@ class Push {
           if (!all.aborted) progress({ id, ...p });
         };
         try {
+          const blob = await compressLayer(this.#leased, layer, { clock, turns }, all);
+          if (blob !== layer) compressed.set(layer.digest, blob);
           if (slots.full) say({ status: "Waiting" });
-          await slots.run(() => bring(layer, say, all), all);
+          await slots.run(() => this.#bring(repository, blob, say, all), all);
           crashPoint("push.layer");
         } catch (error) {
           // Only the first failure is reported, because the others were cancelled by it.
@@ -236,33 +226,32 @@ class Push {
     );
     signal.throwIfAborted();
     if (results.some(({ status }) => status === "rejected")) throw stop.signal.reason;
+    return layers.map((layer) => compressed.get(layer.digest) ?? layer);
   }
 
-  /** Finds, for each blob, another repository of the registry that has it. */
-  async #originsOf(blobs: readonly Descriptor[], signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
-    const { containerd } = this.#deps;
-    const { domain, path } = this.#request.reference;
-    const origins = new Map<string, string>();
-    for (const { digest } of blobs) {
-      await this.#leased.keep({ id: digest, type: "content" });
-      if ((await findBlob(containerd, digest, signal)) === undefined) {
-        throw new EngineError("internal", `the content of ${digest} is not on this host: pull the image again`);
-      }
-      const sources = await sourcesOf(containerd, digest, domain, signal);
-      const origin = sources.find((source) => source !== path);
-      if (origin !== undefined && !sources.includes(path)) origins.set(digest, origin);
+  async #keep({ digest }: Descriptor, signal: AbortSignal): Promise<void> {
+    await this.#leased.keep({ id: digest, type: "content" });
+    if ((await findBlob(this.#deps.containerd, digest, signal)) === undefined) {
+      throw new EngineError("internal", `the content of ${digest} is not on this host: pull the image again`);
     }
-    return origins;
   }
 
+  /** Finds another repository of the registry that has the blob. */
+  async #originOf({ digest }: Descriptor, signal: AbortSignal): Promise<string | undefined> {
+    const { domain, path } = this.#request.reference;
+    const sources = await sourcesOf(this.#deps.containerd, digest, domain, signal);
+    return sources.includes(path) ? undefined : sources[0];
+  }
+
+  /** Makes sure that the registry has a blob. */
   async #bring(
     repository: Repository,
     blob: Descriptor,
-    origin: string | undefined,
     say: (p: Progress) => void,
     signal: AbortSignal,
   ): Promise<void> {
     const { clock, maxAttempts } = this.#deps;
+    const origin = await this.#originOf(blob, signal);
     for (let attempt = 1; ; attempt++) {
       try {
         await this.#bringOnce(repository, blob, origin, say, signal);

@@ -1,4 +1,4 @@
-import { KeyedMutex } from "../../base/async.ts";
+import { KeyedMutex, withSignal } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
@@ -23,8 +23,6 @@ export class Unpacker {
   readonly snapshotter: string;
   readonly #random: Random;
   readonly #mutex = new KeyedMutex();
-  /** The directory of the snapshotter, once containerd has named it. */
-  #root: string | undefined;
 
   constructor(deps: { random: Random; snapshotter: string }) {
     this.#random = deps.random;
@@ -95,10 +93,9 @@ export class Unpacker {
    * them.
    */
   async sync({ containerd }: Leased, signal: AbortSignal): Promise<void> {
-    const filters = [`type==io.containerd.snapshotter.v1,id==${this.snapshotter}`];
-    this.#root ??= (await containerd.introspection.plugins({ filters }, { signal })).plugins[0]?.exports["root"];
-    // A snapshotter behind a socket has no root here, and looks after its files itself.
-    if (this.#root !== undefined) await syncFileSystem(this.#root);
+    const root = await withSignal(containerd.rootOf("io.containerd.snapshotter.v1", this.snapshotter), signal);
+    // A snapshotter behind a socket looks after its files itself.
+    if (root !== undefined) await syncFileSystem(root);
   }
 
   async #ensure(

@@ -156,7 +156,7 @@ export class HttpTransport implements Disposable {
  * answers early just stops reading.
  */
 function feed(request: ClientRequest, source: AsyncIterable<Uint8Array>): void {
-  const body = Readable.from(source);
+  const body = Readable.from(source, { objectMode: false });
   body.once("error", (error) => request.destroy(error));
   request.once("close", () => body.destroy());
   body.pipe(request);
