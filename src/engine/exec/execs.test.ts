@@ -74,7 +74,7 @@ function memory({ env = [], ...spec }: Partial<ContainerSpec> = {}) {
       ...systemClock,
       timeout: (ms) => (times.isLate ? AbortSignal.abort() : systemClock.timeout(ms)),
       // The output is empty, so nothing has to wait for it.
-      sleep: async () => {},
+      after: (ms, run) => systemClock.after(ms > 60_000 ? ms : 0, run),
     },
     random: seededRandom(1),
     host: () => ({ capabilities: new Set() }) as unknown as HostFacts,

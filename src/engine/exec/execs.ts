@@ -68,12 +68,12 @@ export class Execs implements ContainerExecs {
 
   async create(containerId: string, spec: ExecSpec): Promise<string> {
     const container = this.#options.findContainer(containerId);
-    const accounts = await accountsOf(container.record);
+    const accounts = spec.user === "" ? undefined : await accountsOf(container.record);
     container.assertRunning();
     if (container.isPaused) throw pausedConflict(container.id);
     if (spec.command.length === 0) throw new EngineError("invalid", "No exec command specified");
     // compat: an unknown user is refused at once.
-    this.#processOf(container, { spec, accounts, size: undefined });
+    if (accounts !== undefined) resolveUser(spec.user, container.record.spec.host.groupAdd, accounts);
     const id = newHexId(this.#options.random);
     const state: ExecState = { id, containerId: container.id, spec, running: false, exitCode: undefined, pid: 0 };
     this.#execs.set(id, { state, started: false, begun: Promise.withResolvers(), container });

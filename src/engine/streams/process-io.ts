@@ -92,13 +92,9 @@ export class ProcessIo {
   async drain(): Promise<void> {
     const hubs = Object.values(this.#hubs);
     for (const hub of hubs) hub.hurry();
-    const giveUp = new AbortController();
-    const timeout = this.#clock.sleep(drainTimeoutMs, giveUp.signal).then(
-      () => "late" as const,
-      () => "given up" as const,
-    );
-    const first = await Promise.race([this.#ended, timeout]);
-    giveUp.abort();
+    const timeout = Promise.withResolvers<"late">();
+    using _timer = this.#clock.after(drainTimeoutMs, () => timeout.resolve("late"));
+    const first = await Promise.race([this.#ended, timeout.promise]);
     const canEnd = first === "late" && hubs.map((hub) => hub.cut()).includes(true);
     // Even then the rest of a file is read, however long it takes.
     if (canEnd) await this.#ended;

@@ -3,6 +3,8 @@ import { type FileWatch, freeBeginning, hasWriter } from "../../kernel/spool/mod
 import type { OutputSource } from "./output-hub.ts";
 
 const sliceBytes = 32 << 10;
+/** All reads go here and are copied out, because most are one short line. */
+const slice = Buffer.allocUnsafe(sliceBytes);
 /** Disk space is freed in pieces of this size. */
 const freeBytes = 1 << 20;
 
@@ -146,11 +148,10 @@ export class SpoolSource implements OutputSource {
     // This is checked before the read, so that nothing is missed that was written before the end.
     if (this.#ending && !this.#writerGone) this.#writerGone = !hasWriter(this.#fd);
     const isLast = this.#writerGone;
-    const slice = Buffer.allocUnsafe(sliceBytes);
     const length = readSync(this.#fd, slice, 0, sliceBytes, this.#offset);
     if (length > 0) {
       this.#offset += length;
-      this.#listeners.data?.(slice.subarray(0, length));
+      this.#listeners.data?.(Buffer.from(slice.subarray(0, length)));
       this.#free();
     } else this.#undoTruncation();
     const isMore = length === sliceBytes;
