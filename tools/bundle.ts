@@ -2,7 +2,7 @@
 // until weftd has started, nobody answers containers that request names. The path of each source stands above its
 // lines. (There is no source map, because it would cost a quarter of a second at every start: the library for the log
 // requests its callers.)
-//   bundle.ts OUTFILE MADE_OF       weftd for a checkout; the first line of the file is MADE_OF
+//   bundle.ts OUTFILE MADE_OF       weftd for a checkout, and its threads beside it; the first line is MADE_OF
 //   bundle.ts OUTFILE MADE_OF COPY  the same, with the files in COPY instead of those of their names in src
 //   bundle.ts --programs DIRECTORY  all programs and the dashboard's page, for a package that may be installed anywhere
 //   bundle.ts --client DIRECTORY    weft without the modules for Linux hosts, and the dashboard's page
@@ -11,7 +11,7 @@ import { mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type BuildOptions, build, type Plugin } from "esbuild";
-import { programs, sourceCommit } from "../src/base/installation.ts";
+import { builtThreads, programs, sourceCommit } from "../src/base/installation.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 
@@ -84,12 +84,23 @@ async function bundle(options: BuildOptions): Promise<void> {
 }
 
 async function bundleForCheckout(outfile: string, madeOf: string, copy: string | undefined): Promise<void> {
+  const origin = { madeOf, copy };
+  // weftd comes last, because its first line stands for all.
+  for (const name of builtThreads) await bundleSource(programs[name], `${dirname(outfile)}/${name}.mjs`, origin);
+  await bundleSource(programs.weftd, outfile, origin);
+}
+
+async function bundleSource(
+  source: string,
+  outfile: string,
+  { madeOf, copy }: { readonly madeOf: string; readonly copy: string | undefined },
+): Promise<void> {
   // Several processes may build the file at the same time, while others start from it. So each writes a file of its own
   // and moves the complete one into place.
   const fresh = `${outfile}.${process.pid}`;
   try {
     await bundle({
-      entryPoints: [`${home}src/${programs.weftd}`],
+      entryPoints: [`${home}src/${source}`],
       outfile: fresh,
       banner: { js: `// ${madeOf}\n${requireLine}` },
       plugins: [ownAddress(copy)],

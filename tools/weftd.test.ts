@@ -34,6 +34,8 @@ before(() => {
   }
   symlinkSync(join(here, "node_modules"), join(home, "node_modules"));
   mkdirSync(join(home, "src/daemon"), { recursive: true });
+  mkdirSync(join(home, "src/engine/builds/files"), { recursive: true });
+  writeFileSync(join(home, "src/engine/builds/files/thread.ts"), "");
 });
 after(() => rmSync(home, { recursive: true }));
 

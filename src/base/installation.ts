@@ -38,7 +38,16 @@ export const launcher = isCheckout ? `${home}/weftd` : `${home}/tools/package/we
 /** The directory for files that can be created again: tools, lab images and set-up logs. */
 export const cacheDirectory = isCheckout ? `${home}/.weft` : "/var/cache/weft";
 
+/**
+ * The threads that a checkout builds together with weftd. From its sources each takes a second of processor time and
+ * 30 MB more.
+ */
+export const builtThreads: readonly (keyof typeof programs)[] = ["build-files"];
+
 export function programPath(name: keyof typeof programs): string {
+  // A checkout's built weftd has the source's `url`, and its own `filename`.
+  const isBuilt = builtThreads.includes(name) && import.meta.filename.endsWith(".mjs");
+  if (isBuilt) return `${import.meta.dirname}/${name}.mjs`;
   return isCheckout ? `${home}/src/${programs[name]}` : `${home}/lib/${name}.mjs`;
 }
 
