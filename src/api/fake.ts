@@ -3,6 +3,7 @@ import { systemClock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import { silentLog } from "../base/log.ts";
 import type { Doctor } from "../doctor/mod.ts";
+import { completeCgroups } from "../engine/mod.ts";
 import { BuildClients } from "./buildkit/mod.ts";
 import { EventLog } from "./event-log.ts";
 import { FakeContainers } from "./fake-containers.ts";
@@ -61,6 +62,7 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
     plugins: { activate: noPlugins, call: noPlugins },
     events: new EventLog(),
     host: fakeHost,
+    cgroups: completeCgroups,
     runc: async () => ({ version: "1.1.5", source: "1.1.5-1" }),
     settings: () => ({ ...fakeSettings, ...settings }),
     clock: systemClock,

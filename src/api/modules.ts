@@ -3,7 +3,15 @@ import type { Clock } from "../base/clock.ts";
 import type { Log, RecentLines } from "../base/log.ts";
 import type { Doctor } from "../doctor/mod.ts";
 import type { EdgeApi } from "../edge/mod.ts";
-import type { Builds, ConfiguredRuntime, ContainerDefaults, Containers, Images, Volumes } from "../engine/mod.ts";
+import type {
+  Builds,
+  CgroupFacts,
+  ConfiguredRuntime,
+  ContainerDefaults,
+  Containers,
+  Images,
+  Volumes,
+} from "../engine/mod.ts";
 import type { Flows } from "../flows/mod.ts";
 import type { Networks, Plugins } from "../network/mod.ts";
 import type { PolicyControl } from "../policy/mod.ts";
@@ -32,6 +40,7 @@ export interface ApiModules {
   readonly diskReserve: { release(): Promise<void> };
   readonly events: EventLog;
   readonly host: HostFacts;
+  readonly cgroups: CgroupFacts;
   /** The runc that is installed now; undefined if there is none. */
   readonly runc: () => Promise<{ readonly version: string; readonly source: string } | undefined>;
   /** This is read at every use, because SIGHUP can change the settings. */

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { type Api, BuildClients, dockerVersion, EventLog, type HostFacts, openApi } from "../api/mod.ts";
 import { installRestored } from "../backup/mod.ts";
 import { noMeter } from "../base/meter.ts";
+import { cgroupFacts } from "../engine/mod.ts";
 import { Plugins, pluginDirectories } from "../network/mod.ts";
 import { engineId, sealKey } from "../store/mod.ts";
 import { apiSettings } from "./api-settings.ts";
@@ -114,6 +115,7 @@ function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, o
     doctor,
     events,
     host,
+    cgroups: cgroupFacts(),
     runc: async () => (await modules.runtime.runtimes("runc"))[0],
     clock,
     recentLines,

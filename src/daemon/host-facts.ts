@@ -1,11 +1,10 @@
-import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { arch, cpus, hostname, machine, release, totalmem } from "node:os";
 import type { HostFacts } from "../api/mod.ts";
 import { packageVersion, sourceCommit } from "../base/installation.ts";
 import { getOwn } from "../base/records.ts";
 import type { Runtime } from "../doctor/mod.ts";
-import { hasAppArmor } from "../engine/mod.ts";
+import { cgroupFacts, hasAppArmor } from "../engine/mod.ts";
 
 /** Collects the facts about this machine for `docker version` and `docker info`. */
 export async function gatherHostFacts(options: {
@@ -28,7 +27,7 @@ export async function gatherHostFacts(options: {
     machine: machine(),
     cpus: cpus().length,
     memoryBytes: totalmem(),
-    cgroupVersion: existsSync("/sys/fs/cgroup/cgroup.controllers") ? "2" : "1",
+    cgroupVersion: `${cgroupFacts().version}`,
     hasAppArmor: hasAppArmor(),
     containerdVersion: containerd?.version ?? "",
     containerdCommit: containerd?.source ?? "",

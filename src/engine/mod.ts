@@ -33,7 +33,14 @@ export {
   type Subject,
 } from "./builds/mod.ts";
 export { readCdiDevices } from "./cdi/mod.ts";
-export { type DeviceLimit, noLimits, type Resources } from "./cgroups/mod.ts";
+export {
+  type CgroupFacts,
+  cgroupFacts,
+  completeCgroups,
+  type DeviceLimit,
+  noLimits,
+  type Resources,
+} from "./cgroups/mod.ts";
 export type * from "./container-api.ts";
 export {
   logSettingsOf,

@@ -39,6 +39,8 @@ export async function withDockerd(
     /** `20-consul` is Debian 11's version, which also supports Consul. */
     readonly version: "20" | "20-consul" | "26.1" | "28";
     readonly flags?: readonly string[];
+    /** A command that starts dockerd. */
+    readonly through?: readonly string[];
     /** Called with its namespace before it starts, to prepare what it needs. */
     readonly before?: (place: Pick<Dockerd, "namespace">) => Promise<unknown>;
   },
@@ -65,7 +67,7 @@ export async function withDockerd(
     const script = `hostname ${name}; PATH=${tools}/sbin:${tools}/bin:$PATH; dockerd ${all} || exec dockerd ${all}`;
     const start = async () => {
       const words = ["nsenter", `--net=/run/netns/${name}`, "unshare", "--uts", ...aside, "sh", "-c", script];
-      startDetached(words, `${base}/log`);
+      startDetached([...(options.through ?? []), ...words], `${base}/log`);
       await eventually("dockerd answers", patienceMs, async () => (await docker("version")).code === 0);
     };
     const stop = async () => {

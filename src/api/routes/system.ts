@@ -70,6 +70,7 @@ async function info(_call: Call, modules: ApiModules): Promise<Reply> {
   return json(
     infoJson({
       host: modules.host,
+      cgroups: modules.cgroups,
       runcCommit: runc?.source ?? "",
       settings: modules.settings(),
       containers: modules.containers.list(),

@@ -1,4 +1,4 @@
-import { type ContainerRecord, logDrivers } from "../../engine/mod.ts";
+import { type CgroupFacts, type ContainerRecord, logDrivers } from "../../engine/mod.ts";
 import { builtInDrivers } from "../../network/mod.ts";
 import type { SwarmInfo } from "../../swarm/mod.ts";
 import type { NodeTLSInfo } from "../../wire/gen/swarm_types_pb.ts";
@@ -10,6 +10,7 @@ import { rfc3339 } from "./time.ts";
 
 interface InfoFacts {
   readonly host: HostFacts;
+  readonly cgroups: CgroupFacts;
   readonly runcCommit: string;
   readonly settings: ApiSettings;
   readonly containers: readonly ContainerRecord[];
@@ -30,10 +31,11 @@ interface InfoFacts {
 
 /** The response of `GET /info`, with everything that `docker info` prints. */
 export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
-  const { host, settings } = facts;
+  const { host, settings, cgroups } = facts;
   const runtime = runtimeInUse(settings.usualRuntime, facts.crunFailure);
   const warnings = [
     ...settings.warnings,
+    ...cgroupWarnings(cgroups),
     ...runtime.warnings,
     ...[...facts.networkWarnings, ...(facts.swarm.labelWarnings ?? [])].map((text) => `WARNING: ${text}`),
     ...managerWarnings(facts.swarm),
@@ -54,17 +56,17 @@ export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
       Authorization: settings.authorizationPlugins.length === 0 ? null : settings.authorizationPlugins,
       Log: logDrivers,
     },
-    MemoryLimit: true,
-    SwapLimit: true,
-    CpuCfsPeriod: true,
-    CpuCfsQuota: true,
-    CPUShares: true,
-    CPUSet: true,
-    PidsLimit: true,
+    MemoryLimit: cgroups.hasMemoryLimit,
+    SwapLimit: cgroups.hasSwapLimit,
+    CpuCfsPeriod: cgroups.hasCpuQuota,
+    CpuCfsQuota: cgroups.hasCpuQuota,
+    CPUShares: cgroups.hasCpuShares,
+    CPUSet: cgroups.hasCpuset,
+    PidsLimit: cgroups.hasPids,
     IPv4Forwarding: true,
     Debug: settings.debug,
     NFd: 0,
-    OomKillDisable: host.cgroupVersion === "1",
+    OomKillDisable: cgroups.hasOomKillDisable,
     NGoroutines: 0,
     SystemTime: rfc3339(facts.nowMs),
     LoggingDriver: settings.containers.logDriver,
@@ -125,6 +127,27 @@ export function infoJson(facts: InfoFacts): Readonly<Record<string, unknown>> {
     }),
     Warnings: warnings.length === 0 ? null : warnings,
   };
+}
+
+/** compat: Docker's words. It does not warn of what version 2 never has. */
+function cgroupWarnings(cgroups: CgroupFacts): readonly string[] {
+  const { version, hasBlkioWeight, hasBlkioWeightDevice, hasBlkioThrottle } = cgroups;
+  const throttles =
+    version === 1
+      ? ["read_bps", "write_bps", "read_iops", "write_iops"].map((kind) => `blkio throttle.${kind}_device`)
+      : ["rbps", "wbps", "riops", "wiops"].map((kind) => `io.max (${kind})`);
+  const missing = [
+    !cgroups.hasMemoryLimit && "memory limit",
+    !cgroups.hasSwapLimit && "swap limit",
+    !cgroups.hasOomKillDisable && version === 1 && "oom kill disable",
+    ...(cgroups.hasCpuQuota ? [] : ["cpu cfs quota", "cpu cfs period"]),
+    !cgroups.hasCpuShares && "cpu shares",
+    !cgroups.hasCpuset && "cpuset",
+    !hasBlkioWeight && version === 2 && "io.weight",
+    !hasBlkioWeightDevice && version === 2 && "io.weight (per device)",
+    ...(hasBlkioThrottle ? [] : throttles),
+  ];
+  return missing.filter((what) => what !== false).map((what) => `WARNING: No ${what} support`);
 }
 
 /** The runtime that containers get if they name none. It is only crun while crun starts them. */

@@ -4,30 +4,15 @@ import fc from "fast-check";
 import { EngineError } from "../../base/errors.ts";
 import { checkResources } from "./check.ts";
 import { countCpus, parseCpuList } from "./cpu-list.ts";
+import { completeCgroups } from "./fake.ts";
 import { type CgroupFacts, noLimits, type Resources } from "./model.ts";
 import { ociResources, updatedLimits } from "./oci.ts";
 import { cgroupDirectories } from "./read.ts";
 import { interfaceCounters, legacyStatistics, systemNs, unifiedStatistics } from "./statistics.ts";
+import { enforceableLimits } from "./unsupported.ts";
 import { mergeUpdate } from "./update.ts";
 
-const facts: CgroupFacts = {
-  version: 1,
-  cpuCount: 2,
-  cpus: "0-1",
-  memoryNodes: "0",
-  hasSwapLimit: true,
-  hasMemoryReservation: true,
-  hasSwappiness: true,
-  hasOomKillDisable: true,
-  hasPids: true,
-  hasCpuQuota: true,
-  hasCpuShares: true,
-  hasCpuset: true,
-  hasCpuRealtime: true,
-  hasBlkioWeight: false,
-  hasBlkioWeightDevice: false,
-  hasBlkioThrottle: true,
-};
+const facts: CgroupFacts = { ...completeCgroups, hasBlkioWeight: false, hasBlkioWeightDevice: false };
 const mebibyte = 1 << 20;
 
 test("checkResources() refuses in Docker's words", () => {
@@ -85,6 +70,14 @@ test("checkResources() leaves out what the kernel cannot do, and says so", () =>
 test("checkResources() says nothing of a limit of processes that is none, and does not have it written", () => {
   const { resources, warnings } = checkResources({ ...noLimits, pidsLimit: 0 }, { ...facts, hasPids: false });
   assert.deepEqual([resources.pidsLimit, warnings], [undefined, []]);
+});
+
+test("a container that was created under another kernel starts with the limits that this one has", () => {
+  const stored = { ...noLimits, memoryBytes: 64 * mebibyte, memorySwapBytes: 128 * mebibyte, cpuShares: 2 };
+  const written = (missing: Partial<CgroupFacts>) =>
+    ociResources(enforceableLimits(stored, { ...facts, ...missing }), assert.fail);
+  assert.deepEqual(written({ hasSwapLimit: false }), { memory: { limit: 64 * mebibyte }, cpu: { shares: 2 } });
+  assert.deepEqual(written({ hasSwapLimit: false, hasMemoryLimit: false }), { cpu: { shares: 2 } });
 });
 
 test("an update that is refused changes nothing, one that is taken changes what it names", () => {

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import type { CgroupFacts } from "./model.ts";
 
@@ -17,6 +17,7 @@ function legacyFacts(): CgroupFacts {
   return {
     version: 1,
     ...numbers(text("cpuset/cpuset.cpus"), text("cpuset/cpuset.mems")),
+    hasMemoryLimit: has("memory/memory.limit_in_bytes"),
     hasSwapLimit: has("memory/memory.memsw.limit_in_bytes"),
     hasMemoryReservation: has("memory/memory.soft_limit_in_bytes"),
     hasSwappiness: has("memory/memory.swappiness"),
@@ -37,7 +38,8 @@ function unifiedFacts(): CgroupFacts {
   return {
     version: 2,
     ...numbers(text("cpuset.cpus.effective"), text("cpuset.mems.effective")),
-    hasSwapLimit: controllers.has("memory"),
+    hasMemoryLimit: controllers.has("memory"),
+    hasSwapLimit: controllers.has("memory") && isSwapAccounted(),
     hasMemoryReservation: controllers.has("memory"),
     // Version 2 has neither.
     hasSwappiness: false,
@@ -51,6 +53,12 @@ function unifiedFacts(): CgroupFacts {
     hasBlkioWeightDevice: controllers.has("io"),
     hasBlkioThrottle: controllers.has("io"),
   };
+}
+
+/** False with `swapaccount=0`. The root group has no limits, so another one must show it. */
+function isSwapAccounted(): boolean {
+  const limited = [".", ...readdirSync(root)].find((group) => existsSync(`${root}/${group}/memory.max`));
+  return limited === undefined || existsSync(`${root}/${limited}/memory.swap.max`);
 }
 
 function numbers(cpus: string, memoryNodes: string): Pick<CgroupFacts, "cpuCount" | "cpus" | "memoryNodes"> {

@@ -4,9 +4,11 @@
  */
 export { checkResources } from "./check.ts";
 export { cgroupFacts } from "./facts.ts";
+export { completeCgroups } from "./fake.ts";
 export type { DeviceLimitKind } from "./model.ts";
 export { type CgroupFacts, type DeviceLimit, noLimits, type Resources } from "./model.ts";
 export { type BlockDevice, type OciLimits, ociResources, updatedLimits } from "./oci.ts";
 export { readInterfaces, readStatistics } from "./read.ts";
 export type { ContainerStatistics } from "./statistics.ts";
+export { enforceableLimits } from "./unsupported.ts";
 export { mergeUpdate } from "./update.ts";

@@ -62,6 +62,7 @@ export interface CgroupFacts {
   /** Lists such as `0-3`. */
   readonly cpus: string;
   readonly memoryNodes: string;
+  readonly hasMemoryLimit: boolean;
   readonly hasSwapLimit: boolean;
   readonly hasMemoryReservation: boolean;
   readonly hasSwappiness: boolean;

@@ -5,6 +5,7 @@ import {
   cgroupFacts,
   checkResources,
   type DeviceLimitKind,
+  enforceableLimits,
   mergeUpdate,
   type Resources,
   updatedLimits,
@@ -72,7 +73,8 @@ export async function updateTask(
   id: string,
   { from, to }: { readonly from: Resources; readonly to: Resources },
 ): Promise<void> {
-  const value = new TextEncoder().encode(JSON.stringify(updatedLimits(to, from, blockDeviceOf)));
+  const enforced = (stored: Resources) => enforceableLimits(stored, cgroupFacts());
+  const value = new TextEncoder().encode(JSON.stringify(updatedLimits(enforced(to), enforced(from), blockDeviceOf)));
   try {
     await containerd.tasks.update({ containerId: id, resources: { typeUrl: resourcesTypeUrl, value } });
   } catch (error) {

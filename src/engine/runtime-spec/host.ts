@@ -1,6 +1,7 @@
 import { lstatSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { arch, availableParallelism, hostname, release } from "node:os";
+import { arch, hostname, release } from "node:os";
 import { join } from "node:path";
+import { cgroupFacts } from "../cgroups/mod.ts";
 import { capabilitiesOf } from "./capabilities.ts";
 import { deviceNumbers } from "./device-numbers.ts";
 import type { OciDevice } from "./oci.ts";
@@ -16,9 +17,8 @@ export function observeHost(): HostFacts {
     kernelRelease: release(),
     hostname: hostname(),
     capabilities: capabilitiesOf(bounding),
-    cgroupVersion: exists("/sys/fs/cgroup/cgroup.controllers") ? 2 : 1,
+    cgroups: cgroupFacts(),
     hasApparmor: exists("/sys/kernel/security/apparmor"),
-    cpuCount: availableParallelism(),
     get devices() {
       return hostDevices("/dev");
     },

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { completeCgroups } from "../cgroups/fake.ts";
 import { noLimits } from "../cgroups/mod.ts";
 import type { ContainerRecord, HostSpec } from "../model.ts";
 import { capabilitiesOf, knownCapabilities } from "./capabilities.ts";
@@ -13,9 +14,8 @@ const host: HostFacts = {
   kernelRelease: "6.18.44",
   hostname: "loom",
   capabilities: capabilitiesOf("1fffeffffff"),
-  cgroupVersion: 1,
+  cgroups: completeCgroups,
   hasApparmor: false,
-  cpuCount: 2,
   devices: [{ type: "c", path: "/dev/fuse", major: 10, minor: 229, fileMode: 0o600, uid: 0, gid: 0 }],
 };
 

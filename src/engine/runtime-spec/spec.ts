@@ -1,6 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
-import { ociResources } from "../cgroups/mod.ts";
+import { type CgroupFacts, enforceableLimits, ociResources } from "../cgroups/mod.ts";
 import type { ContainerRecord, HostSpec, MountPoint } from "../model.ts";
 import {
   defaultProfile,
@@ -34,9 +34,8 @@ export interface HostFacts {
   readonly kernelRelease: string;
   readonly hostname: string;
   readonly capabilities: ReadonlySet<string>;
-  readonly cgroupVersion: 1 | 2;
+  readonly cgroups: CgroupFacts;
   readonly hasApparmor: boolean;
-  readonly cpuCount: number;
   /** The host's devices, for privileged containers. */
   readonly devices: readonly OciDevice[];
 }
@@ -229,7 +228,7 @@ function resourcesOf(input: SpecInput): OciResources {
     devices: options.privileged
       ? [{ allow: true, access: "rwm" }]
       : [...deviceRules, ...mapped, ...options.deviceRules.map(deviceRuleOf)],
-    ...ociResources(options.resources, input.blockDeviceOf ?? noLookup),
+    ...ociResources(enforceableLimits(options.resources, input.host.cgroups), input.blockDeviceOf ?? noLookup),
   };
 }
 
