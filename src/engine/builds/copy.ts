@@ -1,10 +1,12 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
 import { mkdir, mkdtemp, open, rm, utimes, writeFile } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { EngineError } from "../../base/errors.ts";
+import { overlayOptions } from "../../kernel/files/mod.ts";
 import { startHelper } from "../files/process.ts";
 import { decompress, detectCompression } from "../images/mod.ts";
 import { BuildError } from "./build-error.ts";
@@ -264,7 +266,13 @@ async function unpackInto(
   const [scratch, work, empty] = [join(place, "root"), join(place, "work"), join(place, "empty")];
   for (const path of [scratch, work, empty]) await mkdir(path);
   const layers = await shortNames(lower.length === 0 ? [empty] : lower, join(place, "layers"));
-  const source = [`lowerdir=${layers.join(":")}`, `upperdir=${upper}`, `workdir=${work}`, "index=off"];
+  const source = [
+    `lowerdir=${layers.join(":")}`,
+    `upperdir=${upper}`,
+    `workdir=${work}`,
+    "index=off",
+    ...overlayOptions,
+  ];
   const { destination: path, owner } = options;
   const user = owner === undefined ? "" : `${owner.uid}:${owner.gid}`;
   const rootfs = [{ type: "overlay", source: "overlay", options: source }];

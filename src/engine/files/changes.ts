@@ -1,5 +1,5 @@
 import type { Stats } from "node:fs";
-import { getXattr } from "../../kernel/files/mod.ts";
+import { isOpaque } from "../../kernel/files/mod.ts";
 import { lstatSync, readdirSync, readlinkSync } from "./disk.ts";
 import type { FileChange } from "./model.ts";
 
@@ -68,7 +68,7 @@ function walk(context: Walk, directory: string): { readonly hasChanges: boolean;
       changes.push({ path, kind: "modified" });
   }
   // An opaque directory hides everything below it.
-  if (directory !== "" && getXattr(`${upper}${directory}`, "trusted.overlay.opaque")?.[0] === 0x79) {
+  if (directory !== "" && isOpaque(`${upper}${directory}`)) {
     const kept = new Set(names);
     for (const name of readDirectory(`${lower}${directory}`)) {
       if (!kept.has(name)) changes.push({ path: `${directory}/${name}`, kind: "deleted" });

@@ -7,6 +7,7 @@ import {
   enterMountNamespace,
   mountAt,
   mountFlags,
+  overlayOptions,
   ownMountNamespace,
   unmountAt,
 } from "../../kernel/files/mod.ts";
@@ -110,7 +111,7 @@ function mountLayers(layers: readonly string[], target: string): void {
   const [only] = layers;
   if (only === undefined) return;
   if (layers.length === 1) bindReadonly(only, target);
-  else mountOverlay([`lowerdir=${layers.join(":")}`], target);
+  else mountOverlay([...overlayOptions, `lowerdir=${layers.join(":")}`], target);
 }
 
 function bindReadonly(source: string, target: string): void {

@@ -4,6 +4,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
+import { overlayOptions } from "../../kernel/files/mod.ts";
 import { isNotFound, rawMessage } from "../containerd/mod.ts";
 import { layersOf } from "../runtime-spec/rootfs.ts";
 import { type Descriptor, mediaTypes } from "./codec.ts";
@@ -94,7 +95,13 @@ export async function storeContainerLayer(
 /** Mounts that show these directories for reading only, the first one on top. */
 export function readOnlyMounts(layers: readonly string[]): { type: string; source: string; options: string[] }[] {
   if (layers.length > 1) {
-    return [{ type: "overlay", source: "overlay", options: ["ro", "index=off", `lowerdir=${layers.join(":")}`] }];
+    return [
+      {
+        type: "overlay",
+        source: "overlay",
+        options: ["ro", "index=off", ...overlayOptions, `lowerdir=${layers.join(":")}`],
+      },
+    ];
   }
   return layers.map((source) => ({ type: "bind", source, options: ["ro", "rbind"] }));
 }

@@ -65,10 +65,13 @@ export const deviceRules: readonly OciDeviceRule[] = [
  * Lets processes use low ports without privileges, and ping without CAP_NET_RAW. This is safe in a separate network
  * namespace.
  */
-export const privateNetworkSysctls: Readonly<Record<string, string>> = {
-  "net.ipv4.ip_unprivileged_port_start": "0",
-  "net.ipv4.ping_group_range": "0 2147483647",
-};
+export function privateNetworkSysctls(lastGroupId: number): Readonly<Record<string, string>> {
+  return {
+    "net.ipv4.ip_unprivileged_port_start": "0",
+    // The kernel refuses groups that do not exist.
+    "net.ipv4.ping_group_range": `0 ${Math.min(lastGroupId, 2 ** 31 - 1)}`,
+  };
+}
 
 export const defaultShmBytes = 64 << 20;
 export const defaultPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

@@ -19,10 +19,17 @@ export function observeHost(): HostFacts {
     capabilities: capabilitiesOf(bounding),
     cgroups: cgroupFacts(),
     hasApparmor: exists("/sys/kernel/security/apparmor"),
+    lastGroupId: lastGroupId(),
     get devices() {
       return hostDevices("/dev");
     },
   };
+}
+
+/** The end of the range that begins at group 0 (user_namespaces(7)). Kernels without user namespaces have no file. */
+function lastGroupId(): number {
+  if (!exists("/proc/self/gid_map")) return 2 ** 32 - 2;
+  return Number(/^ *0 +\d+ +(\d+)$/m.exec(readFileSync("/proc/self/gid_map", "latin1"))?.[1] ?? 1) - 1;
 }
 
 /** Entries of the host's /dev that a privileged container does not get, because it has its own. */

@@ -16,6 +16,7 @@ const host: HostFacts = {
   capabilities: capabilitiesOf("1fffeffffff"),
   cgroups: completeCgroups,
   hasApparmor: false,
+  lastGroupId: 2 ** 32 - 2,
   devices: [{ type: "c", path: "/dev/fuse", major: 10, minor: 229, fileMode: 0o600, uid: 0, gid: 0 }],
 };
 

@@ -36,6 +36,8 @@ export interface HostFacts {
   readonly capabilities: ReadonlySet<string>;
   readonly cgroups: CgroupFacts;
   readonly hasApparmor: boolean;
+  /** The groups from 0 to this one exist. A user namespace has few. */
+  readonly lastGroupId: number;
   /** The host's devices, for privileged containers. */
   readonly devices: readonly OciDevice[];
 }
@@ -204,7 +206,7 @@ function sysctlsOf(input: SpecInput): Readonly<Record<string, string>> {
   // Settings of interfaces need interfaces, so `network/` writes the user's `net.*` settings when they exist. It does
   // this while the runtime writes the defaults, so both must not write the same settings.
   const own = Object.entries(requested).filter(([name]) => !isPrivate || !name.startsWith("net."));
-  const defaults = Object.entries(privateNetworkSysctls).filter(
+  const defaults = Object.entries(privateNetworkSysctls(input.host.lastGroupId)).filter(
     ([name]) => isPrivate && !Object.hasOwn(requested, name),
   );
   return {

@@ -1,6 +1,6 @@
 import { closeSync, constants, mkdirSync, openSync } from "node:fs";
 import { dirname } from "node:path";
-import { mountAt, mountFlags, unmountAt } from "../../kernel/files/mod.ts";
+import { mountAt, mountFlags, overlayOptions, unmountAt } from "../../kernel/files/mod.ts";
 import { layersOf, type SnapshotMount } from "../runtime-spec/rootfs.ts";
 
 /** Mounts an image's files at `place`, read-only. `view` has containerd's mounts for the image's layers. */
@@ -30,7 +30,7 @@ function mountLayers(layers: readonly string[], place: string): void {
     mountAt("overlay", place, {
       type: "overlay",
       flags: mountFlags.readonly,
-      data: `lowerdir=${layers.map(short).join(":")}`,
+      data: [...overlayOptions, `lowerdir=${layers.map(short).join(":")}`].join(","),
     });
   } finally {
     closeSync(fd);

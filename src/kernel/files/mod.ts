@@ -17,3 +17,4 @@ export {
   unmountAt,
 } from "../ffi/filesystem.ts";
 export { allocateFile, syncFileSystem } from "../ffi/libc.ts";
+export { isOpaque, markOpaque, overlayOptions, wholeCopyOptions } from "./overlay.ts";

@@ -1,7 +1,7 @@
-import { makeNode, setXattr } from "../../../kernel/files/mod.ts";
+import { isOpaque, makeNode, markOpaque } from "../../../kernel/files/mod.ts";
 import { existsSync, lstatSync, mkdirSync, readdirSync } from "../../files/disk.ts";
 import { adoptFile, asItIs, copyNode, tryLink } from "./new-layer.ts";
-import { find, isOpaque, isWhiteout, namesIn, type Tree } from "./tree.ts";
+import { find, isWhiteout, namesIn, type Tree } from "./tree.ts";
 
 /**
  * Gives an empty directory the same files as a layer's, without copying them: they get second names. That is safe
@@ -21,7 +21,7 @@ export function linkLayer(from: string, to: string): void {
   }
   const stat = lstatSync(from);
   adoptFile({ path: from, stat, tree: [] }, to, asItIs);
-  if (isOpaque(from)) setXattr(to, "trusted.overlay.opaque", Buffer.from("y"));
+  if (isOpaque(from)) markOpaque(to);
 }
 
 /**

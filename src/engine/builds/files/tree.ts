@@ -1,5 +1,5 @@
 import type { Stats } from "node:fs";
-import { getXattr } from "../../../kernel/files/mod.ts";
+import { isOpaque } from "../../../kernel/files/mod.ts";
 import { lstatSync, readdirSync, readlinkSync } from "../../files/disk.ts";
 
 /**
@@ -54,11 +54,6 @@ export function namesIn(directory: Tree): readonly string[] {
 /** Overlay marks a deleted file with a character device 0:0. */
 export function isWhiteout(stat: Stats): boolean {
   return stat.isCharacterDevice() && stat.rdev === 0;
-}
-
-/** Whether a directory of a layer hides the directories of this name below it. */
-export function isOpaque(path: string): boolean {
-  return getXattr(path, "trusted.overlay.opaque")?.[0] === 0x79;
 }
 
 /** Where a path leads in a tree. */

@@ -9,7 +9,7 @@ import { newHexId } from "../../../base/ids.ts";
 import { parseJsonObject } from "../../../base/json.ts";
 import { mayExecute } from "../../../base/programs.ts";
 import type { Random } from "../../../base/random.ts";
-import { makeNode } from "../../../kernel/files/mod.ts";
+import { makeNode, wholeCopyOptions } from "../../../kernel/files/mod.ts";
 import { encodeSpec } from "../../runtime-spec/encode.ts";
 import { observeHost } from "../../runtime-spec/host.ts";
 import { readTextFile } from "../../runtime-spec/rootfs.ts";
@@ -175,7 +175,7 @@ function overlayLine(place: string, name: string, lower: Tree, upper: string | u
   symlinkSync(written, join(directory, "u"));
   for (const [at, layer] of lower.entries()) symlinkSync(layer, join(directory, String(at)));
   const layers = lower.map((_, at) => at).join(":");
-  const options = `index=off,redirect_dir=off,metacopy=off,lowerdir=${layers},upperdir=u,workdir=work`;
+  const options = `index=off,${wholeCopyOptions.join(",")},lowerdir=${layers},upperdir=u,workdir=work`;
   const mount = (more: string) => `mount -t overlay -o ${options}${more} overlay merged`;
   // Without `volatile` (Linux 5.10), every fsync and the end of the command wait for the disk. Layers are synced later.
   return `cd ${name}; ${mount(",volatile")} 2>/dev/null || ${mount("")}; cd ..`;
