@@ -104,6 +104,8 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   host: ["cli"],
   "http-routing": ["network/ingress", "manager/dispatcher"],
   "kernel/drift": ["network"],
+  "kernel/nftables/older-nft": ["network", "edge", "underlay"],
+  "kernel/user-namespace": ["network", "engine/runtime-spec"],
   lab: ["cli"],
   manager: ["node/agent", "swarm"],
   "manager/dispatcher": ["gossip"],

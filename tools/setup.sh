@@ -27,8 +27,7 @@ oldest_version() {
   case $1 in
     containerd) echo 1.6 ;;
     runc) echo 1.1 ;;
-    # With 1.0.2, connections to virtual IPs reach nobody.
-    nftables | libnftables1) echo 1.0.6 ;;
+    nftables | libnftables1) echo 1.0.2 ;;
   esac
 }
 
@@ -42,7 +41,7 @@ check_offers() {
     # apt-get itself reports a package that does not exist.
     case $offered in '' | '(none)') continue ;; esac
     dpkg --compare-versions "$offered" ge "$oldest" ||
-      fail "this system is too old: it has $p $offered, but Weft needs $oldest or newer, as in Debian 12 and Ubuntu 24.04"
+      fail "this system is too old: it has $p $offered, but Weft needs $oldest or newer, as in Debian 12 and Ubuntu 22.04"
   done
 }
 
@@ -236,6 +235,7 @@ setup_test_peers() {
   unpack_packages bullseye docker-20-consul docker.io/bullseye
   # An nft whose sets crash Debian 12's, with the libraries of its release.
   unpack_packages trixie nft-1.1 nftables libnftables1 libnftnl11 libmnl0 libxtables12 libjansson4 libgmp10 libedit2 libtinfo6 libbsd0 libmd0 libc6
+  unpack_packages bullseye nft-0.9 nftables libnftables1
   setup_edge_peers
   setup_crun
   PATH="$PATH:$home/.weft/tools/serf/usr/bin:$home/.weft/tools/registry/usr/bin"
@@ -309,8 +309,8 @@ install_locked() {
   cp "$home/$1/package-lock.json" "$locked/.done"
 }
 
-# Installs QEMU (about 90 MB) and unpacks Debian's cloud kernel (about 110 MB), which tools/hosts/full-kernel boots. The
-# kernel is not installed, so that this machine's boot menu and initrds do not change.
+# Installs QEMU (about 90 MB) and unpacks two cloud kernels of Debian (about 110 MB each), which tools/hosts/full-kernel
+# boots. They are not installed, so that this machine's boot menu and initrds do not change.
 setup_full_kernel() {
   [ "$(uname -m)" = x86_64 ] || fail "the part full-kernel of the tests boots an x86_64 kernel; found $(uname -m): name the other parts"
   need_packages qemu-system-x86 kmod systemd
@@ -322,10 +322,16 @@ setup_full_kernel() {
   setup_crun
   # This is a package of its own since Debian 13. Before, it was in qemu-system-common.
   [ -x /usr/lib/qemu/virtiofsd ] || need_packages virtiofsd
-  unpack_packages here kernel @linux-image-cloud-amd64
+  setup_kernel here kernel
+  setup_kernel bullseye kernel-5.10
+}
+
+setup_kernel() { # SUITE NAME
+  unpack_packages "$1" "$2" @linux-image-cloud-amd64
+  tree=$home/.weft/tools/$2
   # In Debian 13 the kernel's modules are in /usr/lib.
-  [ -e "$home/.weft/tools/kernel/lib" ] || ln -s usr/lib "$home/.weft/tools/kernel/lib"
-  for release in "$home"/.weft/tools/kernel/lib/modules/*; do
-    [ -e "$release/modules.dep.bin" ] || depmod -b "$home/.weft/tools/kernel" "${release##*/}" || fail "depmod failed for $release"
+  [ -e "$tree/lib" ] || ln -s usr/lib "$tree/lib"
+  for release in "$tree"/lib/modules/*; do
+    [ -e "$release/modules.dep.bin" ] || depmod -b "$tree" "${release##*/}" || fail "depmod failed for $release"
   done
 }

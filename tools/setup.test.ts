@@ -66,6 +66,7 @@ test("a system without apt-get is told what to install by hand", () => {
 const systems: Readonly<Record<string, readonly [string, string, string]>> = {
   "Debian 12": ["1.6.20~ds1-1+deb12u3", "1.1.5+ds1-1+deb12u1", "1.0.6-2+deb12u2"],
   "Debian 13": ["1.7.24~ds1-6+deb13u1", "1.1.15+ds1-2+b4", "1.1.3-1"],
+  "Ubuntu 22.04 with its updates": ["2.2.1-0ubuntu1~22.04.2", "1.1.0-0ubuntu1", "1.0.2-1ubuntu2"],
   "Ubuntu 24.04": ["1.7.12-0ubuntu4", "1.1.12-0ubuntu3", "1.0.9-1build1"],
   "Ubuntu 24.04 with its updates": ["2.2.1-0ubuntu1~24.04.3", "1.1.12-0ubuntu3", "1.0.9-1ubuntu0.1"],
   "Ubuntu 26.04": ["2.2.1-0ubuntu1", "1.4.0-0ubuntu1", "1.1.6-1"],
@@ -89,8 +90,6 @@ test("a system whose packages are too old is refused before anything is installe
   const old = refusalOf(["1.4.13~ds1-1~deb11u4", "1.0.0~rc93+ds1-5+deb11u5", "0.9.8-3.1+deb11u2"]);
   assert.match(old, /^this system is too old: it has containerd 1\.4\.13\S*, but Weft needs 1\.6 or newer/);
   assert.match(refusalOf(["1.5.9-0ubuntu3", "1.1.0-0ubuntu1", "1.0.2-1ubuntu2"]), /containerd 1\.5\.9-0ubuntu3/);
-  const jammy = ["2.2.1-0ubuntu1~22.04.2", "1.1.0-0ubuntu1", "1.0.2-1ubuntu2"] as const;
-  assert.match(refusalOf(jammy), /nftables 1\.0\.2-1ubuntu2, but Weft needs 1\.0\.6/);
   assert.match(refusalOf(["1.7.24-0ubuntu1", "1.1.12-0ubuntu2", "0.9.3-2"]), /nftables 0\.9\.3-2/);
 });
 

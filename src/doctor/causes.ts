@@ -50,6 +50,7 @@ export const causes = {
   WEFT331: "a program that weftd needs was removed",
   WEFT340: "a task has more UDP clients than the routing mesh can remember",
   WEFT341: "translation finds no free source port",
+  WEFT350: "the kernel forbids some rules in a user namespace",
   WEFT401: "two hosts' clocks differ",
   WEFT402: "this node cannot take part in its swarm",
   WEFT403: "no manager answers",

@@ -5,6 +5,7 @@
  */
 
 export * from "./data-plane/allocations.ts";
+export * from "./data-plane/features.ts";
 export * from "./data-plane/rules.ts";
 export { type FakeKernel, openFakeKernel } from "./fake.ts";
 export { cardCounters } from "./ffi/card-counters.ts";

@@ -13,6 +13,7 @@ export function withoutFloatingAddresses(
 ): SwarmOptions["kernel"] {
   return {
     routes: (ns) => kernel.routes(ns),
+    tableError: (table) => kernel.tableError(table),
     securityProblem: (ns, family) => kernel.securityProblem(ns, family),
     watchAddresses: (ns, listener) => kernel.watchAddresses(ns, listener),
     links: (ns) => {

@@ -93,6 +93,7 @@ export class SwarmNode implements Swarm {
       here: () => underlay.report(),
       info: () => this.info(),
       hostname,
+      kernel: options.kernel,
     });
     this.peerTable = openPeerTable({
       gossip: () => this.gossip(),

@@ -105,6 +105,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
         kernel: {
           links: () => [link("eth0", `${node.address}/24`)],
           routes: () => [],
+          tableError: () => undefined,
           securityProblem: () => node.encryptionProblem,
           watchAddresses: (_, listener) => moves.listen(listener),
         },

@@ -19,7 +19,7 @@ export interface HostOptions {
   readonly random: Random;
   readonly log: Log;
   /** Reports the host's addresses and subnets, and whether it can encrypt. */
-  readonly kernel: Pick<Kernel, "links" | "routes" | "securityProblem" | "watchAddresses">;
+  readonly kernel: Pick<Kernel, "links" | "routes" | "securityProblem" | "tableError" | "watchAddresses">;
   /** The host's networks. Only called from `resume` on, because opening them needs the result of `openSwarm`. */
   readonly networks: () => NodeNetworks;
   /** The etcd program for several managers: a path, or a name in PATH. */

@@ -1,5 +1,5 @@
 import { type Cidr, familyOf, type IpAddress } from "../base/ip.ts";
-import type { LinkInfo } from "../kernel/mod.ts";
+import { type Kernel, type LinkInfo, requireHeaderWrites } from "../kernel/mod.ts";
 import { isHostAddress } from "./addresses.ts";
 
 export const underlayDevice = "weft-wg";
@@ -16,4 +16,9 @@ export function hostEndpoints(links: readonly LinkInfo[], subnet: Cidr): readonl
     .flatMap((link) => link.addresses.map(({ address }) => address))
     .filter((address) => isHostAddress(address, subnet));
   return [4, 6].flatMap((family) => addresses.filter((address) => familyOf(address) === family).slice(0, maxPerFamily));
+}
+
+/** Probes share WireGuard's port, so rules must rewrite theirs. @throws {EngineError} `unsupported` */
+export function checkTunnelSupport(kernel: Pick<Kernel, "tableError">): void {
+  requireHeaderWrites(kernel, "have WireGuard tunnels");
 }

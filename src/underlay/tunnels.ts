@@ -8,10 +8,17 @@ import type { Random } from "../base/random.ts";
 import { Scope } from "../base/scope.ts";
 import type { Secret } from "../base/secret.ts";
 import { Wakeup } from "../base/wakeup.ts";
-import { type Kernel, openProbeSocket, openWireGuard, type ProbeSocket, type WireGuard } from "../kernel/mod.ts";
+import {
+  canWriteHeaders,
+  type Kernel,
+  openProbeSocket,
+  openWireGuard,
+  type ProbeSocket,
+  type WireGuard,
+} from "../kernel/mod.ts";
 import { deviceObjects, type HostState, hostObjects, isClosed } from "./desired.ts";
 import type { Directory, Member } from "./directory.ts";
-import { hostEndpoints, underlayDevice } from "./host.ts";
+import { checkTunnelSupport, hostEndpoints, underlayDevice } from "./host.ts";
 import { publicKeyOf } from "./keys.ts";
 import { UnderlayMachine } from "./machine.ts";
 import { largestMtu } from "./path-mtu.ts";
@@ -20,7 +27,7 @@ import type { HostTunnels } from "./report.ts";
 import { Streams } from "./streams.ts";
 
 export interface TunnelsOptions {
-  readonly kernel: Pick<Kernel, "reconcile" | "links" | "watchAddresses">;
+  readonly kernel: Pick<Kernel, "reconcile" | "links" | "tableError" | "watchAddresses">;
   /** A directory that lasts until the next boot. */
   readonly runDirectory: string;
   readonly clock: Clock;
@@ -238,6 +245,7 @@ export class Tunnels implements AsyncDisposable {
     // Without a device, the table keeps VXLAN from leaving unencrypted.
     const state = this.#state();
     if (state !== undefined) await kernel.reconcile(units.host, hostObjects(state), signal);
+    checkTunnelSupport(kernel);
     const wanted = { kernel, clock, directory, unit: units.device, name: underlayDevice, mtuBytes: largestMtu };
     this.#device = await openWireGuard(wanted, signal);
     return this.#device;
@@ -272,7 +280,7 @@ export class Tunnels implements AsyncDisposable {
       peers,
       borrowed,
       isChangingOver: this.#isChangingOver,
-      probePorts: this.#probes.ports,
+      probePorts: canWriteHeaders(this.#options.kernel) ? this.#probes.ports : new Map(),
     };
   }
 

@@ -27,8 +27,30 @@ export const conditions = {
   outsideMtu: [1500, 1450, 1280],
 } as const;
 
-/** Encryption needs ESP, which the kernel may lack. test/full-kernel repeats the sample with it, which gives its pairs. */
-export type Combination = Row<typeof conditions> & { readonly encryption?: "on" };
+export type Combination = Row<typeof conditions> & {
+  /** Encryption needs ESP, which the kernel may lack. test/full-kernel repeats the sample with it, which gives its pairs. */
+  readonly encryption?: "on";
+  /** Says where the hosts run. The suite does not switch it. */
+  readonly kernel?: "user namespace";
+};
+
+/** The combination for hosts that are tested only once. */
+export const mostFeatures: Combination = {
+  tunnels: "on",
+  event: "restart",
+  policy: "enforce",
+  egress: "floating",
+  floating: "on",
+  httpRoute: "on",
+  peer: "on",
+  multicast: "on",
+  ipv6: "relayed",
+  clientAddress: "kept",
+  server: "manager",
+  labels: "created",
+  hostMtu: 1500,
+  outsideMtu: 1450,
+};
 
 /** Every value occurs in these. */
 export const sample: readonly Combination[] = [
@@ -80,22 +102,7 @@ export const sample: readonly Combination[] = [
     hostMtu: 1280,
     outsideMtu: 1500,
   },
-  {
-    tunnels: "on",
-    event: "restart",
-    policy: "enforce",
-    egress: "floating",
-    floating: "on",
-    httpRoute: "on",
-    peer: "on",
-    multicast: "on",
-    ipv6: "relayed",
-    clientAddress: "kept",
-    server: "manager",
-    labels: "created",
-    hostMtu: 1500,
-    outsideMtu: 1450,
-  },
+  mostFeatures,
 ];
 
 /** Together with the sample, these have every pair of values. Tunnels come last, because switching them takes seconds. */

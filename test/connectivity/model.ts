@@ -15,8 +15,14 @@ export type Expectation =
 const ingressSubnets = { 4: "10.0.0.0/24", 6: "fd77:6566:7400::/48" } as const;
 const gatewayBridgeSubnets = "172.16.0.0/12";
 
-export function expectationOf(path: Path, scenario: Scenario): Expectation {
+export function expectationOf(path: Path, scenario: Scenario, protocol: "tcp" | "udp" = "tcp"): Expectation {
+  const { kernel, policy } = scenario.combination;
+  const isRestricted = kernel === "user namespace";
   if (isClosed(path, scenario) || verdictOf(path, scenario) === "refused") return { kind: "blocked" };
+  if (isRestricted && path.via === "multicast" && policy === "enforce") return { kind: "blocked" };
+  if (isRestricted && path.via === "mesh" && protocol === "udp") {
+    return { kind: "passes", sources: Object.values(ingressSubnets) };
+  }
   return { kind: "passes", sources: sourcesOf(path, scenario) };
 }
 
@@ -94,5 +100,6 @@ export function survivesEvent(path: Path, scenario: Scenario): boolean {
 
 /** Whether the flow log must have the path's connections under the caller's name. */
 export function isLogged(path: Path, scenario: Scenario): boolean {
+  if (scenario.combination.kernel === "user namespace" && path.via === "multicast") return false;
   return scenario.combination.policy !== "none" && path.via !== "HTTP route" && !isClosed(path, scenario);
 }

@@ -204,7 +204,7 @@ export class Probes {
   async #each(probe: string, paths: readonly Path[], attemptOn: (path: Path) => Attempt): Promise<void> {
     await Promise.all(
       paths.map((path) => {
-        const expected = expectationOf(path, this.#deployment);
+        const expected = expectationOf(path, this.#deployment, probe.startsWith("UDP") ? "udp" : "tcp");
         return this.#results.probe({ name: `${probe}, ${formatPath(path)}`, expected }, attemptOn(path));
       }),
     );

@@ -51,9 +51,10 @@ export async function compareFlows(deployment: Deployment, sinceMs: number): Pro
 
 export async function compareDoctor(deployment: Deployment): Promise<readonly string[]> {
   const { hosts, server, clients } = deployment;
+  const ofKernel = deployment.combination.kernel === "user namespace" && "WEFT350";
   const onHosts = roles.map(async (role) => {
     const { findings } = await request<DoctorReport>(hosts[role], "/weft/doctor");
-    const unexpected = findings.filter(({ code }) => !ofThisMachine.has(code));
+    const unexpected = findings.filter(({ code }) => !ofThisMachine.has(code) && code !== ofKernel);
     return unexpected.map(
       ({ code, what, evidence }) => `weft doctor on the ${role}: ${code} ${what} (${evidence.join("; ")})`,
     );

@@ -2,7 +2,7 @@ import type { NftTable } from "../../src/kernel/mod.ts";
 import { stateName } from "../../src/manager/orchestrator/testing.ts";
 import { meshTableName } from "../../src/network/ingress/desired.ts";
 import type { TaskEndpoint } from "../../src/network/mod.ts";
-import { balancerTables } from "../../src/network/services/balancer-table.ts";
+import { balancerTableName } from "../../src/network/services/balancer-table.ts";
 import { stateOf } from "../../src/swarm/state/tasks.ts";
 import type { Service, Task } from "../../src/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../src/wire/gen/swarm_types_pb.ts";
@@ -129,7 +129,7 @@ function meshOf(host: SimulatedHost): readonly string[] {
 }
 
 function balancerOf(host: SimulatedHost, container: string): readonly string[] {
-  return slotsOf(host, host.sandboxPath(container), balancerTables[4], "slots");
+  return slotsOf(host, host.sandboxPath(container), { family: "ip", name: balancerTableName }, "slots");
 }
 
 /** Reads a map of slots as `<way> to <address>`, each once. */

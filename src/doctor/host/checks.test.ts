@@ -101,6 +101,7 @@ const healthy: HostReadings = {
   forgetsAfterS: 432_000,
   nameservers: { addresses: [parseIp("10.30.10.1"), parseIp("172.18.0.2")], askedBy: "host" },
   isForwarding: true,
+  writesHeaders: true,
   strictLinks: ["eth0"],
   connections: { used: 10, limit: 1000 },
   neighbours: { used: 10, limit: 1024 },

@@ -6,6 +6,7 @@ import { edgeChecks } from "./edge.ts";
 import { findEncryptionProblems } from "./encryption.ts";
 import { fullestTracking, fullTablesCheck } from "./full-tables.ts";
 import { httpRoutesCheck } from "./http-routes.ts";
+import { kernelFeatureCheck } from "./kernel-features.ts";
 import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
@@ -143,6 +144,7 @@ export const hostChecks: readonly HostCheck[] = [
   missingFilesCheck,
   serviceVolumesCheck,
   programCheck,
+  kernelFeatureCheck,
   vulnerabilityCheck,
   {
     name: "volumes",

@@ -3,7 +3,7 @@ import type { IpAddress } from "../../base/ip.ts";
 import type { Edge } from "../../edge/mod.ts";
 import { type ContainerList, volumeWarnings } from "../../engine/mod.ts";
 import type { Gossip, GossipMember } from "../../gossip/mod.ts";
-import { cardCounters, type Kernel } from "../../kernel/mod.ts";
+import { canWriteHeaders, cardCounters, type Kernel } from "../../kernel/mod.ts";
 import type { FirewallReport, NetworkInspector, Networks, SwarmNetworks } from "../../network/mod.ts";
 import { hasFullDisk, type Swarm } from "../../swarm/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
@@ -71,6 +71,7 @@ export async function readHost(
     ),
     nameservers: readNameservers(options),
     isForwarding: (await read("/proc/sys/net/ipv4/ip_forward"))?.trim() === "1",
+    writesHeaders: canWriteHeaders(kernel),
     strictLinks,
     connections: await readConnections(),
     tables,

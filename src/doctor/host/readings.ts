@@ -32,6 +32,8 @@ export interface HostReadings {
    */
   readonly nameservers: { readonly addresses: readonly IpAddress[]; readonly askedBy: "host" | "container" };
   readonly isForwarding: boolean;
+  /** Whether the kernel lets rules write addresses and ports. */
+  readonly writesHeaders: boolean;
   /** The links that check the way back strictly. */
   readonly strictLinks: readonly string[];
   /** How full these tables of the kernel are; undefined where this namespace does not show them. */

@@ -3,7 +3,7 @@ import { Condition } from "../../base/condition.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
-import { checkWireGuard } from "../../kernel/mod.ts";
+import { checkWireGuard, requireHeaderWrites } from "../../kernel/mod.ts";
 import type { Networks } from "../../network/mod.ts";
 import { type Peer, peerId, peerKind, presentNetworks, type Resource, type Swarm } from "../../swarm/mod.ts";
 import { ensureGatewayKey, type GatewayKey, type GatewayKeyDeps } from "./gateway-key.ts";
@@ -66,9 +66,10 @@ export class Gateway implements AsyncDisposable {
     return [...this.#tunnels.keys()];
   }
 
-  /** @throws {EngineError} `unsupported` if this host has no WireGuard. */
+  /** @throws {EngineError} `unsupported` if this host cannot be a gateway. */
   async publicKey(): Promise<string> {
     checkWireGuard();
+    requireHeaderWrites(this.#deps.kernel, "be a gateway for peers");
     return (await this.#ownKey()).publicKey;
   }
 

@@ -9,7 +9,7 @@ import type { GatewayKey } from "./gateway-key.ts";
 import { type TunnelState, tunnelMtuBytes } from "./model.ts";
 
 export interface TunnelDeps {
-  readonly kernel: Pick<Kernel, "reconcile">;
+  readonly kernel: Pick<Kernel, "reconcile" | "tableError">;
   readonly networks: Pick<ContainerNetworks, "openSandbox" | "closeSandbox">;
   readonly resolvers: PeerResolvers;
   /** The directory for the sockets of wireguard-go. */

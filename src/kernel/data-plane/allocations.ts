@@ -52,7 +52,8 @@ export interface RoutingTable extends Allocation {
 // biome-ignore format: a table
 export const routingTables = {
   // The id is "weft" in ASCII. The rules come before those of VPNs, which take all traffic.
-  tunnels: { where: ["host"], id: 0x77656674, firstRule: 5100, ruleCount: 5, purpose: "Routes to other hosts through WireGuard tunnels" },
+  tunnels: { where: ["host"], id: 0x77656674, firstRule: 5100, ruleCount: 6, purpose: "Routes to other hosts through WireGuard tunnels" },
+  meshReplies: { where: ["container"], id: 0x57000001, firstRule: 5000, ruleCount: 1, purpose: "Replies to clients of the mesh, in a user namespace. Each entry node has a rule, and a table whose id is its mark" },
   egressReplies: { where: ["container"], id: 0x58000000, firstRule: 29_999, ruleCount: 3, purpose: "Replies of host-mode ports, in a task with `weft.egress`" },
   egressQueries: { where: ["overlay"], id: 0x59000000, firstRule: 30_000, ruleCount: 1, purpose: "DNS queries for a task with `weft.egress`. The last three bytes of its address are added to the id" },
   // The rule comes after the main table.
@@ -188,6 +189,7 @@ export const nftTables = {
   } },
   dns: { name: "weft-dns", where: ["container"], when: "with user-defined networks", chains: {
     output: { hook: "output", priority: raw, purpose: "Redirects 127.0.0.11:53 to weftd" },
+    translate: { type: "nat", hook: "output", priority: dstnat + 1, purpose: "Does that instead in a user namespace" },
   } },
   services: { name: "weft-services", where: ["container", "gateway", "peer"], when: "if a network has services", chains: {
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat + 1, purpose: "Balances virtual IPs for forwarded packets" },
@@ -200,6 +202,7 @@ export const nftTables = {
     arrive: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Translates the published port to the task's" },
     entered: { hook: "prerouting", priority: afterOthers, purpose: "Marks a connection with its entry node" },
     input: { hook: "input", priority: mangle, purpose: "Closes other ports on `ingress`" },
+    hidden: { type: "nat", hook: "input", priority: srcnat, purpose: "Hides UDP and SCTP clients behind their entry node, in a user namespace" },
     admitted: { hook: "input", priority: afterOthers, purpose: "Remembers UDP and SCTP clients" },
     answer: { hook: "output", priority: raw + 2, purpose: "Gives UDP replies the address that was called" },
     output: { hook: "output", priority: filter, purpose: "Refuses the task's own connections on `ingress`" },

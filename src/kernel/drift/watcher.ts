@@ -6,6 +6,7 @@ import { errno } from "../ffi/errno.ts";
 import { AF, bindSocket, closeFd, openSocketFd, SOCK, setSocketOption } from "../ffi/libc.ts";
 import { droppedDatagrams, noOverrunErrors, receiveFromAnywhere } from "../ffi/messages.ts";
 import { watchReadable } from "../ffi/poll.ts";
+import { setBufferSize } from "../ffi/socket-buffers.ts";
 import type { Netns } from "../model.ts";
 import { netlinkAddress, protocols } from "../netlink/socket.ts";
 import { ruleGroups } from "../netlink/watcher.ts";
@@ -24,7 +25,6 @@ const nftablesGroup = 1 << (7 - 1);
 /** linux/xfrm.h: XFRMNLGRP_EXPIRE, _SA and _POLICY are groups 2, 3 and 4. */
 const securityGroups = (1 << (2 - 1)) | (1 << (3 - 1)) | (1 << (4 - 1));
 
-const SO_RCVBUFFORCE: readonly [number, number] = [1, 33];
 const NETLINK_LISTEN_ALL_NSID: readonly [number, number] = [270, 8];
 const receiveBufferBytes = 4 * 1024 * 1024;
 
@@ -123,7 +123,7 @@ export class DriftWatcher implements Disposable {
     const { protocol, groups, decode } = sources[source];
     const fd = raiseDescriptor(openSocketFd(step, AF.netlink, SOCK.raw | SOCK.nonBlocking, protocol));
     try {
-      setSocketOption(step, fd, SO_RCVBUFFORCE, receiveBufferBytes);
+      setBufferSize(step, fd, "receive", receiveBufferBytes);
       setSocketOption(step, fd, NETLINK_LISTEN_ALL_NSID, 1);
       setSocketOption(step, fd, noOverrunErrors, 1);
       bindSocket(step, fd, netlinkAddress(groups));

@@ -1,12 +1,12 @@
 import koffi from "koffi";
 import { errno } from "./errno.ts";
 import { closeFd, systemError } from "./libc.ts";
+import { setBufferSize } from "./socket-buffers.ts";
 
 /** Passes descriptors between processes: over unix sockets (unix(7), SCM_RIGHTS) and by pidfd_getfd(2). */
 
 const SOL_SOCKET = 1;
 const SCM_RIGHTS = 1;
-const SO_SNDBUFFORCE = 32;
 const AF_UNIX = 1;
 const SOCK_SEQPACKET = 5;
 const SOCK_CLOEXEC = 0o2000000;
@@ -23,7 +23,6 @@ const controlBytes = 16 + maxDescriptors * 4;
 
 interface Native {
   socketpair(domain: number, type: number, protocol: number, pair: Int32Array): number;
-  setsockopt(fd: number, level: number, name: number, value: Uint8Array, length: number): number;
   sendmsg(fd: number, header: unknown, flags: number): number | bigint;
   recvmsg(fd: number, header: unknown, flags: number): number | bigint;
   syscall(number: number, a: number, b: number, c: number): number | bigint;
@@ -47,9 +46,7 @@ export function socketPair(step: string, bytes: number): readonly [sender: numbe
   const pair = new Int32Array(2);
   if (buffers.native.socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0) throw failed(step);
   const [sender = -1, receiver = -1] = pair;
-  const size = new Uint8Array(4);
-  new DataView(size.buffer).setInt32(0, bytes, true);
-  buffers.native.setsockopt(sender, SOL_SOCKET, SO_SNDBUFFORCE, size, 4);
+  setBufferSize(step, sender, "send", bytes);
   return [sender, receiver];
 }
 
@@ -144,9 +141,6 @@ function open(): Buffers {
     socketpair: libc.func(
       "int socketpair(int domain, int type, int protocol, _Out_ int *pair)",
     ) as unknown as Native["socketpair"],
-    setsockopt: libc.func(
-      "int setsockopt(int fd, int level, int name, const uint8_t *value, uint32_t length)",
-    ) as unknown as Native["setsockopt"],
     sendmsg: libc.func("intptr_t sendmsg(int fd, void *header, int flags)") as unknown as Native["sendmsg"],
     recvmsg: libc.func("intptr_t recvmsg(int fd, void *header, int flags)") as unknown as Native["recvmsg"],
     // Variadic in C; on x86-64 and arm64 its arguments travel like those of any other function.

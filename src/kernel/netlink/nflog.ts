@@ -4,6 +4,7 @@ import { raiseDescriptor } from "../ffi/descriptors.ts";
 import { AF, bindSocket, closeFd, openSocketFd, receive, SOCK, sendBytes, setSocketOption } from "../ffi/libc.ts";
 import { droppedDatagrams, noOverrunErrors } from "../ffi/messages.ts";
 import { watchReadable } from "../ffi/poll.ts";
+import { setBufferSize } from "../ffi/socket-buffers.ts";
 import { type LoggedPacket, type PacketLogListener, packetLogDelayMs } from "../kernel.ts";
 import { decodeMessages, MessageBuilder, splitPayload } from "./codec.ts";
 import { flags, NetlinkSocket, netlinkAddress, protocols } from "./socket.ts";
@@ -20,7 +21,6 @@ const NFULNL_COPY_PACKET = 2;
 const NFULA_TIMESTAMP = 3;
 const NFULA_PAYLOAD = 9;
 const NFULA_PREFIX = 10;
-const SO_RCVBUFFORCE: readonly [number, number] = [1, 33];
 
 /** Enough for the headers. */
 const copyBytes = 128;
@@ -36,7 +36,7 @@ export function listenToPacketLog(group: number, listener: PacketLogListener): D
   using stack = new DisposableStack();
   const fd = raiseDescriptor(openSocketFd(step, AF.netlink, SOCK.raw, protocols.netfilter));
   stack.defer(() => closeFd(fd));
-  setSocketOption(step, fd, SO_RCVBUFFORCE, 1024 * 1024);
+  setBufferSize(step, fd, "receive", 1024 * 1024);
   setSocketOption(step, fd, noOverrunErrors, 1);
   bindSocket(step, fd, netlinkAddress(0));
   new NetlinkSocket(fd).request(step, bindGroup(group));

@@ -3,6 +3,7 @@ import { errno } from "../ffi/errno.ts";
 import { AF, bindSocket, closeFd, openSocketFd, receive, SOCK, setSocketOption } from "../ffi/libc.ts";
 import { droppedDatagrams, noOverrunErrors } from "../ffi/messages.ts";
 import { watchReadable } from "../ffi/poll.ts";
+import { setBufferSize } from "../ffi/socket-buffers.ts";
 import { RTM_DELADDR, RTM_NEWADDR } from "./address.ts";
 import { decodeMessages, type NetlinkMessage } from "./codec.ts";
 import { mainTable, RTM_NEWROUTE, RTPROT_KERNEL } from "./route.ts";
@@ -15,7 +16,6 @@ export const ruleGroups = (1 << 7) | (1 << 18);
 const RTMGRP_LINK = 1;
 /** Addresses of this scope and above lead no further than the link. */
 const RT_SCOPE_LINK = 253;
-const SO_RCVBUFFORCE: readonly [number, number] = [1, 33];
 const receiveBytes = 16 * 1024;
 
 /**
@@ -63,7 +63,7 @@ export function watchGroups(
 ): Disposable {
   const fd = raiseDescriptor(openSocketFd(step, AF.netlink, SOCK.raw | SOCK.nonBlocking, protocols[protocol]));
   try {
-    setSocketOption(step, fd, SO_RCVBUFFORCE, 1024 * 1024);
+    setBufferSize(step, fd, "receive", 1024 * 1024);
     setSocketOption(step, fd, noOverrunErrors, 1);
     bindSocket(step, fd, netlinkAddress(groups));
   } catch (error) {

@@ -77,7 +77,9 @@ export class NftApplier {
       const listing = nft.query(describeStep(step), `list table ${tableId(table)}`) ?? "";
       for (const element of elementsInListing(table, listing)) {
         const id = elementId(element);
-        if (!leaving.has(id) && !claimed.has(id)) carried.push(element);
+        // Another release may have had other sets.
+        const hasSet = ["set", "map"].some((kind) => table.body.includes(`${kind} ${element.set} {`));
+        if (hasSet && !leaving.has(id) && !claimed.has(id)) carried.push(element);
       }
     }
     return { tables, carried, isThere: (table) => !absent.has(tableId(table)) };

@@ -5,6 +5,7 @@ import { AF, bindSocket, duplicateFd, socketOption } from "../ffi/libc.ts";
 import { type Libnftables, loadLibnftables, type NftHandle } from "../ffi/libnftables.ts";
 import { netlinkPort } from "../ffi/messages.ts";
 import { inNamespace } from "../ffi/namespace.ts";
+import { setBufferSize } from "../ffi/socket-buffers.ts";
 import { KernelError } from "../kernel.ts";
 import { netlinkAddress, protocols } from "../netlink/socket.ts";
 import { operations } from "../operations.ts";
@@ -12,6 +13,9 @@ import { filterReplies } from "./reply-filter.ts";
 
 /** Scripts longer than this (a few hundred elements, some milliseconds) run on a thread of the pool. */
 const asideBytes = 16 * 1024;
+
+/** A transaction is one message. The library enlarges the buffer only in a way that user namespaces forbid. */
+const sendBufferBytes = 256 * 1024 * 1024;
 
 let loaded: Libnftables | undefined;
 
@@ -56,6 +60,7 @@ export class NftContext implements AsyncDisposable {
     this.#low = low;
     this.#onClose = onClose;
     bindSocket("open nftables", fd, netlinkAddress(0));
+    setBufferSize("open nftables", fd, "send", sendBufferBytes);
     this.port = netlinkPort(fd);
   }
 
@@ -149,5 +154,7 @@ const errnoByMessage: readonly (readonly [words: string, number: number])[] = [
 export function nftError(step: string, complaint: string): KernelError {
   const lines = complaint.trim().split("\n");
   const number = errnoByMessage.find(([words]) => complaint.includes(words))?.[1] ?? errno.EINVAL;
-  return new KernelError(step, number, lines.slice(0, 3).join(" | ").slice(0, 600) || "libnftables failed");
+  const reason = lines.slice(0, 3).join(" | ").slice(0, 600) || "libnftables failed";
+  const remedy = "; if this host is an LXC container, run outside of it: sysctl -w net.core.wmem_max=16777216";
+  return new KernelError(step, number, complaint.includes("Message too long") ? reason + remedy : reason);
 }

@@ -1,6 +1,7 @@
 import { anyAddress, familyOf, type HostPort, type IpFamily } from "../../base/ip.ts";
 import { closeFd, receiveFrom, sendBytesTo, setSocketOption, socketName } from "../ffi/libc.ts";
 import { watchReadable } from "../ffi/poll.ts";
+import { setBufferSize } from "../ffi/socket-buffers.ts";
 import { KernelError } from "../kernel.ts";
 import { decodeSocketAddress, openBoundSocket, socketAddress } from "../sockets.ts";
 
@@ -18,7 +19,6 @@ const options = {
   6: { discover: [41, 23], hops: [41, 16], dontFragment: [41, 62] },
 } as const;
 const PMTUDISC_PROBE = 3;
-const SO_RCVBUFFORCE = [1, 33] as const;
 const usualHops = -1;
 /** After this many datagrams in a row, the event loop gets its turn. */
 const datagramsInRow = 256;
@@ -34,7 +34,7 @@ export function openProbeSocket(onDatagram: (bytes: Uint8Array, from: HostPort) 
     stack.defer(() => closeFd(fd));
     sockets.set(family, fd);
     setSocketOption("set up probes", fd, options[family].discover, PMTUDISC_PROBE);
-    setSocketOption("set up probes", fd, SO_RCVBUFFORCE, 2 << 20);
+    setBufferSize("set up probes", fd, "receive", 2 << 20);
     if (family === 6) setSocketOption("set up probes", fd, options[6].dontFragment, 1);
     const drain = () => {
       for (let count = 0; count < datagramsInRow; count++) {

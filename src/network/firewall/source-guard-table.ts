@@ -1,5 +1,6 @@
 // The source guard: a table of the bridge family that lets a container's port pass only frames with the container's own
 // addresses (reference: network-policy 1). Rules that trust a source address belong behind it.
+import { createHash } from "node:crypto";
 import { familyOf, type IpAddress, ipFromBytes, ipToBytes, type MacAddress, macToBytes } from "../../base/ip.ts";
 import {
   baseChain,
@@ -30,9 +31,11 @@ const tableName = nftTables.sourceGuard.name;
  * The table for one namespace. On the host it sees other programs' bridges too, so it looks only at listed ports. In an
  * overlay's namespace it also drops tagged frames from other hosts.
  *
- * Tags are dropped because a frame with VLAN 0 skips br_netfilter, and its receiver takes it as untagged. `@th,64,128`
- * is the target of a neighbour advertisement (RFC 4861 s4.4), for which nft 1.0.6 has no name. `meta protocol` is the
- * type behind a frame's first tag.
+ * Tags are dropped because a frame with VLAN 0 skips br_netfilter, and its receiver takes it as untagged. `meta protocol`
+ * is the type behind a frame's first tag.
+ *
+ * `@th,64,128` is the target of a neighbour advertisement (RFC 4861 s4.4). nft 1.0.2 has no name for it, and cannot
+ * combine it with the port in one key. So a map gives a number for it first.
  */
 export function guardTable(ns: Netns): NftTable {
   const [listed, untagged] = ["iifname != @ports accept", "ether type != { ip, ip6, arp } drop"];
@@ -42,7 +45,8 @@ export function guardTable(ns: Netns): NftTable {
     "set open { type ifname; }",
     "set own4 { type ifname . ether_addr . ipv4_addr; }",
     "set own6 { type ifname . ether_addr . ipv6_addr; }",
-    "set targets { typeof iifname . @th,64,128; }",
+    "map targetIds { typeof @th,64,128 : meta priority; }",
+    "set ownTargets { type ifname . classid; }",
     "set protected4 { type ipv4_addr; }",
     "set protectedMacs { type ether_addr; }",
     baseChain(nftTables.sourceGuard, "prerouting", [
@@ -52,8 +56,12 @@ export function guardTable(ns: Netns): NftTable {
       "iifname . ether saddr . arp saddr ip @own4 iifname . arp saddr ether . arp saddr ip @own4 accept",
       "icmpv6 type { nd-router-advert, nd-redirect } drop",
       "iifname @routers goto router",
-      "icmpv6 type nd-neighbor-advert iifname . @th,64,128 != @targets drop",
+      "icmpv6 type nd-neighbor-advert jump advertisement",
       "iifname . ether saddr . ip6 saddr @own6 accept",
+      "drop",
+    ]),
+    chain("advertisement", [
+      "meta priority set @th,64,128 map @targetIds iifname . meta priority @ownTargets meta priority set none return",
       "drop",
     ]),
     chain("router", ["ether saddr @protectedMacs drop", "arp saddr ip @protected4 drop"]),
@@ -61,7 +69,7 @@ export function guardTable(ns: Netns): NftTable {
       "meta protocol ip accept",
       "iifname != @open accept",
       "meta protocol ip6 icmpv6 type nd-router-advert drop",
-      "meta protocol { 8021q, 8021ad } drop",
+      "meta protocol { vlan, 0x88a8 } drop",
     ]),
   ]);
   return { family: "bridge", name: tableName, body };
@@ -89,7 +97,11 @@ export function portElements(
         ...checked,
         ...protectedFromRouters,
         ...ipv6.map((address) => element("own6", name, mac, address)),
-        ...ipv6.map((address) => element("targets", name, `0x${Buffer.from(ipToBytes(address)).toString("hex")}`)),
+        ...ipv6.flatMap((address) => {
+          const { key, value } = targetId(address);
+          const numbered = { family: "bridge", table: tableName, set: "targetIds", key, value } as const;
+          return [{ kind: "nft-element", ns, element: numbered } as const, element("ownTargets", name, value)];
+        }),
       ];
     case "router":
       return [...checked, element("routers", name)];
@@ -98,6 +110,15 @@ export function portElements(
     case "open":
       return [element("open", name)];
   }
+}
+
+/** The number depends on the address alone, because endpoints on two bridges may share the element. */
+function targetId(address: IpAddress): { readonly key: string; readonly value: string } {
+  const bytes = Buffer.from(ipToBytes(address));
+  const hash = createHash("sha256").update(bytes).digest();
+  // nft lists a priority as two numbers, and has names for some whose halves are 0 or 0xffff.
+  const half = (offset: number) => (1 + (hash.readUInt32BE(offset) % 0xfffe)).toString(16);
+  return { key: `0x${bytes.toString("hex")}`, value: `${half(0)}:${half(4)}` };
 }
 
 /** All addresses of the endpoint's interface. With IPv6 the kernel adds a link-local one. */

@@ -164,7 +164,7 @@ const task = testEndpoint(testNetwork("ingress", { ingress: true }, "10.0.0.0/24
 test("a task leads the published port to its own, and lets in one that is the same", () => {
   const described = meshTaskOf(task, "/ns/t");
   assert.ok(described !== undefined);
-  const tracking = { hasZones: true, open: [] };
+  const tracking = { hasZones: true, joinsRawFields: true, writesHeaders: true, open: [] };
   assert.deepEqual(elements(taskObjects(described, tracking), "redirects"), ["tcp . 8080 : 10.0.0.5 . 80"]);
   assert.deepEqual(elements(taskObjects(described, tracking), "unchanged"), []);
   const same = taskObjects({ ...described, ports: [http, { ...http, publishedPort: 80 }] }, tracking);

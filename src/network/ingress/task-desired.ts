@@ -1,7 +1,7 @@
 import { bitsOf, familyOf, type IpAddress, ipToBytes, macFromIpv4, parseCidr } from "../../base/ip.ts";
 import {
   baseChain,
-  hasMark,
+  type HeaderWrites,
   hex,
   type KernelObject,
   marks,
@@ -16,7 +16,7 @@ import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { Endpoint, ServicePort } from "../model.ts";
 import { meshElements, meshTableName } from "./desired.ts";
 import { meshIpv6, meshNeighbour, returnIpv6 } from "./ipv6.ts";
-import { callerRules, rememberCaller } from "./task-callers.ts";
+import { markedRoutes, repliesByAddress, repliesByMark } from "./task-replies.ts";
 import { migrationRule, zoneRules } from "./task-zones.ts";
 
 /** A task's interface on the ingress network. */
@@ -40,9 +40,14 @@ export function meshTaskOf(endpoint: Endpoint, path: string): MeshTask | undefin
 const localTable = 255;
 const everywhere = parseCidr("::/0");
 
-/** The state of connection tracking in a task's namespace. */
-export interface Tracking {
+/** What this host's kernel and nftables allow. */
+export interface TaskFeatures extends HeaderWrites {
   readonly hasZones: boolean;
+  readonly joinsRawFields: boolean;
+}
+
+/** The state of connection tracking in a task's namespace. */
+export interface Tracking extends TaskFeatures {
   /** The clients' connections that began before this process. */
   readonly open: readonly TrackedConnection[];
 }
@@ -77,34 +82,29 @@ export function taskObjects(task: MeshTask, tracking: Tracking): readonly Kernel
 /**
  * In a task's namespace, leads the published port to the task's own port and blocks everything else on the ingress
  * network (reference: network-data-plane 8.4). Connections from one of our nodes are marked, because the client can be
- * anywhere, and answers are routed back to that node.
- *
- * A routing rule cannot do that, because `ip rule add` puts a VPN's rules in front of all others. So a response has the
- * node's return address as its destination while it is routed, which the local table knows, and the client's again
- * afterwards. It gets a mark too, so that wg-quick does not overwrite the connection's with its own. That mark leaves out
- * the node, whose bits Tailscale would take for its own.
+ * anywhere, and answers are routed back to that node (task-replies.ts).
  *
  * A port that is translated to itself leaves no mark on a connection, so such ports have their own set.
  *
  * The task's own IPv6 connections to the outside find the route that is there for answers. They are refused at once, so
  * that programs go on to IPv4.
  */
-function tableObjects({ path, link, address, ports }: MeshTask, { hasZones, open }: Tracking): readonly KernelObject[] {
+function tableObjects({ path, link, address, ports }: MeshTask, tracking: Tracking): readonly KernelObject[] {
+  const { hasZones, writesHeaders, open } = tracking;
   const family = familyOf(address);
   const { ip, address: type } = nftKeywords(family);
   const refusal = family === 6 && `oifname "${link}" ct state new meta l4proto tcp reject with tcp reset`;
-  const isMarked = hasMark("ct", marks.entry);
-  const toEntry = `${isMarked} ct direction reply meta mark set ${hex(marks.entry.value)} ${ip} daddr set ct mark map @learntReturns`;
+  const replies = writesHeaders ? repliesByAddress(address, open) : repliesByMark(family);
   const body = nftLines([
     `map redirects { type inet_proto . inet_service : ${type} . inet_service; }`,
     "set unchanged { type inet_proto . inet_service; }",
     "map learntEntries { type ether_addr : mark; }",
     `map learntReturns { type mark : ${type}; }`,
-    ...(hasZones ? zoneRules(family, link) : []),
-    ...callerRules(address, open),
+    ...(hasZones ? zoneRules(family, link, tracking) : []),
+    ...replies.declarations,
     baseChain(nftTables.meshTask, "entered", [
       `iifname "${link}" ct direction original ct mark 0 ct mark set ether saddr map @learntEntries`,
-      toEntry,
+      replies.toEntry,
     ]),
     baseChain(nftTables.meshTask, "arrive", [
       `iifname "${link}" ${ip} daddr ${address} dnat ${ip} to meta l4proto . th dport map @redirects`,
@@ -116,9 +116,8 @@ function tableObjects({ path, link, address, ports }: MeshTask, { hasZones, open
       `${ip} daddr ${address} meta l4proto . th dport @unchanged accept`,
       "meta l4proto { tcp, udp, sctp } drop",
     ]),
-    baseChain(nftTables.meshTask, "admitted", [hasZones && migrationRule, rememberCaller]),
-    baseChain(nftTables.meshTask, "back", [rememberCaller, toEntry]),
-    baseChain(nftTables.meshTask, "routed", [`${isMarked} ct direction reply ${ip} daddr set ct original ${ip} saddr`]),
+    baseChain(nftTables.meshTask, "admitted", [hasZones && migrationRule, replies.remember]),
+    baseChain(nftTables.meshTask, "back", [replies.remember, replies.toEntry]),
     baseChain(nftTables.meshTask, "output", [
       refusal,
       `oifname "${link}" ct state new meta l4proto { tcp, udp, sctp } drop`,
@@ -139,7 +138,11 @@ function tableObjects({ path, link, address, ports }: MeshTask, { hasZones, open
 /**
  * The objects that lead answers back to one of our nodes, which is identified by its address on the ingress network.
  */
-export function entryObjects({ path, link, ipv6 }: MeshTask, entry: IpAddress): readonly KernelObject[] {
+export function entryObjects(
+  { path, link, ipv6 }: MeshTask,
+  entry: IpAddress,
+  { writesHeaders }: HeaderWrites,
+): readonly KernelObject[] {
   const ns: Netns = { path };
   const [, b = 0, c = 0, d = 0] = ipToBytes(entry);
   const mark = marks.entry.value + b * 0x10000 + c * 0x100 + d;
@@ -149,6 +152,7 @@ export function entryObjects({ path, link, ipv6 }: MeshTask, entry: IpAddress): 
     const destination = { address: returnAddress, prefix: bitsOf(family) };
     return [
       { kind: "route", ns, route: { destination, gateway, link, table: localTable } },
+      ...(writesHeaders ? [] : markedRoutes(ns, { mark, gateway, link })),
       element("learntEntries", macFromIpv4(entry), hex(mark)),
       element("learntReturns", hex(mark), returnAddress),
     ];

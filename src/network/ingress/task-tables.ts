@@ -1,9 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 import type { IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
-import type { Kernel, TrackedConnection } from "../../kernel/mod.ts";
-import { type MeshTask, taskObjects } from "./task-desired.ts";
-import { migrationElement, unzonedElements, zoneProbe } from "./task-zones.ts";
+import {
+  canJoinRawFields,
+  canWriteHeaders,
+  hasConntrackZones,
+  type Kernel,
+  type TrackedConnection,
+} from "../../kernel/mod.ts";
+import { type MeshTask, type TaskFeatures, taskObjects } from "./task-desired.ts";
+import { migrationElement, unzonedElements } from "./task-zones.ts";
 
 interface TaskTablesDeps {
   readonly kernel: Pick<Kernel, "reconcile" | "tableError" | "trackedConnections">;
@@ -18,10 +24,15 @@ export class TaskTables {
   readonly #deps: TaskTablesDeps;
   /** The units that are complete. A task gains or loses its IPv6 address with `weft.ipv6`. */
   readonly #installed = new Map<string, MeshTask>();
-  #hasZones: boolean | undefined;
+  #features: TaskFeatures | undefined;
 
   constructor(deps: TaskTablesDeps) {
     this.#deps = deps;
+  }
+
+  get features(): TaskFeatures {
+    this.#features ??= this.#probe();
+    return this.#features;
   }
 
   /** Idempotent. */
@@ -29,16 +40,16 @@ export class TaskTables {
     if (isDeepStrictEqual(this.#installed.get(unit), task)) return;
     this.#installed.delete(unit);
     const { kernel } = this.#deps;
-    this.#hasZones ??= this.#probeZones();
-    const hasZones = this.#hasZones;
+    const { features } = this;
+    const { hasZones } = features;
     const open = this.#connectionsOf(task);
-    const objects = taskObjects(task, { hasZones, open });
-    const unzoned = hasZones ? unzonedElements(task, open) : [];
+    const objects = taskObjects(task, { ...features, open });
+    const unzoned = hasZones ? unzonedElements(task, open, features) : [];
     const migrating = unzoned.length === 0 ? [] : familiesOf(task).map((family) => migrationElement(task, family));
     await kernel.reconcile(unit, [...objects, ...unzoned, ...migrating], signal);
     if (hasZones && (unzoned.length > 0 || open.length === 0)) {
       // More connections may have begun before the table was replaced.
-      const all = unzonedElements(task, [...open, ...this.#connectionsOf(task)]);
+      const all = unzonedElements(task, [...open, ...this.#connectionsOf(task)], features);
       if (all.length > 0) await kernel.reconcile(unit, [...objects, ...all], signal);
     }
     this.#installed.set(unit, task);
@@ -57,13 +68,13 @@ export class TaskTables {
     return [...incoming.filter(({ isAssured }) => isAssured), ...unassured.slice(0, maxUnassured)];
   }
 
-  #probeZones(): boolean {
-    const reason = this.#deps.kernel.tableError(zoneProbe);
-    // Any other error may pass, and to go without zones would break the connections that have one.
-    if (reason?.includes("not supported") !== true) return true;
-    const message = "without CONFIG_NF_CONNTRACK_ZONES, a client that uses one source port towards two nodes may hang";
-    this.#deps.log.warn(message, { reason });
-    return false;
+  #probe(): TaskFeatures {
+    const { kernel, log } = this.#deps;
+    const hasZones = hasConntrackZones(kernel);
+    if (!hasZones) {
+      log.warn("without CONFIG_NF_CONNTRACK_ZONES, a client that uses one source port towards two nodes may hang");
+    }
+    return { hasZones, joinsRawFields: canJoinRawFields(kernel), writesHeaders: canWriteHeaders(kernel) };
   }
 }
 

@@ -12,7 +12,6 @@ import {
   type KernelObject,
   marks,
   type NftLines,
-  type NftTable,
   nftTables,
   type TrackedConnection,
 } from "../../kernel/mod.ts";
@@ -24,12 +23,10 @@ import { meshElements } from "./desired.ts";
 const entry = "@ll,80,16";
 const setZone = `ct original zone set ${entry}`;
 
-/** A table that the kernel refuses if it has no zones. */
-export const zoneProbe: NftTable = {
-  family: "ip",
-  name: nftTables.meshTask.name,
-  body: baseChain(nftTables.meshTask, "zoning", [setZone]),
-};
+/** Weft 0.2 did not run with an nft that cannot join raw fields, so none of its connections lacks ICMP errors there. */
+interface RawFields {
+  readonly joinsRawFields: boolean;
+}
 
 /** ICMP errors, and where they quote a reply's destination address, destination port and source port. */
 const errors = {
@@ -44,17 +41,17 @@ const errors = {
  * The sets and the chain that choose the zone. The exceptions have names that a restart does not sweep, because a later
  * connection may have begun under one of them. nft needs a set of its own for raw fields.
  */
-export function zoneRules(family: IpFamily, link: string): NftLines {
+export function zoneRules(family: IpFamily, link: string, { joinsRawFields }: RawFields): NftLines {
   const { ip, address } = nftKeywords(family);
   const { match, quote } = errors[family];
   return [
     `set learntUnzoned { type ether_addr . ${address} . inet_service . inet_service; }`,
-    `set learntUnzonedQuotes { typeof ${entry} . ${quote}; }`,
+    joinsRawFields && `set learntUnzonedQuotes { typeof ${entry} . ${quote}; }`,
     "set migrating { type ifname; }",
     baseChain(nftTables.meshTask, "zoning", [
       `iifname != "${link}" accept`,
       `ether saddr . ${ip} saddr . th sport . th dport @learntUnzoned accept`,
-      `${match} ${entry} . ${quote} @learntUnzonedQuotes accept`,
+      joinsRawFields && `${match} ${entry} . ${quote} @learntUnzonedQuotes accept`,
       setZone,
     ]),
   ];
@@ -74,6 +71,7 @@ export function migrationElement(
 export function unzonedElements(
   task: { readonly path: string; readonly address: IpAddress },
   connections: readonly TrackedConnection[],
+  { joinsRawFields }: RawFields,
 ): readonly KernelObject[] {
   const elements = new Map<string, KernelObject>();
   for (const { original, mark } of connections) {
@@ -91,7 +89,8 @@ export function unzonedElements(
       sourcePort,
       destinationPort,
     );
-    elements.set(key, element("learntUnzoned", key)).set(quote, element("learntUnzonedQuotes", quote));
+    elements.set(key, element("learntUnzoned", key));
+    if (joinsRawFields) elements.set(quote, element("learntUnzonedQuotes", quote));
   }
   return [...elements.values()];
 }

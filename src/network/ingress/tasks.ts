@@ -155,7 +155,8 @@ export class MeshTasks implements AsyncDisposable {
     signal: AbortSignal,
   ): Promise<void> {
     programmed.set(entry, false);
-    await this.#deps.kernel.reconcile(unitOf(id, entry), isThere ? entryObjects(task, entry) : [], signal);
+    const objects = isThere ? entryObjects(task, entry, this.#tables.features) : [];
+    await this.#deps.kernel.reconcile(unitOf(id, entry), objects, signal);
     if (isThere) programmed.set(entry, true);
     else programmed.delete(entry);
     crashPoint("mesh.entry");

@@ -10,8 +10,18 @@
  * A task's start therefore adds a few elements, however many rules there are. Identities need a second register, the
  * packet's mark, which is only free in an overlay's namespace. On the host, members are exact addresses.
  */
+import { valueFor } from "../../base/groups.ts";
 import type { IpFamily } from "../../base/ip.ts";
-import { addMark, baseChain, chain, hasMark, marks, type NftTable, nftTables } from "../../kernel/mod.ts";
+import {
+  addMark,
+  baseChain,
+  chain,
+  type HeaderWrites,
+  hasMark,
+  marks,
+  type NftTable,
+  nftTables,
+} from "../../kernel/mod.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import { firstEphemeralPort } from "../flows/open-connections.ts";
 import { flowReportRules, silentReportRules } from "../flows/report-rules.ts";
@@ -29,21 +39,24 @@ type Check = Side | "multicast";
 const families = [4, 6] as const;
 const tuples = ["original", "reply"] as const;
 
-const tables = new Map<TableKind, NftTable>();
+const tables = new Map<string, NftTable>();
 
-export function judgeTable(kind: TableKind): NftTable {
-  const table = tables.get(kind) ?? {
-    family: "inet",
-    name: policyTableName,
-    body: `${flowReportRules}\n${body(kind)}`,
-    isWhole: true,
-    ...(kind === "host" && { isGuard: true, copyBody: `${silentReportRules}\n${body(kind)}` }),
-  };
-  tables.set(kind, table);
-  return table;
+/** Without `writesHeaders` it cannot judge multicast by receiver (multicast.ts). */
+export function judgeTable(kind: TableKind, { writesHeaders }: HeaderWrites): NftTable {
+  return valueFor(tables, `${kind} ${writesHeaders}`, () => {
+    const rules = body(kind, { writesHeaders });
+    return {
+      family: "inet",
+      name: policyTableName,
+      body: `${flowReportRules}\n${rules}`,
+      isWhole: true,
+      ...(kind === "host" && { isGuard: true, copyBody: `${silentReportRules}\n${rules}` }),
+    };
+  });
 }
 
-function body(kind: TableKind): string {
+function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
+  const multicastFamilies = writesHeaders ? families : [];
   const usedSides = kind === "host" ? sides : (["to", "from"] as const);
   return [
     ...sets(kind),
@@ -55,7 +68,7 @@ function body(kind: TableKind): string {
         sideChain(kind, { side: "from", family, tuple }),
         connectionChain(kind, family, tuple),
       ]),
-      ...multicastChains(kind, family),
+      ...(writesHeaders ? multicastChains(kind, family) : []),
       ...(kind === "host" ? hostChains(family) : []),
     ]),
     chain("stateless", [
@@ -68,7 +81,7 @@ function body(kind: TableKind): string {
     ]),
     chain(
       "multicast",
-      families.map((family) => `${nftKeywords(family).ip} daddr @subjects${family} goto multicast${family}`),
+      multicastFamilies.map((family) => `${nftKeywords(family).ip} daddr @subjects${family} goto multicast${family}`),
     ),
     pickUpChain(kind),
     chain("reversed", [
@@ -186,7 +199,7 @@ function verdictChains(kind: TableKind, side: Check): readonly string[] {
     kind === "overlay" && "meta mark 0 drop",
     clear,
     "meta l4proto tcp reject with tcp reset",
-    "reject with icmpx admin-prohibited",
+    "reject with icmpx type admin-prohibited",
   ];
   return [
     chain(`allow_${side}`, [`jump report_allowed_${side}`, clear]),

@@ -1,6 +1,6 @@
 import { valueFor } from "../../base/groups.ts";
 import { contains, familyOf, formatCidr, type IpAddress, isUnspecified } from "../../base/ip.ts";
-import type { KernelObject, Netns, NftElement, NftTable } from "../../kernel/mod.ts";
+import type { HeaderWrites, KernelObject, Netns, NftElement, NftTable } from "../../kernel/mod.ts";
 import { vethName } from "../drivers/bridge/desired.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
 import type { OpenConnection } from "../flows/open-connections.ts";
@@ -36,7 +36,7 @@ export interface PortWithPolicy {
   readonly targetPort: number;
 }
 
-export interface NamespaceState {
+export interface NamespaceState extends HeaderWrites {
   readonly networks: readonly PlannedNetwork[];
   readonly members: Members;
   readonly published: readonly PortWithPolicy[];
@@ -81,7 +81,8 @@ export class NamespacePlanner {
     if (first?.network.spec.ingress === true) return this.#planIngress(first.network, state.members);
     const ns = this.#ns;
     const draft: Draft = { state, parts: new Map(), subjects: new Map(), identityNumbers: new Map() };
-    const guards: Parts = new Map();
+    // Endpoints with one address on two bridges share an element.
+    const guards = new Map<string, NftElement>();
     const receivers: Parts = new Map();
     const filters: KernelObject[] = [];
     const networkIds = new Set<string>();
@@ -93,7 +94,7 @@ export class NamespacePlanner {
       }));
       const guarded = this.#guardElements(state.members, network, locals);
       const judged = locals.flatMap(({ member, policy }) => (policy === undefined ? [] : [{ member, policy }]));
-      if (guarded.length > 0) guards.set(network.id, guarded);
+      for (const element of guarded) guards.set(`${element.set} ${element.key}`, element);
       if (guarded.length + judged.length > 0) networkIds.add(network.id);
       if (judged.length === 0) continue;
       this.#addNetwork(draft, planned, judged);
@@ -112,9 +113,9 @@ export class NamespacePlanner {
     [this.#subjects, this.#identityNumbers] = [draft.subjects, draft.identityNumbers];
     const objects = [
       ...filters,
-      ...(guards.size > 0 ? this.#table(bridgeTable(ns), guards) : []),
-      ...(receivers.size > 0 ? this.#table(multicastTable, receivers) : []),
-      ...(isJudging ? this.#table(judgeTable(ns === "host" ? "host" : "overlay"), draft.parts) : []),
+      ...(guards.size > 0 ? this.#table(bridgeTable(ns), new Map([["all", [...guards.values()]]])) : []),
+      ...(receivers.size > 0 && state.writesHeaders ? this.#table(multicastTable, receivers) : []),
+      ...(isJudging ? this.#table(judgeTable(ns === "host" ? "host" : "overlay", state), draft.parts) : []),
     ];
     return { objects, isJudging, networkIds };
   }

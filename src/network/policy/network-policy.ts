@@ -4,7 +4,7 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
-import type { Kernel, Netns } from "../../kernel/mod.ts";
+import { canWriteHeaders, type Kernel, type Netns } from "../../kernel/mod.ts";
 import type { Seal, Store } from "../../store/mod.ts";
 import { ipv6For, type OverlayPolicy, unfilteredBridges } from "../drivers/overlay/mod.ts";
 import type { FlowDirectory, FlowEvent } from "../flows/model.ts";
@@ -431,6 +431,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
       hosts: this.hostAddresses,
       olderConnections: (id) => this.audit.olderConnections(id),
       namesOf: (id) => this.#names.of(id),
+      writesHeaders: canWriteHeaders(this.#deps.kernel),
     };
   }
 

@@ -1,7 +1,7 @@
 import { execFile, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { promisify } from "node:util";
-import type { Kernel } from "../../kernel/mod.ts";
+import { canWriteHeaders, type Kernel } from "../../kernel/mod.ts";
 import { bridgeTable } from "./bridge-table.ts";
 import { judgeTable } from "./judge-table.ts";
 
@@ -24,6 +24,6 @@ export function findPolicyProblem(kernel: Pick<Kernel, "tableError">, module: Br
   if (kernel.tableError(bridgeTable("host")) !== undefined) {
     return "the kernel does not filter bridges with nftables (CONFIG_NF_TABLES_BRIDGE)";
   }
-  const error = kernel.tableError(judgeTable("host"));
+  const error = kernel.tableError(judgeTable("host", { writesHeaders: canWriteHeaders(kernel) }));
   return error === undefined ? undefined : `the kernel refuses the rules: ${error.split("\n")[0]}`;
 }

@@ -1,5 +1,12 @@
 import { familyOf, type IpAddress, parseCidr } from "../../base/ip.ts";
-import { baseChain, type KernelObject, linkOfSysctl, type Netns, nftTables } from "../../kernel/mod.ts";
+import {
+  baseChain,
+  type HeaderWrites,
+  type KernelObject,
+  linkOfSysctl,
+  type Netns,
+  nftTables,
+} from "../../kernel/mod.ts";
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { hasMulticast, multicastRoutes } from "../drivers/overlay/mod.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
@@ -35,7 +42,7 @@ export function initialObjects(path: string): readonly KernelObject[] {
 export function sandboxObjects(
   { path, request, dns }: Pick<LiveSandbox, "path" | "request" | "dns">,
   attached: readonly Attached[],
-  hasLink: (link: string) => boolean,
+  { hasLink, writesHeaders }: HeaderWrites & { readonly hasLink: (link: string) => boolean },
 ): readonly KernelObject[] {
   const ns: Netns = { path };
   const objects: KernelObject[] = [...namespaceObjects(path)];
@@ -61,7 +68,10 @@ export function sandboxObjects(
   }
   const multicast = attached.find(({ network }) => hasMulticast(network.spec));
   if (multicast !== undefined) objects.push(...multicastRoutes(ns, multicast.endpoint.interfaceName));
-  if (dns !== undefined) objects.push(dnsTable(ns, dns, request.controlsNetwork === true));
+  if (dns !== undefined) {
+    const body = writesHeaders ? dnsRewriting(dns, request.controlsNetwork === true) : dnsTranslation(dns);
+    objects.push({ kind: "nft-table", ns, table: { family: "ip", name: nftTables.dns.name, body } });
+  }
   return [...objects, ...linkObjects(request.linkedHosts, attached)];
 }
 
@@ -95,23 +105,31 @@ function linkObjects(linked: SandboxRequest["linkedHosts"], attached: readonly A
   return [...new Set(keys)].map((key) => hostElement(4, "linked", key));
 }
 
+interface ResolverPorts {
+  readonly udpPort: number;
+  readonly tcpPort: number;
+}
+
 /**
  * Port 53 of 127.0.0.11 leads to the resolver's own ports, so that a container can use port 53 itself. Ports are
  * rewritten in both directions without NAT, so connection tracking stays off in the container. If Docker's chains
  * exist, they handle packets from addresses other than loopback: a node of kind asks its gateway, which they redirect
  * to the resolver, and the answer must pass connection tracking unchanged.
  */
-function dnsTable(
-  ns: Netns,
-  dns: { readonly udpPort: number; readonly tcpPort: number },
-  hasDnsChains: boolean,
-): KernelObject {
+function dnsRewriting(dns: ResolverPorts, hasDnsChains: boolean): string {
   const [fromLoopback, requested] = hasDnsChains ? [" ip saddr 127.0.0.0/8", " ip daddr 127.0.0.0/8"] : ["", ""];
-  const body = baseChain(nftTables.dns, "output", [
+  return baseChain(nftTables.dns, "output", [
     `ip daddr ${embeddedDnsAddress}${fromLoopback} udp dport 53 udp dport set ${dns.udpPort}`,
     `ip daddr ${embeddedDnsAddress}${fromLoopback} tcp dport 53 tcp dport set ${dns.tcpPort}`,
     `ip saddr ${embeddedDnsAddress}${requested} udp sport ${dns.udpPort} udp sport set 53`,
     `ip saddr ${embeddedDnsAddress}${requested} tcp sport ${dns.tcpPort} tcp sport set 53`,
   ]);
-  return { kind: "nft-table", ns, table: { family: "ip", name: nftTables.dns.name, body } };
+}
+
+/** Does the same by NAT, as Docker does, where the kernel forbids rules to write ports. */
+function dnsTranslation(dns: ResolverPorts): string {
+  return baseChain(nftTables.dns, "translate", [
+    `ip daddr ${embeddedDnsAddress} udp dport 53 dnat to ${embeddedDnsAddress}:${dns.udpPort}`,
+    `ip daddr ${embeddedDnsAddress} tcp dport 53 dnat to ${embeddedDnsAddress}:${dns.tcpPort}`,
+  ]);
 }

@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { messageOf, runAll } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
-import type { Kernel, KernelObject } from "../../kernel/mod.ts";
+import { canWriteHeaders, type Kernel, type KernelObject } from "../../kernel/mod.ts";
 import type { NetworksConfig } from "../config.ts";
 import type { Driver } from "../drivers/driver.ts";
 import type { EgressRoutes } from "../egress/task-routes.ts";
@@ -89,7 +89,7 @@ export class EndpointApplier implements Disposable {
       await Promise.all([joining, settleResolver(this.#deps, { live, attached: next }, signal)]);
       // For a new sandbox, a setting for a link that does not exist is a mistake, and fails.
       const hasLink = isNew ? () => true : this.#linksOf(live);
-      await this.#reconcile(live, sandboxObjects(live, next, hasLink), signal);
+      await this.#reconcile(live, this.#objectsOf(live, next, hasLink), signal);
       // In a sandbox that is taken over, programs may have changed these chains, so they are left as they are.
       if (live.fresh.size > 0) this.#offerDnsChains(live);
       crashPoint("sandbox.settle");
@@ -118,7 +118,7 @@ export class EndpointApplier implements Disposable {
   async refresh(live: LiveSandbox, signal: AbortSignal): Promise<void> {
     if (live.objects === undefined) return;
     const attached = attachedOf(live, this.#deps.catalogue);
-    await this.#reconcile(live, sandboxObjects(live, attached, this.#linksOf(live)), signal);
+    await this.#reconcile(live, this.#objectsOf(live, attached, this.#linksOf(live)), signal);
     for (const { endpoint } of attached) await this.#deps.sourceGuard.refresh(endpoint, signal);
     this.#offerDnsChains(live);
   }
@@ -138,6 +138,10 @@ export class EndpointApplier implements Disposable {
   #checkPolicy(live: LiveSandbox, wanted: readonly Attached[]): void {
     const networks = wanted.map(({ network }) => network);
     this.#deps.policy.check(ownerOf(live), networks, { hasResolver: networks.some(hasNames) });
+  }
+
+  #objectsOf(live: LiveSandbox, attached: readonly Attached[], hasLink: (link: string) => boolean) {
+    return sandboxObjects(live, attached, { hasLink, writesHeaders: canWriteHeaders(this.#deps.kernel) });
   }
 
   #linksOf({ path }: LiveSandbox): (link: string) => boolean {

@@ -2,12 +2,15 @@ import { familyOf, type IpAddress, type IpFamily, parseIp } from "../../base/ip.
 import {
   baseChain,
   chain,
+  type HeaderWrites,
   lateTablePrefix,
   type NftElement,
   type NftTable,
   nftLines,
   nftTables,
 } from "../../kernel/mod.ts";
+import { resolverAddress } from "../dns/server.ts";
+import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { ServiceState } from "./service-table.ts";
 import { nearestOf } from "./service-table.ts";
 import { affinitySlots, assignByHash, assignSlots, slotCounts } from "./slots.ts";
@@ -24,32 +27,39 @@ const affinitySeed = "0x77656674";
  * slots of each virtual IP, `slots` the backend of each slot. Only the first packet of a connection is looked up.
  * Forwarded packets pass `prerouting`, so a container that routes for others balances for them too. This works for all
  * protocols, ping included. Only the destination is translated. Loopback traffic, such as DNS queries, is not tracked.
+ *
+ * The slot passes through the packet's priority, because nft 1.0.2 cannot make a key of a number without a type. The
+ * mark may be a VPN's. The kernel clears the priority when the packet leaves the namespace.
  */
-function tableOf(ip: "ip" | "ip6", { type, loopback }: { readonly type: string; readonly loopback: string }): NftTable {
+function tableOf(family: IpFamily, hasDnsNat: boolean): NftTable {
+  const { ip, address: type } = nftKeywords(family);
+  const loopback = family === 4 ? "127.0.0.0/8" : "::1";
+  const isDns = (end: string) => family === 4 && hasDnsNat && `ip ${end} ${resolverAddress} accept`;
+  const picking = (name: string, pick: string) => chain(name, [`meta priority set ${pick} goto translate`]);
   return {
     family: ip,
     name: balancerTableName,
     isWhole: true,
     body: nftLines([
       `map services { type ${type} : verdict; }`,
-      `map slots { typeof ${ip} daddr . numgen random mod 2 : ${ip} daddr; }`,
-      ...slotCounts.map((count) =>
-        chain(`spread${count}`, [`dnat ${ip} to ${ip} daddr . numgen random mod ${count} map @slots`]),
-      ),
-      chain("stay", [
-        `dnat ${ip} to ${ip} daddr . jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed} map @slots`,
-      ]),
-      baseChain(nftTables.services, "untracked", [`${ip} daddr ${loopback} notrack`]),
+      `map slots { type ${type} . classid : ${type}; }`,
+      ...slotCounts.map((count) => picking(`spread${count}`, `numgen random mod ${count}`)),
+      picking("stay", `jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed}`),
+      chain("translate", [`dnat ${ip} to ${ip} daddr . meta priority map @slots`]),
+      baseChain(nftTables.services, "untracked", [isDns("daddr"), isDns("saddr"), `${ip} daddr ${loopback} notrack`]),
       baseChain(nftTables.services, "prerouting", [`${ip} daddr vmap @services`]),
       baseChain(nftTables.services, "output", [`${ip} daddr vmap @services`]),
     ]),
   };
 }
 
-export const balancerTables: Readonly<Record<IpFamily, NftTable>> = {
-  4: tableOf("ip", { type: "ipv4_addr", loopback: "127.0.0.0/8" }),
-  6: tableOf("ip6", { type: "ipv6_addr", loopback: "::1" }),
-};
+const plainTables = { 4: tableOf(4, false), 6: tableOf(6, false) };
+const tablesBesideDnsNat = { 4: tableOf(4, true), 6: tableOf(6, true) };
+
+/** `writesHeaders`: without it, queries reach the resolver by NAT, so they must be tracked. */
+export function balancerTable(family: IpFamily, { writesHeaders }: HeaderWrites): NftTable {
+  return (writesHeaders ? plainTables : tablesBesideDnsNat)[family];
+}
 
 /** The service as its clients see it over IPv6: with that virtual IP, and with the tasks that have such an address. */
 export function overIpv6(state: ServiceState): ServiceState {
@@ -72,7 +82,7 @@ export function balance(state: ServiceState, before: readonly IpAddress[], famil
   const taking = [...new Set(nearestOf(usable.filter(({ isDraining }) => !isDraining)).map(({ address }) => address))];
   const slots = sourceAffinity ? assignByHash(taking) : assignSlots(before, taking);
   const element = (set: string, key: string, value: string): NftElement => {
-    return { family: balancerTables[family].family, table: balancerTableName, set, key, value };
+    return { family: nftKeywords(family).ip, table: balancerTableName, set, key, value };
   };
   // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
   const verdict = slots.length === 0 ? "drop" : `goto ${sourceAffinity ? "stay" : `spread${slots.length}`}`;

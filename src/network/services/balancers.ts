@@ -5,10 +5,10 @@ import { messageOf } from "../../base/errors.ts";
 import type { IpAddress, IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
-import type { Kernel, KernelObject, Netns, NftElement } from "../../kernel/mod.ts";
+import { canWriteHeaders, type Kernel, type KernelObject, type Netns, type NftElement } from "../../kernel/mod.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { PeerTable } from "../swarm.ts";
-import { type BalancedService, balance, balancerTables, overIpv6, servedVirtualIps } from "./balancer-table.ts";
+import { type BalancedService, balance, balancerTable, overIpv6, servedVirtualIps } from "./balancer-table.ts";
 import { addressesOf, flushFlows, flushStaleFlows, keepsFlows, resetConnections } from "./flush-flows.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
@@ -239,7 +239,7 @@ export class Balancers implements AsyncDisposable {
     const ns: Netns = { path };
     const objects: KernelObject[] = [{ kind: "netns", path }];
     for (const family of hasIpv6 ? ([4, 6] as const) : ([4] as const)) {
-      const table = balancerTables[family];
+      const table = balancerTable(family, { writesHeaders: canWriteHeaders(kernel) });
       objects.push({ kind: "nft-table", ns, table });
       for (const name of networks) {
         const parts = this.#networks.get(name)?.families[family].parts;

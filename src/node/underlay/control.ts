@@ -1,9 +1,9 @@
 import { messageOf } from "../../base/errors.ts";
 import { allVisible } from "../../base/foreign-text.ts";
-import { checkWireGuard } from "../../kernel/mod.ts";
+import { checkWireGuard, type Kernel } from "../../kernel/mod.ts";
 import type { Administration } from "../../manager/mod.ts";
 import type { NodeTunnels, SwarmInfo, UnderlayControl } from "../../swarm/swarm.ts";
-import { type HostTunnels, hostTunnelsMessage } from "../../underlay/mod.ts";
+import { checkTunnelSupport, type HostTunnels, hostTunnelsMessage } from "../../underlay/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { QueryHandler } from "../queries/serve-queries.ts";
@@ -21,6 +21,7 @@ export function underlayControl(parts: {
   readonly here: () => HostTunnels | undefined;
   readonly info: () => SwarmInfo;
   readonly hostname: string;
+  readonly kernel: Pick<Kernel, "tableError">;
 }): UnderlayControl {
   const { administration, here, info, hostname } = parts;
   const queryTunnels = async ({ id, description, status }: Node): Promise<NodeTunnels> => {
@@ -39,6 +40,7 @@ export function underlayControl(parts: {
     async enable(request) {
       await administration.inspect();
       checkWireGuard();
+      checkTunnelSupport(parts.kernel);
       await administration.enableUnderlay(request);
     },
     disable: () => administration.disableUnderlay(),

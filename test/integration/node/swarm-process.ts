@@ -56,6 +56,7 @@ await using swarm = await openSwarm(
       links: () => [eth0],
       routes: () => [],
       securityProblem: () => undefined,
+      tableError: () => undefined,
       watchAddresses: () => ({ [Symbol.dispose]: () => {} }),
     },
     networks: () => networks as unknown as NodeNetworks,
