@@ -99,6 +99,8 @@ export function hostObjects(state: HostState): readonly KernelObject[] {
     { sourcePort: dataPathPort },
     { destinationPort: gossipPort },
     { protocol: espProtocol },
+    // A frame is routed again when it gets this mark, and Linux 5.10 leaves out the ports then.
+    { mark: marks.encrypt.value },
   ];
   return [
     ...matches.map((match, at): KernelObject => {

@@ -51,10 +51,30 @@ function warmNodeCache(home: string, cache: string, files: readonly string[]): s
 /** A line by which the runner in the machine tells the one outside how long a file took. */
 export const setClock = (file: string, seconds: number) => `time    ${file} ${seconds}`;
 
-/** Runs test files in one virtual machine. If the machine does not start or does not end, this is a failure. */
+/** The folder in .weft/tools with the kernel for a file: `linux-5.10.test.ts` gets that version. */
+function kernelFor(file: string): string {
+  const [, version] = /\/linux(-[\d.]+)\.test\.ts$/.exec(file) ?? [];
+  return `kernel${version ?? ""}`;
+}
+
+/** Runs test files in one virtual machine for each kernel. A machine that does not start or does not end is a failure. */
 export async function runMachine(
   home: string,
-  { files, testName }: Pick<Part, "files" | "testName">,
+  part: Pick<Part, "files" | "testName">,
+  print: Print,
+  time: (file: string, seconds: number) => void,
+): Promise<Totals> {
+  const sum = { passed: 0, failed: 0, skipped: 0 };
+  for (const [kernel, files] of Map.groupBy(part.files, kernelFor)) {
+    const totals = await runUnder(home, { ...part, kernel, files }, print, time);
+    for (const kind of ["passed", "failed", "skipped"] as const) sum[kind] += totals[kind];
+  }
+  return sum;
+}
+
+async function runUnder(
+  home: string,
+  { kernel, files, testName }: Pick<Part, "files" | "testName"> & { readonly kernel: string },
   print: Print,
   time: (file: string, seconds: number) => void,
 ): Promise<Totals> {
@@ -81,7 +101,7 @@ export async function runMachine(
   const problem = warmNodeCache(home, cache, files);
   if (problem !== undefined) return fail(problem);
   const command = [
-    ...[...machineCommand, "-m", "6000", "-t", String(limitSeconds)],
+    ...[...machineCommand, "-k", kernel, "-m", "6000", "-t", String(limitSeconds)],
     ...Object.entries(environment).flatMap(([name, value]) => ["-e", `${name}=${value}`]),
     ...["--", process.execPath, ...emulatedFlags, `${home}tools/test-runner/main.ts`],
     ...[...files, ...(testName === undefined ? [] : [testName])],
