@@ -228,7 +228,7 @@ export function formatEnabled({
   }
   if (unable.length > 0) {
     lines.push(
-      `No proxy runs on ${unable.join(", ")}, so other nodes serve their clients. To change that, run there: apt install haproxy`,
+      `No proxy runs on ${unable.join(", ")}, so other nodes serve their clients. To change that, install haproxy 2.6 or newer there`,
     );
   }
   for (const id of untrusted) {

@@ -3,6 +3,8 @@
  * HAProxy on this node follow the labels and the tasks. Managers send the services to the nodes, and the swarm runs the
  * proxies as a service of its own.
  */
+
+export { haproxyProblem } from "./haproxy/program.ts";
 export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/settings.ts";
 export { KnownCertificates } from "./known-certificates.ts";
 export { drainLabel, drainMsOf } from "./labels/weft.ts";
@@ -25,7 +27,7 @@ export { type OrdersOptions, runOrders } from "./orders/orders.ts";
 export { ordersSwarm, readDnsCredentials } from "./orders/swarm.ts";
 export { HttpProxy } from "./proxy.ts";
 export { withSupervisor } from "./proxy-container.ts";
-export { hasHaproxy, withProxyImage } from "./proxy-image.ts";
+export { withProxyImage } from "./proxy-image.ts";
 export {
   ableLabel,
   isProxyTask,

@@ -1,20 +1,13 @@
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { pack } from "tar-stream";
 import { EngineError, hasCode } from "../base/errors.ts";
 import type { Images, ImageToRun } from "../engine/mod.ts";
+import { haproxyProblem } from "./haproxy/program.ts";
 
 /** The image of the proxies' containers. Nodes build it themselves, and no registry is asked. */
 export const proxyImage = "weft-http:1";
-
-const program = "/usr/sbin/haproxy";
-
-/** Whether Debian's package is installed on this host. */
-export function hasHaproxy(): boolean {
-  return existsSync(program);
-}
 
 type TaskImages = Pick<Images, "toRun" | "find" | "pull" | "events">;
 
@@ -42,9 +35,8 @@ async function ensureProxyImage(
 ): Promise<void> {
   // Without any progress the caller would give up, as on a registry that does not answer.
   progress({ status: "Making the image of the HTTP proxies" });
-  if (!hasHaproxy()) {
-    throw new EngineError("unavailable", "haproxy 2.6 or newer is missing on this node: apt install haproxy");
-  }
+  const problem = haproxyProblem();
+  if (problem !== undefined) throw new EngineError("unavailable", problem);
   try {
     await ownImage(images);
   } catch (error) {

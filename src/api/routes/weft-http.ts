@@ -168,7 +168,7 @@ function isUp({ status }: Node): boolean {
 /** The reason why no proxy can run on this node; empty if one can. */
 function problemOf(node: Node): string {
   if (!isUp(node)) return "the node is down";
-  if (!isAble(node)) return "haproxy or Weft is missing there: apt install haproxy";
+  if (!isAble(node)) return "Weft, or haproxy 2.6 or newer, is missing there: install it";
   if (isTrusted(node)) return "";
   return `it is not trusted with the certificates' keys; to trust it: docker node update --label-add ${trustLabel.name}=${trustLabel.value} ${node.id}`;
 }

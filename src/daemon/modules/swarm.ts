@@ -11,7 +11,7 @@ import type { Edge } from "../../edge/mod.ts";
 import { FullDisk } from "../../engine/mod.ts";
 import type { HostFlows } from "../../flows/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
-import { ableLabel, hasHaproxy, type ReceivedRoutes } from "../../http-routing/mod.ts";
+import { ableLabel, haproxyProblem, type ReceivedRoutes } from "../../http-routing/mod.ts";
 import type { HostKernel } from "../../kernel/mod.ts";
 import type { HostPolicy, NodeNetworks } from "../../network/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine } from "../../node/mod.ts";
@@ -72,7 +72,7 @@ export function openNode(
       hostname: hostname(),
       engineVersion: dockerVersion,
       get labels() {
-        const able = hasHaproxy() ? { [ableLabel.name]: ableLabel.value } : {};
+        const able = haproxyProblem() === undefined ? { [ableLabel.name]: ableLabel.value } : {};
         const full = disk.isFull ? { [fullDiskLabel.name]: fullDiskLabel.value } : {};
         return { ...engineLabels(config().labels), ...able, ...full };
       },

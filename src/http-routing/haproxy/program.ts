@@ -1,0 +1,37 @@
+// Finds out whether this host's HAProxy can run a proxy. Ubuntu 22.04 and RHEL 9 have 2.4, which cannot.
+import { spawnSync } from "node:child_process";
+import { statSync } from "node:fs";
+import { installCommand } from "../../base/host-packages.ts";
+
+const program = "/usr/sbin/haproxy";
+const oldest = { major: 2, minor: 6 };
+const neededFeatures = ["LUA", "OPENSSL"];
+const wanted = `haproxy ${oldest.major}.${oldest.minor} or newer`;
+
+let known: { readonly file: string; readonly problem: string | undefined } | undefined;
+
+/** Why no proxy can run here, with the remedy; undefined if one can. The program runs once after each installation. */
+export function haproxyProblem(): string | undefined {
+  const stat = statSync(program, { throwIfNoEntry: false });
+  if (stat === undefined) return `${wanted} is missing on this node: ${installCommand(["haproxy"])}`;
+  const file = `${stat.ino} ${stat.mtimeMs}`;
+  if (known?.file !== file) {
+    const { stdout } = spawnSync(program, ["-vv"], { encoding: "utf8", timeout: 1000, killSignal: "SIGKILL" });
+    known = { file, problem: problemOfBuild(stdout ?? "") };
+  }
+  return known.problem;
+}
+
+/** Reads the output of `haproxy -vv`. What it does not say counts as fine, because the proxy's start shows it. Pure. */
+export function problemOfBuild(output: string): string | undefined {
+  const remedy = `install ${wanted} with Lua and OpenSSL at ${program}, or let other nodes run the proxies`;
+  const [, major, minor] = /^HA-?Proxy version (\d+)\.(\d+)/m.exec(output) ?? [];
+  if ((Number(major) - oldest.major || Number(minor) - oldest.minor) < 0) {
+    return `haproxy ${major}.${minor} on this node is too old: ${remedy}`;
+  }
+  const features = /^Feature list *:(.*)$/m.exec(output)?.[1]?.split(" ") ?? [];
+  const missing = neededFeatures.filter((name) => features.includes(`-${name}`));
+  return missing.length === 0
+    ? undefined
+    : `haproxy on this node was built without ${missing.join(" and ")}: ${remedy}`;
+}
