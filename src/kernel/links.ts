@@ -6,6 +6,7 @@ import { ensureAdopted, releaseAdopted } from "./adopted-link.ts";
 import { errno } from "./ffi/errno.ts";
 import { isNotFound, KernelError } from "./kernel.ts";
 import { type Link, type Netns, nsKey, objectKey } from "./model.ts";
+import { moduleRemedy } from "./modules.ts";
 import {
   aliasOf,
   changeLink,
@@ -48,9 +49,21 @@ export function ensureLink(namespaces: Namespaces, step: Ensure, context: StepCo
   const { ns, link } = step.object;
   // Another unit's link of that name may be being removed, and must not be adopted.
   const gone = link.type === "loopback" ? undefined : namespaces.get(ns).reaper().gone(link.name);
-  return gone === undefined
-    ? ensureFreeLink(namespaces, step, context)
-    : gone.then(() => ensureFreeLink(namespaces, step, context));
+  const ensure = () => {
+    try {
+      return ensureFreeLink(namespaces, step, context);
+    } catch (error) {
+      throw namingModule(error, link.type);
+    }
+  };
+  return gone === undefined ? ensure() : gone.then(ensure);
+}
+
+/** Adds the remedy to the kernel's refusal of a kind of link that it does not have. */
+function namingModule(error: unknown, type: string): unknown {
+  if (!(error instanceof KernelError) || !error.message.includes("Unknown device type")) return error;
+  const remedy = moduleRemedy(type === "vlan" ? "8021q" : type);
+  return new KernelError(error.step, error.errno, `the kernel has no ${type} devices: ${remedy}`);
 }
 
 function ensureFreeLink(namespaces: Namespaces, step: Ensure, context: StepContext): Applied {

@@ -16,6 +16,7 @@ export { SpareMemory } from "./ffi/spare-memory.ts";
 export { setUserTimeout } from "./ffi/user-timeout.ts";
 export * from "./kernel.ts";
 export * from "./model.ts";
+export { moduleRemedy } from "./modules.ts";
 export { mainTable } from "./netlink/route.ts";
 export { hostNamespaceId, namespaceId } from "./netns/identity.ts";
 export type { ForeignChainName, ForeignChains } from "./nftables/foreign.ts";

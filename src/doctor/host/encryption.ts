@@ -1,3 +1,4 @@
+import { moduleRemedy } from "../../kernel/mod.ts";
 import type { EncryptedNetwork, EncryptionReport } from "../../network/mod.ts";
 import type { Cause } from "./check.ts";
 
@@ -12,8 +13,7 @@ export function findEncryptionProblems(now: EncryptionReport, before: Encryption
       severity: up.length > 0 ? "error" : "warning",
       what: `this host cannot encrypt: ${problem}`,
       evidence: [],
-      remedy:
-        "load the kernel modules: modprobe esp4 esp6 (if this is a container, on its host); until then tasks of encrypted networks run on other nodes",
+      remedy: `${moduleRemedy("esp4")}. IPv6 needs esp6. Until then tasks of encrypted networks run on other nodes`,
     });
   }
   if (keyTags.length === 0 && up.length > 0) {

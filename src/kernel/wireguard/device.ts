@@ -1,8 +1,10 @@
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
+import { installCommand } from "../../base/host-packages.ts";
 import { findProgram } from "../../base/programs.ts";
 import { isFeatureDisabled } from "../disabled-features.ts";
 import type { Kernel } from "../kernel.ts";
+import { moduleRemedy } from "../modules.ts";
 import { controlInKernel, isInKernel } from "./in-kernel.ts";
 import { controlInProgram, isProgramRunning, type ProgramLocation, startProgram } from "./in-program.ts";
 import { type DeviceControl, type DeviceState, planDevice } from "./model.ts";
@@ -71,7 +73,6 @@ export function checkWireGuard(): string | undefined {
     const program = findProgram("wireguard-go");
     if (program !== undefined) return program;
   }
-  const remedy =
-    "use Linux 5.6 or newer with the module wireguard, as every current distribution has it, or install the slower wireguard-go (apt-get install wireguard-go)";
+  const remedy = `${moduleRemedy("wireguard")}. Or install the slower wireguard-go: ${installCommand(["wireguard-go"])}`;
   throw new EngineError("unsupported", `this host's kernel has no WireGuard: ${remedy}`);
 }

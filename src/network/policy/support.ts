@@ -1,7 +1,7 @@
 import { execFile, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { promisify } from "node:util";
-import { canWriteHeaders, type Kernel } from "../../kernel/mod.ts";
+import { canWriteHeaders, type Kernel, moduleRemedy } from "../../kernel/mod.ts";
 import { bridgeTable } from "./bridge-table.ts";
 import { judgeTable } from "./judge-table.ts";
 
@@ -20,10 +20,11 @@ export const brNetfilter: BridgeModule = {
 
 /** Why this host cannot enforce network policy, in words for users; undefined if it can. Changes nothing. */
 export function findPolicyProblem(kernel: Pick<Kernel, "tableError">, module: BridgeModule): string | undefined {
-  if (!module.isLoaded() && !module.canLoad()) return "the kernel module br_netfilter is missing";
+  if (!module.isLoaded() && !module.canLoad())
+    return `the kernel module br_netfilter is missing: ${moduleRemedy("br_netfilter")}`;
   if (kernel.tableError(bridgeTable("host")) !== undefined) {
     return "the kernel does not filter bridges with nftables (CONFIG_NF_TABLES_BRIDGE)";
   }
   const error = kernel.tableError(judgeTable("host", { writesHeaders: canWriteHeaders(kernel) }));
-  return error === undefined ? undefined : `the kernel refuses the rules: ${error.split("\n")[0]}`;
+  return error === undefined ? undefined : `the kernel or nftables refuses the rules: ${error.split("\n")[0]}`;
 }

@@ -258,14 +258,11 @@ test("tunnels in a working swarm", { timeout: 1_200_000 }, async (t) => {
       await must(lab.inHost(1, "ip", "rule", "add", "dport", "7946", "table", "2003134068", "priority", "5103"));
       await restart(lab, 1, { environment: { WEFT_WITHOUT: "wireguard" } });
       assert.deepEqual(await partsOn(lab, 1), []);
-      await assert.rejects(
-        fetchUnderlay(lab, 1, "/enable", {}),
-        /kernel has no WireGuard.*apt-get install wireguard-go/,
-      );
+      await assert.rejects(fetchUnderlay(lab, 1, "/enable", {}), /kernel has no WireGuard.*apt install wireguard-go/);
       await lab.ok(1, "swarm", "leave", "--force");
       const other = await lab.ok(2, "swarm", "join-token", "-q", "worker");
       const { stderr } = await lab.docker(1, "swarm", "join", "--token", other, `${publicAddress(2)}:2377`);
-      assert.match(stderr, /cannot join.*kernel has no WireGuard.*apt-get install wireguard-go/);
+      assert.match(stderr, /cannot join.*kernel has no WireGuard.*apt install wireguard-go/);
       assert.equal((await lab.ok(2, "node", "ls", "-q")).split("\n").length, 2);
     });
   });
