@@ -85,6 +85,7 @@ export const causes = {
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts find no path to each other",
   WEFT703: "a tunnel runs over TCP",
+  WEFT704: "packets of encrypted networks leave outside the tunnels",
   WEFT711: "a node cannot be a WireGuard peer's gateway",
   WEFT712: "a WireGuard peer has never reached a gateway",
   WEFT801: "no node holds a floating address",

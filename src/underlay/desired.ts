@@ -44,6 +44,9 @@ export const vxlanBytes = 50;
 const { id: hostRoutingTable, firstRule } = routingTables.tunnels;
 const espProtocol = 50;
 
+/** The name of the counter of encrypted networks' packets that have left outside the tunnels. */
+export const bypassCounter = "bypassed";
+
 const alone = (address: IpAddress): Cidr => ({ address, prefix: 32 });
 
 /** The addresses that belong to a peer's tunnel. Its address behind this host comes last, if this host is a relay. */
@@ -147,6 +150,15 @@ function tableBody(state: HostState): string {
       "drop",
     ]),
     unlessEmpty("plain", when(isClosed(state), `udp dport ${dataPathPort} iifname != { ${device}, "lo" } drop`)),
+    `counter ${bypassCounter} { }`,
+    // The check in `leaving` comes before these packets are routed again.
+    unlessEmpty(
+      "bypassing",
+      when(
+        isClosed(state),
+        `meta mark ${marks.encrypt.value} oifname != { ${device}, "lo" } counter name ${bypassCounter}`,
+      ),
+    ),
     unlessEmpty("passing", [
       // Clients of the routing mesh may be behind firewalls that drop ICMP, so they learn the size at the start.
       `iifname "${gatewayBridgeName}" ct status dnat tcp flags & (syn | ack) == syn | ack tcp option maxseg size set ${minMss}`,

@@ -4,6 +4,7 @@
  * decide who is a member; this module gets their directory.
  */
 export { isHostAddress, isPrivate, isSpecial, maxNumber, maxRelays, subnetPrefix, tunnelAddress } from "./addresses.ts";
+export { bypassCounter } from "./desired.ts";
 export { type Directory, decodeDirectory, type Member } from "./directory.ts";
 export { checkTunnelSupport, hostEndpoints, underlayDevice } from "./host.ts";
 export { isPublicKey, newPrivateKey, publicKeyOf } from "./keys.ts";

@@ -3,9 +3,10 @@ import type { IpAddress } from "../../base/ip.ts";
 import type { Edge } from "../../edge/mod.ts";
 import { type ContainerList, volumeWarnings } from "../../engine/mod.ts";
 import type { Gossip, GossipMember } from "../../gossip/mod.ts";
-import { canWriteHeaders, cardCounters, type Kernel } from "../../kernel/mod.ts";
+import { canWriteHeaders, cardCounters, type Kernel, nftTables } from "../../kernel/mod.ts";
 import type { FirewallReport, NetworkInspector, Networks, SwarmNetworks } from "../../network/mod.ts";
 import { hasFullDisk, type Swarm } from "../../swarm/mod.ts";
+import { bypassCounter } from "../../underlay/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { LoadReader } from "./load.ts";
@@ -56,11 +57,13 @@ export async function readHost(
     readCounters(links.flatMap(({ name, isOurs }) => (isOurs ? [] : [name]))),
   ]);
   const tables = await options.examiner.tableUsage();
+  const underlay = options.swarm.underlay.here();
   const runtimes = await options.runtimes();
   return {
     node: options.node,
     swarm,
-    underlay: options.swarm.underlay.here(),
+    underlay,
+    bypassedPackets: underlay && (await readBypassed(kernel)),
     edge: options.edge.report(),
     encryption,
     ...firewall,
@@ -88,6 +91,11 @@ export async function readHost(
       .list()
       .flatMap(({ name, mounts }) => volumeWarnings(mounts).map((remark) => ({ of: name, remark }))),
   };
+}
+
+async function readBypassed(kernel: Kernel): Promise<bigint | undefined> {
+  const counters = await kernel.nftCounters("host", { family: "inet", name: nftTables.underlay.name });
+  return counters.get(bypassCounter)?.packets;
 }
 
 async function readFirewall(

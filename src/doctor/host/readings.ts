@@ -16,6 +16,8 @@ export interface HostReadings {
   readonly serviceVolumes?: readonly VolumeStatus[] | undefined;
   /** Missing if the swarm has no WireGuard tunnels. */
   readonly underlay?: HostTunnels | undefined;
+  /** How many packets of encrypted networks have left outside of these tunnels. */
+  readonly bypassedPackets?: bigint | undefined;
   readonly encryption: EncryptionReport;
   readonly firewall: Pick<FirewallReport, "chains">;
   /** Ports that containers or services should have published, but which another program uses. */

@@ -1,3 +1,4 @@
+import { routingTables } from "../../kernel/mod.ts";
 import type { HostTunnels, PeerReport } from "../../underlay/mod.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 import type { HostReadings, SwarmReadings } from "./readings.ts";
@@ -10,14 +11,16 @@ export const underlayCheck: HostCheck = {
     const count = (path: PeerReport["path"]) => underlay.peers.filter((peer) => peer.path === path).length;
     return `${count("direct")} direct, ${count("relayed")} relayed, ${count("tcp")} over TCP`;
   },
-  find: ([before, { underlay }]) => {
+  find: ([before, { underlay, bypassedPackets = 0n }]) => {
     if (underlay === undefined) return [];
     if (underlay.fault !== "") return [withoutDevice(underlay)];
     const wasLost = new Set(before.underlay?.peers.filter(isLost).map(({ nodeId }) => nodeId));
-    return underlay.peers.flatMap((peer) => {
+    const paths = underlay.peers.flatMap((peer) => {
       if (isLost(peer)) return wasLost.has(peer.nodeId) ? withoutPath("this host", underlay.port, peer) : [];
       return peer.path === "tcp" ? overTcp(underlay.port, peer) : [];
     });
+    const bypassed = bypassedPackets - (before.bypassedPackets ?? bypassedPackets);
+    return bypassed > 0n ? [...paths, outsideTunnels(bypassed)] : paths;
   },
 };
 
@@ -35,6 +38,14 @@ function withoutDevice({ fault: problem }: HostTunnels): Cause {
     what: "this host cannot open its WireGuard tunnels, so its containers may not reach those on other hosts",
     evidence: [problem],
     remedy: "mend what the line above names; weftd tries again by itself",
+  });
+}
+
+function outsideTunnels(packets: bigint): Cause {
+  return cause("WEFT704", "error", {
+    what: "packets of encrypted networks leave this host outside the tunnels, so they may not arrive",
+    evidence: [`${packets} packets just now`],
+    remedy: `ip rule shows which routing rules come before priority ${routingTables.tunnels.firstRule}; move those that match behind Weft's`,
   });
 }
 

@@ -156,6 +156,7 @@ export const nftTables = {
     probes: { hook: "input", priority: 300, purpose: "Separates probes from WireGuard's packets" },
     passing: { hook: "forward", priority: filter - 14, purpose: "Relays, and limits the segment size of the mesh's clients" },
     leaving: { hook: "output", priority: raw, purpose: "Gives probes WireGuard's port, and keeps VXLAN in the tunnels" },
+    bypassing: { hook: "postrouting", priority: afterOthers, purpose: "Counts encrypted networks' packets outside the tunnels" },
   } },
   encrypted: { name: "weft-encrypted", where: ["host"], when: "with encrypted networks", chains: {
     coming: { hook: "input", priority: raw, purpose: "Drops frames that came without encryption" },
