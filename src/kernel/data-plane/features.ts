@@ -1,4 +1,4 @@
-// What rules may contain on this host. Each feature is tried, because distributions backport and restrict.
+// Finds out what rules may contain on this host. Each feature is tried, because distributions backport and restrict.
 import { EngineError } from "../../base/errors.ts";
 import { valueFor } from "../../base/groups.ts";
 import { isFeatureDisabled } from "../disabled-features.ts";
@@ -37,7 +37,7 @@ export function requireHeaderWrites(kernel: Checker, cannot: string): void {
 }
 
 /** Whether the key of a set may combine fields that have no name. nftables 1.0.2 cannot. */
-export const canJoinRawFields = probe("set probe { typeof @th,0,16 . @th,16,16; }", "variable sized");
+export const canJoinRawFields = probe("set probe { typeof @th,64,16 . @th,80,16; }", "variable sized");
 
 /** Whether connection tracking has zones (CONFIG_NF_CONNTRACK_ZONES). */
 export const hasConntrackZones = probe(chain("probe", ["ct original zone set 1"]), "not supported");

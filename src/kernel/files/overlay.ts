@@ -1,4 +1,4 @@
-// How overlay file systems mark what a layer deletes. Our mounts must agree with containerd's, which share the layers.
+// Overlay file systems mark what a layer deletes. Our mounts must do it like containerd's, which share the layers.
 import { existsSync, readFileSync } from "node:fs";
 import { getXattr, setXattr } from "../ffi/filesystem.ts";
 

@@ -40,7 +40,7 @@ export function meshTaskOf(endpoint: Endpoint, path: string): MeshTask | undefin
 const localTable = 255;
 const everywhere = parseCidr("::/0");
 
-/** What this host's kernel and nftables allow. */
+/** The features of this host's kernel and nftables. */
 export interface TaskFeatures extends HeaderWrites {
   readonly hasZones: boolean;
   readonly joinsRawFields: boolean;

@@ -13,6 +13,7 @@ import { withLab } from "../../../support/lab.ts";
 const root = `${home}/.weft/tools/nft-0.9/usr`;
 process.env["LD_LIBRARY_PATH"] = globSync(`${root}/lib/*-linux-gnu*`).join(":");
 process.env["PATH"] = `${root}/sbin:${process.env["PATH"]}`;
+process.env["WEFTD_NODE_FLAGS"] = `--import=${import.meta.dirname}/mend-0.9.8.ts`;
 
 test("packets and reports follow the model with an older nftables, whose nft lists our tables", async (t) => {
   await withLab("woldnft", 2, async (lab) => {
