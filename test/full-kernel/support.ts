@@ -27,6 +27,17 @@ export function useRuntime(runtime: "runc" | "crun"): void {
 // Here runc needs three times as long to start a process.
 useRuntime("crun");
 
+/**
+ * Lets the kernel load and test the cipher of encrypted networks. weftd's first trial would wait for that, which takes
+ * longer here than `docker swarm init` waits.
+ */
+export async function loadCipher(): Promise<void> {
+  const state = "src 192.0.2.1 dst 192.0.2.2 proto esp spi 256";
+  const cipher = `aead 'rfc4106(gcm(aes))' 0x${"00".repeat(20)} 64`;
+  const added = await command(["unshare", "--net", "sh", "-c", `ip xfrm state add ${state} ${cipher}`]);
+  assert.equal(added.code, 0, added.output);
+}
+
 type Docker = (...args: readonly string[]) => Promise<string>;
 
 /** Joins a swarm. An engine stops waiting after 20 s and goes on in the background, which is what happens here. */

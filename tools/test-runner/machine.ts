@@ -24,6 +24,9 @@ const emulatedFlags = [
   "--initial-old-space-size=128",
 ];
 
+/** The variables that choose combinations of the connectivity suite, and its timeout. */
+const passedVariables = ["WEFT_CONDITIONS", "WEFT_PROBE_TIMEOUT_S"];
+
 /**
  * Prepares Node's compile cache for the machine, with the sources without their types (tools/test-runner/warm-cache.ts says why),
  * and with the programs, which are started for their help texts. weftd is left out, because its first start in the
@@ -103,6 +106,7 @@ async function runUnder(
   const command = [
     ...[...machineCommand, "-k", kernel, "-m", "6000", "-t", String(limitSeconds)],
     ...Object.entries(environment).flatMap(([name, value]) => ["-e", `${name}=${value}`]),
+    ...passedVariables.flatMap((name) => (process.env[name] === undefined ? [] : ["-e", name])),
     ...["--", process.execPath, ...emulatedFlags, `${home}tools/test-runner/main.ts`],
     ...[...files, ...(testName === undefined ? [] : [testName])],
   ];

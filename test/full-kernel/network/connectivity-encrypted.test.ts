@@ -2,9 +2,10 @@ import { test } from "node:test";
 import { sample } from "../../connectivity/conditions.ts";
 import { hostsOfLab } from "../../connectivity/hosts.ts";
 import { testCombinations } from "../../connectivity/suite.ts";
-import { joinSwarm, withLab } from "../support.ts";
+import { joinSwarm, loadCipher, withLab } from "../support.ts";
 
 test("packets and reports follow the model on encrypted overlays", async (t) => {
+  await loadCipher();
   await withLab("connesp", 2, async (lab) => {
     const { address } = lab.host(1);
     await lab.ok(1, "swarm", "init", "--advertise-addr", address);
