@@ -175,6 +175,8 @@ function requestOf(call: Call, modules: ApiModules): BuildRequest {
 async function prune({ query }: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(query.text("filters"), [
     ...["until", "unused-for", "id", "parent", "type", "description", "inuse", "shared", "private"],
+    // compat: `docker system prune` passes these on. The cache has no labels, and dockerd ignores them too.
+    ...["label", "label!"],
   ]);
   if (!filters.exact("id", cacheId) || !filters.exact("type", cacheType)) return json(pruned(0));
   const until = filters.get("until").length === 0 ? undefined : pruneBoundary(filters, modules.clock.wall());
