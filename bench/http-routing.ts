@@ -1,5 +1,6 @@
 // HTTP routing beside HAProxy alone with a file written by hand, in the same kind of container on the same network:
-// node bench/http-routing.ts [RUNS]. As root; needs haproxy, wrk and nginx (tools/setup.sh).
+// node bench/http-routing.ts [RUNS]. As root; needs haproxy, wrk and nginx (tools/setup.sh). Where `traefik` is on PATH,
+// it runs beside them, also with middlewares.
 import { setTimeout as sleep } from "node:timers/promises";
 import { home } from "../src/base/installation.ts";
 import { appImage, loadAppImage } from "../test/support/app-image.ts";
@@ -32,6 +33,33 @@ backend shop
 ${addresses.map((address, index) => `  server s${index} ${address}:80`).join("\n")}
 `;
 
+const user = "ann:$2y$05$BN9tBeqb2bNocVgd.ghzWeNCn1IrVvK9PHXjJP1/H9U1CB12rd/nS";
+const credentials = ["-H", `Authorization: Basic ${Buffer.from("ann:pä:ss word").toString("base64")}`];
+
+/** One middleware for each name, by our label and for Traefik. The tasks also answer as the sign-in service. */
+const middlewares = {
+  headers: ["weft.http.response-header.X-Frame-Options=DENY", { headers: { frameDeny: true } }],
+  password: [`weft.http.users=${user}`, { basicAuth: { users: [user] } }],
+  "sign-in": ["weft.http.auth=http://shop/", { forwardAuth: { address: "http://shop/" } }],
+} as const;
+
+function forTraefik(addresses: readonly string[]): string {
+  const names = Object.keys(middlewares);
+  const routers = ["shop", ...names].map((name) => [
+    name,
+    { rule: `Host(\`${name}.example.com\`)`, service: "shop", middlewares: names.filter((one) => one === name) },
+  ]);
+  return JSON.stringify({
+    http: {
+      routers: Object.fromEntries(routers),
+      middlewares: Object.fromEntries(Object.entries(middlewares).map(([name, [, one]]) => [name, one])),
+      services: { shop: { loadBalancer: { servers: addresses.map((address) => ({ url: `http://${address}` })) } } },
+    },
+  });
+}
+
+const traefik = (await command(["sh", "-c", "command -v traefik"])).stdout.trim();
+
 await withLab("wbhttp", 1, async (lab) => {
   await loadAppImage(lab);
   const { address, socket } = lab.host(1);
@@ -57,16 +85,52 @@ await withLab("wbhttp", 1, async (lab) => {
     await docker(...fixed, "--name", `hand${port}`, ...mount, "weft-http:1", ...config);
   }
 
+  const at = (port: number, name = "shop") => [
+    "-H",
+    `Host: ${name}.example.com`,
+    ...(name === "password" ? credentials : []),
+    `http://${address}:${port}/`,
+  ];
+  const urls: Record<string, readonly string[]> = {
+    weft: at(80),
+    "by hand": at(8081),
+    "by hand, with retries": at(8082),
+  };
+  if (traefik !== "") {
+    const flags = "--entrypoints.web.address=:80 --providers.file.filename=/tmp/t.yml --global.checknewversion=false";
+    const start = ["sh", "-c", `echo '${forTraefik(addresses)}' >/tmp/t.yml && exec /traefik ${flags}`];
+    await docker(
+      ...fixed,
+      "--name",
+      "traefik",
+      "--mount",
+      `type=bind,src=${traefik},dst=/traefik,ro`,
+      "--publish",
+      "8083:80",
+      appImage,
+      ...start,
+    );
+    urls["traefik"] = at(8083);
+    for (const [name, [label]] of Object.entries(middlewares)) {
+      const own = [`com.docker.lb.hosts=${name}.example.com`, "com.docker.lb.port=80", label];
+      await docker(
+        ...fixed,
+        "--name",
+        name,
+        "--replicas",
+        "2",
+        ...own.flatMap((one) => ["--label", one]),
+        appImage,
+        ...run,
+      );
+      Object.assign(urls, { [`weft, ${name}`]: at(80, name), [`traefik, ${name}`]: at(8083, name) });
+    }
+  }
+
   const from = ["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`];
-  const host = ["-H", "Host: shop.example.com"];
-  const urls = {
-    weft: `http://${address}/`,
-    "by hand": `http://${address}:8081/`,
-    "by hand, with retries": `http://${address}:8082/`,
-  } as const;
   for (const [name, url] of Object.entries(urls)) {
     await eventually(`${name} answers`, 90_000, async () => {
-      return (await command([...from, "curl", "-s", "-m", "5", ...host, url])).stdout === "hello";
+      return (await command([...from, "curl", "-s", "-m", "5", ...url])).stdout === "hello";
     });
   }
   const empty = () => Object.fromEntries(Object.keys(urls).map((name): [string, number[]] => [name, []]));
@@ -75,7 +139,7 @@ await withLab("wbhttp", 1, async (lab) => {
     const all = Object.entries(urls);
     const first = index % all.length;
     for (const [name, url] of [...all.slice(first), ...all.slice(0, first)]) {
-      const wrk = ["wrk", "-t1", `-c${connections}`, `-d${seconds}s`, "--latency", ...host, url];
+      const wrk = ["wrk", "-t1", `-c${connections}`, `-d${seconds}s`, "--latency", ...url];
       const { output } = await command([...from, ...wrk]);
       if (/Non-2xx|Socket errors/.test(output)) throw new Error(`${name}: ${output}`);
       rates[name]?.push(Number(/Requests\/sec:\s+([\d.]+)/.exec(output)?.[1]));
@@ -87,7 +151,9 @@ await withLab("wbhttp", 1, async (lab) => {
   const median = (values: readonly number[] = []) => quantile(values, 0.5);
   for (const name of Object.keys(urls)) {
     const [rate, latency] = [median(rates[name]), median(latencies[name])];
-    const share = (median(rates["weft"]) / rate).toFixed(3);
+    const share = (median(rates[name.startsWith("by hand") ? "weft" : name.replace("traefik", "weft")]) / rate).toFixed(
+      3,
+    );
     console.log(`${name}: ${rate.toFixed(0)} requests/s, median ${latency.toFixed(2)} ms; weft has ${share} of it`);
   }
 });

@@ -1,3 +1,5 @@
+import type { Header, Middleware } from "./middlewares.ts";
+
 /**
  * A service as the proxies serve it, with everything resolved. Managers make it from the service and send it to the
  * nodes.
@@ -8,6 +10,8 @@ export interface RoutedService {
   /** Milliseconds since 1970. If services say different things about one route, the oldest decides. */
   readonly createdMs: number;
   readonly entries: readonly Entry[];
+  /** Routes that cannot be served as their labels request. No other route gets their requests. */
+  readonly closed?: readonly Match[];
   readonly redirects?: readonly Redirect[];
   /** The name of the set of proxies that serves this service; undefined means the first set. */
   readonly cluster?: string;
@@ -17,8 +21,8 @@ export interface RoutedService {
   readonly drainMs?: number;
 }
 
-/** Names and a path whose requests go to one port of the service's tasks. */
-export interface Entry {
+/** The requests that a route is for. */
+export interface Match {
   /**
    * Names in lower case. `*.example.com` means every name one level below; `anyHost` means every name that no route
    * has.
@@ -28,16 +32,51 @@ export interface Entry {
   readonly path: string;
   /** Whether the path may end within a segment: `/app` then also matches `/apple`. */
   readonly isPartial?: true;
+  /** A request must also meet all of these. */
+  readonly conditions?: readonly Condition[];
+  /** The matching route with the highest priority wins. `route-order.ts` has the default. */
+  readonly priority?: number;
+  /** The service's tasks get no requests that came without TLS, unless `isPlain` is set. */
+  readonly needsTls?: true;
+  /** Whether the route gets no requests that came with TLS, or only those that no route for HTTPS has. */
+  readonly byTls?: "never" | "last";
+}
+
+/** A test of one part of a request. It is true if one of the values fits. */
+export interface Condition {
+  readonly subject: "host" | "path" | "method" | "header" | "client";
+  /** The name of the header. */
+  readonly name?: string;
+  /** `is` takes ranges for clients, and for hosts the same forms as `hosts`. */
+  readonly test: "is" | "begins" | "matches";
+  readonly values: readonly string[];
+  readonly isNegated?: true;
+}
+
+/** Requests that go to one port of the service's tasks. */
+export interface Entry extends Match {
   /** Id of the network on which the tasks are reached. */
   readonly network: string;
   readonly port: number;
   readonly options: EntryOptions;
   /** The id of the certificate that these names are served with, even if it is not for them. */
   readonly certificate?: string;
-  /** The service's tasks get no requests that came without TLS, unless `isPlain` is set. */
-  readonly needsTls?: true;
+  /** A request passes these in order before it reaches a task. */
+  readonly middlewares?: readonly Middleware[];
   /** The peers of `weft.allow.clients` for this port: ranges, `internet`, `private` or `host`. Absent if all may. */
   readonly clients?: readonly string[];
+}
+
+/** The fields of an entry whose middlewares answer all requests themselves. */
+export const withoutTasks = { network: "none", port: 0, options: {} } as const;
+
+export function hasTasks({ network }: Pick<Entry, "network">): boolean {
+  return network !== withoutTasks.network;
+}
+
+/** The entries that users know as routes. The others only redirect to HTTPS. */
+export function shownEntries({ entries }: RoutedService): readonly Entry[] {
+  return entries.filter(({ byTls }) => byTls !== "never");
 }
 
 /** Whether requests without TLS may reach the entry's tasks. */
@@ -58,6 +97,18 @@ export interface Redirect {
 }
 
 export const anyHost = "*";
+
+/** The name and the wildcards that stand for it, from the narrowest to the widest. */
+export function namesCovering(host: string): readonly string[] {
+  return [...new Set([host, host.replace(/^[^.]+/, "*"), anyHost])];
+}
+
+/** Whether a request's host name can be in both lists. */
+export function shareHost(one: readonly string[], other: readonly string[]): boolean {
+  const isCovered = (hosts: readonly string[], by: ReadonlySet<string>) =>
+    hosts.some((host) => namesCovering(host).some((name) => by.has(name)));
+  return isCovered(one, new Set(other)) || isCovered(other, new Set(one));
+}
 
 /** The key of a route: `host/` or `host/path/`. Of all routes that a request begins with, the longest wins. */
 export function routeOf(host: string, path: string): string {
@@ -88,6 +139,21 @@ export interface EntryOptions {
   readonly protocol?: "h2c" | "https";
   /** A task that fails this often within the time gets no requests for as long. */
   readonly outage?: { readonly failures: number; readonly withinMs: number };
+  readonly healthCheck?: HealthCheck;
+}
+
+/** A request that each proxy sends to each task. A task gets other requests only while it passes. */
+export interface HealthCheck {
+  readonly method: string;
+  readonly path: string;
+  readonly headers: readonly Header[];
+  /** Undefined for the entry's port and protocol. */
+  readonly port?: number;
+  readonly isTls?: boolean;
+  /** Undefined for all from 200 to 399. */
+  readonly status?: number;
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
 }
 
 /** How a client's requests are kept on one task. */
@@ -109,6 +175,7 @@ export interface LabelProblem {
 /** The routes that were read from the labels of one service. */
 export interface Reading {
   readonly entries: readonly Entry[];
+  readonly closed?: readonly Match[];
   readonly redirects?: readonly Redirect[];
   readonly faults: readonly LabelProblem[];
 }

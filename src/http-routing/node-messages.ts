@@ -3,12 +3,35 @@ import type { Secret } from "../wire/gen/swarm_objects_pb.ts";
 import { countField, messageOf, portField } from "../wire/json/fields.ts";
 import { isSafeToken } from "./haproxy/tokens.ts";
 import { secretsOf } from "./labels/certificate.ts";
-import type { Entry, EntryOptions, Redirect, RoutedService } from "./model.ts";
+import { headerMessage, middlewareMessage } from "./middleware-messages.ts";
+import { isProtected } from "./middlewares.ts";
+import {
+  type Condition,
+  type Entry,
+  type EntryOptions,
+  type HealthCheck,
+  hasTasks,
+  type Match,
+  type Redirect,
+  type RoutedService,
+  shareHost,
+} from "./model.ts";
 
 /** The label of secrets whose certificate and key are for every proxy. */
 export const certificateLabel = "weft.http.cert";
 
 const yes = z.literal(true).exactOptional();
+
+const healthCheck = messageOf<HealthCheck>({
+  method: z.string(),
+  path: z.string(),
+  headers: z.array(headerMessage),
+  port: portField.exactOptional(),
+  isTls: z.boolean().exactOptional(),
+  status: countField.exactOptional(),
+  intervalMs: countField,
+  timeoutMs: countField,
+});
 
 const entryOptions = messageOf<EntryOptions>({
   stripsPath: yes,
@@ -27,17 +50,37 @@ const entryOptions = messageOf<EntryOptions>({
   passesTls: yes,
   protocol: z.enum(["h2c", "https"]).exactOptional(),
   outage: z.object({ failures: countField, withinMs: countField }).exactOptional(),
+  healthCheck: healthCheck.exactOptional(),
 });
 
-const entry = messageOf<Entry>({
+const condition = messageOf<Condition>({
+  subject: z.enum(["host", "path", "method", "header", "client"]),
+  name: z
+    .string()
+    .regex(/^[\w.-]+$/)
+    .exactOptional(),
+  test: z.enum(["is", "begins", "matches"]),
+  values: z.array(z.string()).min(1),
+  isNegated: yes,
+});
+
+const matchFields = {
   hosts: z.array(z.string()),
   path: z.string(),
   isPartial: yes,
+  conditions: z.array(condition).exactOptional(),
+  priority: z.number().int().exactOptional(),
+  needsTls: yes,
+  byTls: z.enum(["never", "last"]).exactOptional(),
+};
+
+const entry = messageOf<Entry>({
+  ...matchFields,
   network: z.string(),
   port: portField,
   options: entryOptions.default({}),
   certificate: z.string().exactOptional(),
-  needsTls: yes,
+  middlewares: z.array(middlewareMessage).exactOptional(),
   clients: z.array(z.string()).exactOptional(),
 });
 
@@ -49,17 +92,25 @@ const redirect = messageOf<Redirect>({
   hasNoTls: yes,
 });
 
+interface ServiceMessage extends RoutedService {
+  readonly limitedEntries?: readonly Entry[];
+  readonly allEntries?: readonly Entry[];
+}
+
 /**
  * The message by which managers describe a service to the nodes of proxies. Nodes and managers may run different
  * releases.
  */
-const serviceMessage = messageOf<RoutedService & { readonly limitedEntries?: readonly Entry[] }>({
+const serviceMessage = messageOf<ServiceMessage>({
   id: z.string(),
   name: z.string(),
   createdMs: z.number().default(0),
   entries: z.array(entry).default([]),
-  // Earlier releases would serve these to all clients, so they are in a field that those do not know.
+  // Release 0.1.0 would serve these to all clients, so they are in a field that it does not know.
   limitedEntries: z.array(entry).exactOptional(),
+  // Where this is set, the two lists above are only for releases up to 0.2.0, which know no middlewares.
+  allEntries: z.array(entry).exactOptional(),
+  closed: z.array(messageOf<Match>(matchFields)).exactOptional(),
   redirects: z.array(redirect).exactOptional(),
   cluster: z.string().exactOptional(),
   isTraefik: yes,
@@ -67,27 +118,62 @@ const serviceMessage = messageOf<RoutedService & { readonly limitedEntries?: rea
 });
 
 export function encodeService(service: RoutedService): Uint8Array {
-  // A node refuses what is out of bounds and logs it. An error here would end its session with the manager.
-  const { open: entries = [], limited } = Object.groupBy(service.entries, ({ clients }) =>
-    clients === undefined ? "open" : "limited",
+  const isNew = service.closed !== undefined || !service.entries.every(isFormer);
+  const { open: entries = [], limited } = Object.groupBy(
+    isNew ? formerEntries(service) : service.entries,
+    ({ clients }) => (clients === undefined ? "open" : "limited"),
   );
-  const message = { ...service, entries, ...(limited !== undefined && { limitedEntries: limited }) };
+  const message = {
+    ...service,
+    entries,
+    ...(limited !== undefined && { limitedEntries: limited }),
+    ...(isNew && { allEntries: service.entries }),
+  };
+  // A node refuses what is out of bounds and logs it. An error here would end its session with the manager.
   const { data = message } = z.safeEncode(serviceMessage, message);
   return new TextEncoder().encode(JSON.stringify(data));
 }
 
+/** Whether release 0.2.0 can serve the entry as it is meant. */
+function isFormer(one: Entry): boolean {
+  const { conditions, middlewares, options } = one;
+  return hasTasks(one) && conditions === undefined && middlewares === undefined && options.healthCheck === undefined;
+}
+
+/**
+ * The entries for nodes up to release 0.2.0. What they cannot serve admits no client, and neither do the service's
+ * other routes for the same names, which would get its requests. A redirect to HTTPS they make by themselves.
+ */
+function formerEntries({ entries, closed = [] }: RoutedService): readonly Entry[] {
+  const needed = entries.filter(({ byTls, middlewares }) => byTls !== "never" || isProtected(middlewares));
+  const unserved = [...closed, ...needed.filter((one) => !isFormer(one) && hasTasks(one))].flatMap(
+    ({ hosts }) => hosts,
+  );
+  return needed.flatMap((one): readonly Entry[] => {
+    if (isFormer(one) && !shareHost(one.hosts, unserved)) return [one];
+    // Without its conditions an entry would take requests from other services.
+    if (!hasTasks(one) || one.conditions !== undefined) return [];
+    const { middlewares: _middlewares, ...rest } = one;
+    const { healthCheck: _check, ...options } = one.options;
+    return [{ ...rest, options, clients: [] }];
+  });
+}
+
+/** The fields whose text is quoted wherever it is written. */
+const quotedFields: ReadonlySet<string> = new Set(["conditions", "middlewares", "healthCheck"]);
+
 /** @throws if the service has a value that is out of bounds, or a text that HAProxy would misread. */
 export function decodeService(data: Uint8Array): RoutedService {
-  const odd: string[] = [];
-  const parsed: unknown = JSON.parse(new TextDecoder().decode(data), (_key, value: unknown) => {
-    if (typeof value === "string" && value !== "" && !isSafeToken(value)) odd.push(value);
-    return value;
-  });
-  const service = serviceMessage.safeParse(parsed);
+  const service = serviceMessage.safeParse(JSON.parse(new TextDecoder().decode(data)));
   if (!service.success) throw new Error(`cannot use the manager's data about it: ${z.prettifyError(service.error)}`);
-  const { limitedEntries = [], ...rest } = service.data;
-  if (odd[0] === undefined) return { ...rest, entries: [...rest.entries, ...limitedEntries] };
-  throw new Error(`HAProxy would misread ${JSON.stringify(odd[0])} of the service ${service.data.name}`);
+  const { limitedEntries = [], allEntries, ...rest } = service.data;
+  const decoded = { ...rest, entries: allEntries ?? [...rest.entries, ...limitedEntries] };
+  JSON.stringify(decoded, (key, value: unknown) => {
+    if (typeof value !== "string" || value === "" || isSafeToken(value))
+      return quotedFields.has(key) ? undefined : value;
+    throw new Error(`HAProxy would misread ${JSON.stringify(value)} of the service ${decoded.name}`);
+  });
+  return decoded;
 }
 
 export function isCertificate({ spec }: Secret): boolean {

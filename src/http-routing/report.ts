@@ -3,7 +3,7 @@ import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { covers } from "./certificates.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
-import { isForPlain, type LabelProblem, type RoutedService } from "./model.ts";
+import { hasTasks, isForPlain, type LabelProblem, type RoutedService, shownEntries } from "./model.ts";
 import { type Failure, pauseMs } from "./orders/schedule.ts";
 import { readService, type SwarmFacts } from "./service.ts";
 
@@ -42,7 +42,7 @@ export function refusedRoutes(
   { entries, cluster = "" }: RoutedService,
   refusal: RouteRefusal,
 ): readonly LabelProblem[] {
-  return entries.flatMap(({ hosts, path, network, port }) => {
+  return entries.filter(hasTasks).flatMap(({ hosts, path, network, port }) => {
     const reason = refusal(service, { cluster, network, port });
     return reason === undefined ? [] : hosts.map((host) => ({ route: `${host}${path}`, reason }));
   });
@@ -65,7 +65,8 @@ export function reportRoutes(
   const rows = services.flatMap(({ service, running, wanted }): readonly RouteReport[] => {
     const read = readService(service, swarm, proxies);
     if (read === undefined) return [];
-    const { entries, redirects = [], cluster = "", name } = read.service;
+    const { redirects = [], cluster = "", name } = read.service;
+    const entries = shownEntries(read.service);
     const row = { service: name, running, wanted, leadsTo: "" };
     const isMissing = cluster !== "" && !proxies.some((one) => one.cluster === cluster);
     const missing = isMissing ? `there are no proxies ${cluster}: ${shell`weft http enable --cluster ${cluster}`}` : "";

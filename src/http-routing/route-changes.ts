@@ -1,5 +1,5 @@
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
-import type { LabelProblem } from "./model.ts";
+import { type LabelProblem, shownEntries } from "./model.ts";
 import { readService, type SwarmFacts } from "./service.ts";
 
 /** The effect of other settings of the proxies on one route. */
@@ -50,7 +50,8 @@ function servedOf(service: Service, swarm: SwarmFacts): Served {
   const proxies = swarm.proxySets().map(({ settings }) => settings);
   const read = readService(service, swarm, proxies);
   if (read === undefined) return { routes: new Map(), problems: [] };
-  const { entries, cluster = "", isTraefik = false } = read.service;
+  const entries = shownEntries(read.service);
+  const { cluster = "", isTraefik = false } = read.service;
   const isServed = proxies.some((one) => one.cluster === cluster && (one.readsTraefik || !isTraefik));
   const named = entries.flatMap((entry) => entry.hosts.map((host) => ({ route: `${host}${entry.path}`, entry })));
   const grouped = [...Map.groupBy(named, ({ route }) => route)];
@@ -60,7 +61,14 @@ function servedOf(service: Service, swarm: SwarmFacts): Served {
   }
   const routes = grouped.map(([route, same]) => {
     const isForPlain = same.some(({ entry }) => entry.needsTls !== true);
-    return [route, JSON.stringify([cluster, isForPlain])] as const;
+    return [
+      route,
+      JSON.stringify([
+        cluster,
+        isForPlain,
+        [...new Set(same.map(({ entry }) => JSON.stringify([entry.conditions, entry.middlewares])))],
+      ]),
+    ] as const;
   });
   return { routes: new Map(routes), problems: read.faults };
 }

@@ -96,11 +96,11 @@ export class RoutePublisher {
     const service = swarm.service(id);
     if (service !== undefined && namesSecrets(service)) this.#naming.add(id);
     else this.#naming.delete(id);
-    const consumed = service === undefined ? [] : namesConsumed(service);
+    const { service: read, consumed: lookedUp = [] } = (service && readService(service, facts, proxies)) ?? {};
+    const consumed = service === undefined ? [] : [...namesConsumed(service), ...lookedUp];
     if (consumed.length > 0) this.#consumers.set(id, consumed);
     else this.#consumers.delete(id);
-    const read = (service && readService(service, facts, proxies))?.service;
-    const isEmpty = read === undefined || (read.entries.length === 0 && read.redirects === undefined);
+    const isEmpty = read === undefined || (read.entries.length === 0 && (read.redirects ?? read.closed) === undefined);
     const certificates = this.#want(swarm, `service ${id}`, isEmpty ? [] : certificatesOf(read));
     if (isEmpty) return [...certificates, ...this.#withdrawService(id)];
     const text = JSON.stringify(read);

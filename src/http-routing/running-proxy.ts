@@ -19,7 +19,7 @@ import type { ProxyServer } from "./haproxy/server.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import { directory, innerSocket, settingsOfContainer } from "./proxy-service.ts";
 import type { ReceivedRoutes } from "./received-routes.ts";
-import { type Backend, type RouteTable, routeTable, type Target } from "./table.ts";
+import { type Backend, type RouteTable, routeTable } from "./table.ts";
 
 /** The container of a running proxy. */
 export interface ProxyContainer extends RunningContainer {
@@ -40,6 +40,8 @@ interface Joined {
 const timeoutMs = 10_000;
 /** A stopping task waits no longer than this for its last requests, unless its service says so. */
 const divertMs = 2000;
+/** The only directory in a proxy's container that HAProxy can use after it has given up root's rights. */
+const callSocket = "/dev/shm/calls.sock";
 /** The part of an endpoint's id that is in the names of its servers. */
 const nameLength = 16;
 
@@ -74,6 +76,7 @@ export class RunningProxy implements AsyncDisposable {
       settings,
       cookieKey: container.serviceId,
       innerSocket,
+      callSocket,
       clock,
       restart: () => process.kill(container.pid, "SIGHUP"),
       onLost: () => {
@@ -161,7 +164,7 @@ export class RunningProxy implements AsyncDisposable {
         tasksOf: (backend) => tasksOf(backend, this.#joined),
         certificates: routes.certificates(),
         hasAllCertificates: routes.isComplete,
-        nameOf: ({ targets }) => routes.get(targets[0]?.serviceId ?? "")?.name ?? "-",
+        nameOf: ({ serviceId }) => routes.get(serviceId)?.name ?? "-",
       },
       signal,
     );
@@ -172,7 +175,7 @@ export class RunningProxy implements AsyncDisposable {
   /** Joins the network if a route needs it, and leaves it if none does. */
   async #settleNetwork(networkId: string, signal: AbortSignal): Promise<void> {
     if (this.#table === undefined) return;
-    const { containers, networks, routes } = this.#options;
+    const { containers, networks } = this.#options;
     const { id } = this.#container;
     const isWanted = networksOf(this.#table).has(networkId);
     const joined = this.#joined.get(networkId);
@@ -189,7 +192,7 @@ export class RunningProxy implements AsyncDisposable {
       onChange: (service) => {
         services.set(service.serviceId, service);
         if (service.backends.length === 0) services.delete(service.serviceId);
-        if (routes.get(service.serviceId) !== undefined) this.#reconcile();
+        if (this.#table?.serviceIds.has(service.serviceId) === true) this.#reconcile();
       },
       diverted: (endpointId) => this.#diverted(services, endpointId),
     });
@@ -230,7 +233,7 @@ function networksOf({ backends }: RouteTable): ReadonlySet<string> {
 }
 
 function tasksOf({ targets, options }: Backend, joined: ReadonlyMap<string, Joined>): readonly ProxyServer[] {
-  return targets.flatMap((target: Target): readonly ProxyServer[] => {
+  return targets.flatMap((target): readonly ProxyServer[] => {
     const { port } = target;
     const service = joined.get(target.network)?.services.get(target.serviceId);
     const living = (service?.backends ?? []).filter(({ isDraining }) => !isDraining);

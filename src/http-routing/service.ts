@@ -4,6 +4,7 @@ import { internalErrorPrefix } from "../base/isolate.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { PortConfig_Protocol } from "../wire/gen/swarm_types_pb.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
+import type { Caller } from "./labels/callees.ts";
 import { withClients } from "./labels/clients.ts";
 import { hasDockerLb, namesCertificate, readDockerLb } from "./labels/docker-lb.ts";
 import type { Listening } from "./labels/entry-points.ts";
@@ -14,14 +15,18 @@ import { type SharedNames, traefikLinks } from "./labels/traefik-names.ts";
 import type { AppliedLabels, TraefikView } from "./labels/traefik-view.ts";
 import { parseCluster } from "./labels/values.ts";
 import { readDrainMs, readWeftLabels } from "./labels/weft.ts";
+import { withOwnLabels } from "./labels/weft-entries.ts";
 import type { Entry, EntryOptions, LabelProblem, Reading, RoutedService } from "./model.ts";
 import { certificateLabel } from "./node-messages.ts";
+import { changedPeer, networksOf, peersOf } from "./peers.ts";
 import { type ProxySet, proxySet, proxySetOf, setByTraefik } from "./proxy-sets.ts";
 
 export interface ReadService {
   /** The service for the proxies. It has no entries if its labels cannot be followed. */
   readonly service: RoutedService;
   readonly faults: readonly LabelProblem[];
+  /** The names that its middlewares looked up, in addition to `namesConsumed`. */
+  readonly consumed: ReadonlySet<string>;
 }
 
 export interface NetworkFacts {
@@ -40,6 +45,8 @@ export interface SwarmFacts {
   readonly proxySets: () => readonly ProxySet[];
   /** The number of services with routes on a network. */
   readonly routedOn: (id: string) => number;
+  /** All services, by the names under which middlewares find them. */
+  readonly servicesByLink: () => ReadonlyMap<string, readonly Service[]>;
 }
 
 export interface NamedSecret {
@@ -93,11 +100,6 @@ function swarmLinks(before: Service | undefined, after: Service | undefined): re
   ];
 }
 
-export function networksOf({ spec }: Service): readonly string[] {
-  const ofTask = spec?.task?.networks ?? [];
-  return (ofTask.length > 0 ? ofTask : (spec?.networks ?? [])).map(({ target }) => target);
-}
-
 /** The names by which a change of one service's labels may affect other services. Cheap. */
 export function namesProvided(before: Service | undefined, after: Service | undefined): readonly string[] {
   const labelsOf = (service: Service | undefined) => service?.spec?.annotations?.labels ?? {};
@@ -107,6 +109,7 @@ export function namesProvided(before: Service | undefined, after: Service | unde
   return [
     ...(isSame ? [] : [...traefikLinks(old).provided, ...traefikLinks(next).provided]),
     ...swarmLinks(before, after),
+    ...changedPeer(before, after),
   ];
 }
 
@@ -123,25 +126,32 @@ export function readService(
   const { createdAt } = service.meta ?? {};
   const createdMs = createdAt === undefined ? 0 : timestampMs(createdAt);
   const name = service.spec?.annotations?.name ?? "";
+  const consumed = new Set<string>();
+  const peers = peersOf(swarm.servicesByLink, (other) => factsOf(other, swarm), consumed);
   try {
-    const { faults: problems, ...read } = readLabels(factsOf(service, swarm), servingOf(service, swarm, proxies));
+    const { faults: problems, ...read } = readLabels(
+      { facts: factsOf(service, swarm), peers },
+      servingOf(service, swarm, proxies),
+    );
     const entries = read.entries.map((entry) => withClients(entry, service.spec?.annotations?.labels ?? {}));
-    return { service: { id: service.id, name, createdMs, ...read, entries }, faults: problems };
+    return { service: { id: service.id, name, createdMs, ...read, entries }, faults: problems, consumed };
   } catch (error) {
     // The callers read all services in one loop.
     const fault = { route: name, reason: `${internalErrorPrefix}${messageOf(error)}` };
-    return { service: { id: service.id, name, createdMs, entries: [] }, faults: [fault] };
+    return { service: { id: service.id, name, createdMs, entries: [] }, faults: [fault], consumed };
   }
 }
 
 type ReadLabels = Omit<RoutedService, "id" | "name" | "createdMs"> & Pick<Reading, "faults">;
 
 /** Reads the labels of all kinds. Docker's labels win over Traefik's, which may be left from an earlier proxy. */
-function readLabels(facts: ServiceFacts, serving: Serving): ReadLabels {
+function readLabels({ facts, peers }: Caller, serving: Serving): ReadLabels {
   const { labels } = facts;
   const isDocker = serving.traefik === undefined;
   const readings =
-    serving.traefik === undefined ? [readDockerLb(facts), readHrm(facts)] : [readTraefikAs(facts, serving.traefik)];
+    serving.traefik === undefined
+      ? [readDockerLb(facts), readHrm(facts)]
+      : [readTraefikAs({ facts, peers }, serving.traefik)];
   const problems = readings.flatMap((reading) => reading.faults);
   const requested = readings.flatMap((reading) => reading.entries);
   try {
@@ -151,10 +161,14 @@ function readLabels(facts: ServiceFacts, serving: Serving): ReadLabels {
     const { hasNoTls } = own;
     const requesting = readings.flatMap((reading) => reading.redirects ?? []);
     const redirects = hasNoTls === true ? requesting.map((one) => ({ ...one, hasNoTls })) : requesting;
-    const checked = requested.map((entry) => checkedEntry({ ...entry, options: { ...entry.options, ...own } }));
+    const checked = withOwnLabels(requested, { facts, peers }).map(checkedEntry);
+    const refused = readings.flatMap((reading) => reading.closed ?? []);
+    // These must get plain requests wherever the service's other routes do.
+    const closed = own.isPlain === true ? refused.map(({ needsTls: _needsTls, ...match }) => match) : refused;
     problems.push(...checked.flatMap(({ fault: problem }) => problem ?? []));
     return {
       entries: checked.flatMap(({ entry }) => entry ?? []),
+      ...(closed.length > 0 && { closed }),
       ...(redirects.length > 0 && { redirects }),
       ...(cluster !== "" && { cluster }),
       ...(!isDocker && { isTraefik: true }),
@@ -205,8 +219,8 @@ function setOf(service: Service, { proxySets, networkOf }: SwarmFacts): ProxySet
   return chosen ?? proxySets().find(({ settings }) => settings.cluster === (cluster ?? ""));
 }
 
-function readTraefikAs(facts: ServiceFacts, { labels, faults, listening, names }: TraefikReading): Reading {
-  const reading = readTraefik({ ...facts, labels }, listening, names);
+function readTraefikAs({ facts, peers }: Caller, { labels, faults, listening, names }: TraefikReading): Reading {
+  const reading = readTraefik({ ...facts, labels }, listening, names, peers);
   return { ...reading, faults: [...faults, ...reading.faults] };
 }
 
@@ -230,6 +244,8 @@ function checkedEntry(entry: Entry): { readonly entry?: Entry; readonly fault?: 
   const requested = [
     path !== "/" && `the path ${path}`,
     sticky !== undefined && sticky.kind !== "address" && "sticky clients by cookie or header",
+    entry.middlewares !== undefined && "a sign-in, or anything else that reads requests",
+    (entry.conditions !== undefined || options.healthCheck !== undefined) && "a rule or a health check",
     certificate !== undefined && "a certificate in the proxies",
   ].find((one) => one !== false);
   if (requested !== undefined) {

@@ -1,8 +1,9 @@
 import type { Secret, Service } from "../wire/gen/swarm_objects_pb.ts";
 import { SharedNames } from "./labels/traefik-names.ts";
 import type { TraefikView } from "./labels/traefik-view.ts";
+import { indexServices, networksOf } from "./peers.ts";
 import { type ProxySet, proxySetOf } from "./proxy-sets.ts";
-import { isRouted, networksOf, type SwarmFacts } from "./service.ts";
+import { isRouted, type SwarmFacts } from "./service.ts";
 
 /** The objects of the swarm that labels can name. Searches secrets and services only when a label names one. */
 export function swarmFacts(
@@ -11,6 +12,7 @@ export function swarmFacts(
   services: () => readonly Service[],
 ): SwarmFacts {
   const names = new Map<TraefikView | undefined, SharedNames>();
+  let index: ReturnType<typeof indexServices> | undefined;
   let sets: readonly ProxySet[] | undefined;
   let routed: ReadonlyMap<string, readonly string[]> | undefined;
   return {
@@ -34,6 +36,10 @@ export function swarmFacts(
         String,
       );
       return routed.get(id)?.length ?? 0;
+    },
+    servicesByLink: () => {
+      index ??= indexServices(services());
+      return index;
     },
   };
 }

@@ -12,7 +12,7 @@ test("routeTable() gives each name and path its tasks", () => {
   const { routes, backends } = routeTable([
     service("shop", 1, { hosts: ["a.example", "b.example"] }, { path: "/api", port: 81 }),
   ]);
-  assert.deepEqual([...routes.keys()], ["a.example/", "b.example/", "a.example/api/"]);
+  assert.deepEqual([...routes.keys()], ["a.example/", "a.example/api/", "b.example/"]);
   assert.equal(routes.get("a.example/"), routes.get("b.example/"));
   assert.deepEqual(routes.get("a.example/api/")?.targets, [{ serviceId: "shop", network: "net", port: 81 }]);
   assert.equal(backends.size, 2);

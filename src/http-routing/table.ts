@@ -2,20 +2,26 @@ import { createHash } from "node:crypto";
 import { overlaps, parseCidr, tryParseCidr } from "../base/ip.ts";
 import type { ClientSources } from "../network/mod.ts";
 import { automaticNames } from "./automatic-names.ts";
-import { anyHost, type Entry, type EntryOptions, isForPlain, type RoutedService, routesOf } from "./model.ts";
+import { type Callee, calleeOf, isProtected, type Middleware, type Target } from "./middlewares.ts";
+import {
+  anyHost,
+  type Entry,
+  type EntryOptions,
+  hasTasks,
+  isForPlain,
+  type Match,
+  type RoutedService,
+  withoutTasks,
+} from "./model.ts";
 import { redirectTable } from "./redirect-table.ts";
-
-/** The network and port at which a service's tasks answer. */
-export interface Target {
-  readonly serviceId: string;
-  readonly network: string;
-  readonly port: number;
-}
+import { type Member, orderRoutes } from "./route-order.ts";
 
 /** Tasks that share requests: the tasks of one service, or of several services with the same route. */
 export interface Backend {
   /** The same on every node for the same targets and options. */
   readonly key: string;
+  /** The service whose options these are. */
+  readonly serviceId: string;
   readonly targets: readonly Target[];
   readonly options: EntryOptions;
   /** The path that is taken off before tasks get the request; `/` for none. */
@@ -24,6 +30,19 @@ export interface Backend {
   readonly cookie: string;
   /** Set if services limit their clients. A client must be in each list. */
   readonly clients?: ClientSources & { readonly lists: readonly (readonly string[])[] };
+  readonly chain?: { readonly middlewares: readonly Middleware[]; readonly sources: ClientSources };
+  /** Set if middlewares send the requests, not clients. */
+  readonly callee?: Callee;
+  /** Set if a route with conditions leads here. */
+  readonly isConditional?: true;
+}
+
+/** A route that no map can hold. It wins over routes of a lower rank. */
+export interface ConditionalRoute extends Pick<Match, "hosts" | "path" | "isPartial" | "conditions"> {
+  readonly isTls: boolean;
+  readonly rank: number;
+  readonly backend: Backend;
+  readonly sources: ClientSources;
 }
 
 export interface RouteTable {
@@ -31,22 +50,26 @@ export interface RouteTable {
   readonly routes: ReadonlyMap<string, Backend>;
   /** The routes for requests without TLS. Tasks that need TLS are left out. */
   readonly plainRoutes: ReadonlyMap<string, Backend>;
+  /** The rank of each of these routes, by scheme and route. */
+  readonly ranks: ReadonlyMap<string, number>;
+  /** The winners come last. */
+  readonly conditional: readonly ConditionalRoute[];
+  /** Host names whose TLS ends here, and whether all their routes stay on plain HTTP despite a certificate. */
+  readonly hosts: ReadonlyMap<string, { readonly isPlain: boolean }>;
+  /** Host names with a route that not everybody may use. */
+  readonly guarded: ReadonlySet<string>;
   /** Backends that get TLS connections as they are, by host name. */
   readonly passed: ReadonlyMap<string, Backend>;
   /** The backends of all these routes, by key. */
   readonly backends: ReadonlyMap<string, Backend>;
+  /** The services whose tasks these backends have. */
+  readonly serviceIds: ReadonlySet<string>;
   /** The targets of redirects, by scheme, host and path. */
   readonly redirects: ReadonlyMap<string, string>;
   /** Host names for which a certificate authority may ask any proxy. */
   readonly automatic: ReadonlySet<string>;
   /** The names for which services want a certificate served, by the certificate's id. */
   readonly named: ReadonlyMap<string, ReadonlySet<string>>;
-}
-
-interface Member {
-  readonly service: RoutedService;
-  readonly entry: Entry;
-  readonly sources: () => ClientSources;
 }
 
 /**
@@ -61,13 +84,25 @@ export function routeTable(
 ): RouteTable {
   const known = [...all].sort(byAge);
   const services = known.filter(isOurs);
-  const members = services.flatMap((service) => service.entries.map((entry): Member => ({ service, entry, sources })));
+  const members = services.flatMap((service) => entriesOf(service).map((entry): Member => ({ service, entry })));
   const isPassed = ({ entry }: Member) => entry.options.passesTls === true;
-  const backends = new Map<string, Backend>();
   const ended = members.filter((member) => !isPassed(member));
-  const plain = ended.filter(({ entry }) => isForPlain(entry));
-  const routes = backendsOf(ended, backends);
-  const passed = backendsOf(members.filter(isPassed), backends);
+  const backends = new Backends(sources);
+  const secure = backends.route(
+    ended.filter(({ entry }) => entry.byTls !== "never"),
+    "https",
+  );
+  const plain = backends.route(
+    ended.filter(({ entry }) => isForPlain(entry)),
+    "http",
+  );
+  const passed = backends.route(members.filter(isPassed), "https").routes;
+  const hosts = new Map<string, { readonly isPlain: boolean }>();
+  for (const { entry } of ended) {
+    if (entry.byTls === "never" || isClosed(entry)) continue;
+    const isPlain = entry.options.isPlain === true;
+    for (const host of entry.hosts) if (!hosts.has(host) || !isPlain) hosts.set(host, { isPlain });
+  }
   const named = new Map<string, Set<string>>();
   for (const { hosts: served, certificate } of members.map(({ entry }) => entry)) {
     if (certificate === undefined) continue;
@@ -77,42 +112,90 @@ export function routeTable(
   }
   return {
     automatic: automaticNames(known),
-    routes,
-    plainRoutes: plain.length === ended.length ? routes : backendsOf(plain, backends),
+    routes: secure.routes,
+    plainRoutes: plain.routes,
+    ranks: new Map([...secure.ranks, ...plain.ranks]),
+    conditional: [...secure.conditional, ...plain.conditional],
+    hosts,
+    guarded: new Set(ended.flatMap(({ entry }) => (isProtected(entry.middlewares) ? entry.hosts : []))),
     passed: new Map([...passed].map(([route, backend]) => [route.slice(0, -1), backend])),
-    backends,
+    backends: backends.all,
+    serviceIds: new Set([...backends.all.values()].flatMap(({ targets }) => targets.map(({ serviceId }) => serviceId))),
     redirects: redirectTable(
       services.flatMap(({ redirects = [] }) => redirects),
-      routes.keys(),
+      secure.routes.keys(),
     ),
     named,
   };
 }
 
-/**
- * The backend of each route.
- * @param backends gets all of these backends.
- */
-function backendsOf(members: readonly Member[], backends: Map<string, Backend>): ReadonlyMap<string, Backend> {
-  const shared = new Map<string, Member[]>();
-  for (const member of members) {
-    for (const route of member.entry.hosts.flatMap((host) => routesOf(host, member.entry))) {
-      const before = shared.get(route);
-      if (before === undefined) shared.set(route, [member]);
-      // Two routers of one service may differ only in labels that have no effect here.
-      else if (!before.some(({ service }) => service === member.service)) before.push(member);
+function entriesOf({ entries, closed = [] }: RoutedService): readonly Entry[] {
+  return [
+    ...entries,
+    ...closed.map((match): Entry => ({ ...match, ...withoutTasks, middlewares: [{ kind: "closed" }] })),
+  ];
+}
+
+function isClosed({ middlewares }: Entry): boolean {
+  return middlewares?.[0]?.kind === "closed";
+}
+
+/** Collects the backends of routes. Equal ones become one. */
+class Backends {
+  readonly all = new Map<string, Backend>();
+  readonly #sources: () => ClientSources;
+
+  constructor(sources: () => ClientSources) {
+    this.#sources = sources;
+  }
+
+  route(members: readonly Member[], scheme: "http" | "https") {
+    const isTls = scheme === "https";
+    const ordered = orderRoutes(members, { isTls });
+    const all = [...ordered.routes].map(([route, { sharing }]) => [route, backendOf(sharing, this.#sources)] as const);
+    const whole = new Set(all.flatMap(([route, { key }]) => (/^[^/]*\/$/.test(route) ? key : [])));
+    return {
+      routes: new Map(all.map(([route, one]) => [route, this.#add(whole.has(one.key) ? one : withOwnCookie(one))])),
+      ranks: [...ordered.routes].map(([route, { rank }]) => [`${scheme}:${route}`, rank] as const),
+      conditional: ordered.conditional.map(({ rank, sharing }): ConditionalRoute => {
+        const { hosts, path, isPartial, conditions = [] } = sharing[0].entry;
+        const made = withOwnCookie(backendOf(sharing, this.#sources));
+        const backend = this.#add({ ...made, key: `${made.key}-if`, isConditional: true });
+        const ranges = conditions.flatMap(({ subject, values }) => (subject === "client" ? values : []));
+        const sources = sourcesFor(ranges, this.#sources);
+        return { hosts, path, ...(isPartial && { isPartial }), conditions, isTls, rank, backend, sources };
+      }),
+    };
+  }
+
+  #add(backend: Backend): Backend {
+    const known = this.all.get(backend.key);
+    if (known !== undefined) return known;
+    this.all.set(backend.key, backend);
+    for (const callee of backend.chain?.middlewares.flatMap((one) => calleeOf(one) ?? []) ?? []) {
+      const { target, protocol } = callee;
+      const [targets, options] = [target === undefined ? [] : [target], protocol === undefined ? {} : { protocol }];
+      this.#add({
+        key: calleeKey(callee),
+        serviceId: backend.serviceId,
+        targets,
+        options,
+        stripped: "/",
+        cookie: "",
+        callee,
+      });
     }
+    return backend;
   }
-  const all = [...shared].map(([route, sharing]) => [route, backendOf(sharing)] as const);
-  const whole = new Set(all.flatMap(([route, { key }]) => (/^[^/]*\/$/.test(route) ? key : [])));
-  const routes = new Map<string, Backend>();
-  for (const [route, one] of all) {
-    const made = whole.has(one.key) ? one : withOwnCookie(one);
-    const backend = backends.get(made.key) ?? made;
-    backends.set(made.key, backend);
-    routes.set(route, backend);
-  }
-  return routes;
+}
+
+/** The key of the backend by which middlewares reach the callee. */
+export function calleeKey(callee: Callee): string {
+  return keyOf(["callee", callee]);
+}
+
+function keyOf(parts: readonly unknown[]): string {
+  return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
 }
 
 /**
@@ -125,26 +208,27 @@ function withOwnCookie(backend: Backend): Backend {
   return { ...backend, key: `${key}-own`, cookie: `${cookie}_${key.slice(0, 8)}` };
 }
 
-function backendOf(members: readonly Member[]): Backend {
-  const { options = {}, path = "/" } = members[0]?.entry ?? {};
-  const targets = members.map(({ service, entry }) => ({
-    serviceId: service.id,
-    network: entry.network,
-    port: entry.port,
-  }));
+function backendOf(members: readonly [Member, ...Member[]], sources: () => ClientSources): Backend {
+  const [{ service, entry: first }] = members;
+  const { options, path, middlewares } = first;
+  const targets = members.flatMap(({ service: { id }, entry }) =>
+    hasTasks(entry) ? { serviceId: id, network: entry.network, port: entry.port } : [],
+  );
   const stripped = options.stripsPath === true ? path : "/";
   const lists = members.flatMap(({ entry }) => (entry.clients === undefined ? [] : [entry.clients]));
-  const clients =
-    lists.length === 0 ? undefined : members[0] && { lists, ...sourcesFor(lists.flat(), members[0].sources()) };
-  const key = createHash("sha256")
-    .update(JSON.stringify([targets, options, stripped, ...(clients === undefined ? [] : [clients])]))
-    .digest("hex")
-    .slice(0, 16);
-  return { key, targets, options, stripped, cookie: "weft_route", ...(clients !== undefined && { clients }) };
+  const ranges = middlewares?.flatMap((one) => (one.kind === "allow" ? one.ranges : [])) ?? [];
+  const limits = {
+    ...(lists.length > 0 && { clients: { lists, ...sourcesFor(lists.flat(), sources) } }),
+    ...(middlewares !== undefined && { chain: { middlewares, sources: sourcesFor(ranges, sources) } }),
+  };
+  const key = keyOf([targets, options, stripped, ...Object.values(limits)]);
+  return { key, serviceId: service.id, targets, options, stripped, cookie: "weft_route", ...limits };
 }
 
 /** Leaves out the hosts where they decide nothing, because each change of a backend starts a new HAProxy. */
-function sourcesFor(peers: readonly string[], sources: ClientSources): ClientSources {
+function sourcesFor(peers: readonly string[], read: () => ClientSources): ClientSources {
+  if (peers.length === 0) return { hosts: [], hidden: [] };
+  const sources = read();
   const hidden = sources.hidden.map(parseCidr);
   const needsHosts = peers.some((peer) => {
     const range = tryParseCidr(peer) ?? tryParseCidr(`${peer}/32`);

@@ -12,13 +12,19 @@ import { parseDockerfile } from "../../src/engine/dockerfile/parse.ts";
 import { expandWords } from "../../src/engine/dockerfile/variables.ts";
 import { entryFormatter, parseEntry } from "../../src/engine/logs/entry.ts";
 import { defaultSettings } from "../../src/http-routing/haproxy/settings.ts";
-import { SharedNames } from "../../src/http-routing/labels/traefik-names.ts";
 import { decodeService, encodeService } from "../../src/http-routing/node-messages.ts";
+import { proxyService } from "../../src/http-routing/proxy-service.ts";
+import { withRules } from "../../src/http-routing/proxy-sets.ts";
 import { readService } from "../../src/http-routing/service.ts";
+import { swarmFacts } from "../../src/http-routing/swarm-facts.ts";
+import { defaultTraefik } from "../../src/http-routing/traefik-settings/model.ts";
 import { formatRules, parseRules } from "../../src/network/mod.ts";
 import { ServiceSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
 import { decodeChunked } from "../../src/wire/http/hijack.ts";
 import type { Target } from "./fuzz.ts";
+
+const proxies = { ...defaultSettings, readsTraefik: true };
+const proxiesService = create(ServiceSchema, { spec: withRules(proxyService(proxies), { traefik: defaultTraefik }) });
 
 /** Reads lines of the form `label=value` as a service's labels. The nodes must accept what the manager makes of them. */
 function readLabels(input: Buffer): void {
@@ -28,16 +34,13 @@ function readLabels(input: Buffer): void {
     .map((line) => line.split(/=(.*)/s));
   const labels = Object.fromEntries(pairs.map(([name = "", value = ""]) => [name, value]));
   const spec = { annotations: { name: "web", labels }, task: { networks: [{ target: "n1" }] } };
-  const swarm = {
-    networkOf: () => ({ name: "cloth", driver: "overlay" }),
-    secretOf: () => undefined,
-    traefikNames: () => new SharedNames([labels]),
-    proxySets: () => [],
-    routedOn: () => 0,
-  };
-  const read = readService(create(ServiceSchema, { id: "s1", spec }), swarm, [
-    { ...defaultSettings, readsTraefik: true },
-  ]);
+  const service = create(ServiceSchema, { id: "s1", spec });
+  const swarm = swarmFacts(
+    () => ({ name: "cloth", driver: "overlay" }),
+    () => [],
+    () => [service, proxiesService],
+  );
+  const read = readService(service, swarm, [proxies]);
   if (read === undefined) return;
   // The readers report every error as a fault of the labels, also their own mistakes.
   for (const { reason } of read.faults)
@@ -104,6 +107,22 @@ export const textTargets: readonly Target[] = [
         "middlewares.m.stripprefix.prefixes=/p",
         "services.a.loadbalancer.server.port=80",
       ),
+      lines(
+        "traefik.http.",
+        "routers.a.rule=HostRegexp(`^[a-z]+\\.example$`) && !ClientIP(`10.0.0.0/8`)",
+        "routers.a.middlewares=c",
+        "middlewares.c.chain.middlewares=f,h,r,e,l",
+        "middlewares.f.forwardauth.address=http://web:9091/verify",
+        "middlewares.h.headers.customresponseheaders.x-a=b",
+        "middlewares.r.redirectregex.regex=^http://(.*)",
+        "middlewares.r.redirectregex.replacement=https://$1",
+        "middlewares.e.errors.status=500-599",
+        "middlewares.e.errors.service=a",
+        "middlewares.l.ratelimit.average=10",
+        "services.a.loadbalancer.server.port=80",
+        "services.a.loadbalancer.healthcheck.path=/up",
+      ),
+      `${lines("com.docker.lb.", "hosts=a.example", "port=80")}\n${lines("weft.http.", "auth=https://a.example/v", "rate=5/s", "cors=*", "users=a:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=")}`,
       lines(
         "traefik.tcp.",
         "routers.d.rule=HostSNI(`d.example`)",

@@ -1,5 +1,6 @@
 import type { Backend, RouteTable } from "../table.ts";
-import { isPlain, slotName } from "./config.ts";
+import { ownName } from "./backend-names.ts";
+import { isPlain, type Layout, slotName } from "./config.ts";
 
 /** Which of HAProxy's backends each of our backends uses. */
 export interface BackendSlots {
@@ -8,6 +9,7 @@ export interface BackendSlots {
   readonly names: ReadonlyMap<string, string>;
   /** Backends that need lines of their own, by the name of HAProxy's backend. */
   readonly own: ReadonlyMap<string, Backend>;
+  readonly conditional: Layout["conditional"];
 }
 
 const fewestSlots = 64;
@@ -21,7 +23,7 @@ const spare = 0.5;
  * @param isFree whether a slot has no servers left.
  */
 export function assignSlots(
-  { backends }: RouteTable,
+  { backends, conditional: routes }: RouteTable,
   before: BackendSlots | undefined,
   isFree: (slot: string) => boolean,
 ): { readonly slots: BackendSlots; readonly isThere: boolean } {
@@ -30,9 +32,10 @@ export function assignSlots(
   const plain = [...backends.values()].filter(isPlain);
   for (const backend of backends.values()) {
     if (isPlain(backend)) continue;
-    names.set(backend.key, `own-${backend.key}`);
-    own.set(`own-${backend.key}`, backend);
+    names.set(backend.key, ownName(backend));
+    own.set(ownName(backend), backend);
   }
+  const conditional = routes.map((route) => ({ ...route, slot: ownName(route.backend) }));
   const kept = plain.flatMap(({ key }) => before?.names.get(key) ?? []);
   const taken = new Set(kept);
   const free = (function* () {
@@ -43,15 +46,18 @@ export function assignSlots(
   })();
   for (const { key } of plain) {
     const name = before?.names.get(key) ?? free.next().value;
-    if (name === undefined) return { slots: freshSlots(plain, own), isThere: false };
+    if (name === undefined) return { slots: { ...freshSlots(plain, own), conditional }, isThere: false };
     names.set(key, name);
   }
   // Backends that are no longer used do no harm until the next start.
-  const isThere = before !== undefined && [...own.keys()].every((name) => before.own.has(name));
-  return { slots: { slots: before?.slots ?? 0, names, own: isThere ? before.own : own }, isThere };
+  const isThere =
+    before !== undefined &&
+    [...own.keys()].every((name) => before.own.has(name)) &&
+    JSON.stringify(conditional) === JSON.stringify(before.conditional);
+  return { slots: { slots: before?.slots ?? 0, names, own: isThere ? before.own : own, conditional }, isThere };
 }
 
-function freshSlots(plain: readonly Backend[], own: ReadonlyMap<string, Backend>): BackendSlots {
+function freshSlots(plain: readonly Backend[], own: ReadonlyMap<string, Backend>): Omit<BackendSlots, "conditional"> {
   let slots = fewestSlots;
   while (plain.length > slots * spare) slots *= 2;
   const names = new Map([...own].map(([name, { key }]) => [key, name]));

@@ -1,9 +1,7 @@
 import { formatCidr, type IpFamily, tryParseCidr, tryParseIp } from "../../base/ip.ts";
-import { privateRanges, relaySources, specialRanges } from "../../network/mod.ts";
+import { type ClientSources, privateRanges, relaySources, specialRanges } from "../../network/mod.ts";
 import type { Backend } from "../table.ts";
-
-/** HAProxy reads at most 64 words in a line. */
-const rangesPerLine = 50;
+import { aclLines } from "./quote.ts";
 
 /** The rule of a frontend by which `src` becomes the address of a relayed IPv6 client. */
 export const relayedClientRule = `tcp-request connection expect-proxy layer4 if { src ${formatCidr(relaySources)} }`;
@@ -49,10 +47,32 @@ export function clientRules({ clients, options }: Backend): readonly string[] {
   return ["acl ipv6 src -m sub :", ...ofFamily(4), ...ofFamily(6)];
 }
 
-function acl(name: string, family: IpFamily, all: readonly string[]): readonly string[] {
-  const ranges = all.filter((range) => range.includes(":") === (family === 6));
-  if (ranges.length === 0) return [`acl ${name} always_false`];
-  return Array.from({ length: Math.ceil(ranges.length / rangesPerLine) }, (_, line) =>
-    ["acl", name, "src", ...ranges.slice(line * rangesPerLine, (line + 1) * rangesPerLine)].join(" "),
+/**
+ * The rules that define an ACL for clients in these ranges. As above, each family has its own ranges, and an address
+ * that stands for hidden clients is in none. Pure.
+ */
+export function listedClients(
+  name: string,
+  list: { readonly ranges: readonly string[]; readonly sources: ClientSources; readonly address?: string },
+): readonly string[] {
+  const { ranges, sources, address = "src" } = list;
+  const ofFamily = (family: IpFamily) => {
+    const [listed, hidden, host] = [`${name}.listed${family}`, `${name}.hidden${family}`, `${name}.host${family}`];
+    const isListed = `${family === 4 ? "!" : ""}{ ${address} -m sub : } ${listed}`;
+    return [
+      ...acl(listed, family, ranges, address),
+      ...acl(hidden, family, sources.hidden, address),
+      ...acl(host, family, sources.hosts, address),
+      `http-request set-var(txn.listed.${name}) int(1) if ${isListed} !${hidden} || ${isListed} ${host}`,
+    ];
+  };
+  return [...ofFamily(4), ...ofFamily(6), `acl ${name} var(txn.listed.${name}) -m found`];
+}
+
+function acl(name: string, family: IpFamily, all: readonly string[], address = "src"): readonly string[] {
+  return aclLines(
+    name,
+    address,
+    all.filter((range) => range.includes(":") === (family === 6)),
   );
 }

@@ -1,10 +1,16 @@
-import type { Backend } from "../table.ts";
+import type { Backend, ConditionalRoute } from "../table.ts";
+import { chainPrefix, protectedPrefix } from "./backend-names.ts";
+import { callBufferBytes, calleeLines, callsFrontend, resolversSection } from "./calls.ts";
 import { clientRules, relayedClientRule } from "./client-rules.ts";
+import { conditionalRules, escaped, type Lookup } from "./conditions.ts";
 import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
 import { forwardedRules } from "./forwarded.ts";
+import { healthCheckLines } from "./health-check.ts";
+import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
 import { firstCheckMs, type ProxyServer, retries, serverOptions } from "./server.ts";
 import type { ProxySettings } from "./settings.ts";
+import { hasLoosePath, isPlainSpelling, otherReadingRule, spellingRules } from "./spellings.ts";
 import { firstDescriptor } from "./supervisor.ts";
 import { maxConnections } from "./waiting.ts";
 
@@ -27,6 +33,12 @@ export const files = {
   redirects: "redirects.map",
   /** Host names whose TLS connections are passed on to a backend. */
   passed: "passed.map",
+  /** The ranks of routes, against which routes with conditions are compared. */
+  ranks: "ranks.map",
+  /** Host names with a protected route. */
+  guarded: "guarded.map",
+  /** The certificates against which servers outside the swarm are checked. */
+  authorities: "authorities.crt",
   actions: "actions.lua",
   /** This file exists from the first start on that serves something. */
   ready: "ready",
@@ -42,6 +54,10 @@ export interface Layout {
   readonly cookieKey: string;
   /** The socket by which TLS connections come back to HAProxy if no task gets them as they are. */
   readonly innerSocket: string;
+  /** The path of the socket through which middlewares call other servers. */
+  readonly callSocket: string;
+  /** The routes that no map can hold, each with the name of its backend. */
+  readonly conditional: readonly (ConditionalRoute & { readonly slot: string })[];
   /** The number of backends without lines of their own. Any plain route can use one of them. */
   readonly slots: number;
   /** Backends with options that need lines of their own, by name. */
@@ -61,8 +77,8 @@ export function slotName(index: number): string {
 }
 
 /** Whether the backend can use any slot, because it needs no lines of its own. Its servers may still have options. */
-export function isPlain({ options, stripped, clients }: Backend): boolean {
-  if (clients !== undefined) return false;
+export function isPlain({ options, stripped, clients, chain, callee, isConditional }: Backend): boolean {
+  if ([clients, chain, callee, isConditional, options.healthCheck].some((one) => one !== undefined)) return false;
   const { sticky, passesTls, hidesHost, outage } = options;
   return sticky === undefined && passesTls !== true && hidesHost !== true && outage === undefined && stripped === "/";
 }
@@ -70,6 +86,15 @@ export function isPlain({ options, stripped, clients }: Backend): boolean {
 /** Whether some tasks get TLS connections as they are. HAProxy then has to read the name in each connection first. */
 export function passesTls({ own }: Pick<Layout, "own">): boolean {
   return [...own.values()].some(({ options }) => options.passesTls === true);
+}
+
+/** Whether some routes keep clients out. HAProxy then looks closer at how requests spell their host and path. */
+export function hasProtected({ own }: Pick<Layout, "own">): boolean {
+  return [...own.keys()].some((name) => name.startsWith(protectedPrefix));
+}
+
+function hasCallees({ own }: Pick<Layout, "own">): boolean {
+  return [...own.values()].some(({ callee }) => callee !== undefined);
 }
 
 /** The value in the map `passed` for names whose TLS ends at this proxy, although a wildcard passes on all others. */
@@ -96,9 +121,15 @@ export function configText(
     frontend(layout),
     connectionTable,
     ...slots.map((name) => section(name, [])),
-    ...[...layout.own].map(([name, backend]) =>
-      section(name, ownLines(backend, layout.cookieKey, ownSocket(layout, generation))),
-    ),
+    ...(hasCallees(layout) ? [callsFrontend(layout.callSocket)] : []),
+    ...([...layout.own.values()].some(({ callee }) => callee?.outside !== undefined) ? [resolversSection] : []),
+    ...[...layout.own].flatMap(([name, backend]) => {
+      const { lines, sections } = chainRules(backend);
+      return [
+        section(name, ownLines(backend, lines, { ...layout, socket: ownSocket(layout, generation) })),
+        ...sections,
+      ];
+    }),
     "",
   ].join("\n");
 }
@@ -126,7 +157,7 @@ function head(layout: Layout, generation: string): string {
   stats timeout 24d
   expose-experimental-directives
   lua-load-per-thread ${directory}/${files.actions}
-  max-spread-checks ${firstCheckMs}
+  max-spread-checks ${firstCheckMs}${hasCallees(layout) ? `\n  tune.bufsize ${callBufferBytes}` : ""}
   fd-hard-limit 100000
   uid 65534
   gid 65534
@@ -211,10 +242,8 @@ function frontend(layout: Layout): string {
   const toHttps = `http-request redirect code 308 location https://%[var(txn.host)]${portOf(httpsPort, 443)}%[pathq] if !{ ssl_fc }`;
   const secureMap = `map(${directory}/${files.secure}) -m found`;
   const quick = (file: string) => `base,concat(/),map_beg(${directory}/${file})`;
-  const findRoute = (key: string, condition = "") =>
-    [`${files.plainRoutes}) if !{ ssl_fc }`, `${files.routes}) if { ssl_fc }`]
-      .map((map) => `http-request set-var(txn.to) var(${key}),map_beg(${directory}/${map}${condition}`)
-      .join("\n  ");
+  const isUsual = hasProtected(layout) ? isPlainSpelling : `!${isOdd}`;
+  const redirectsToHttps = `${toHttps} { var(txn.any) -m found } { var(txn.any),field(1,/),${secureMap} }`;
   return `frontend http
   bind fd@${firstDescriptor}
   bind ${secure} ssl crt-list ${directory}/${files.certificates} strict-sni alpn h2,http/1.1
@@ -225,8 +254,8 @@ function frontend(layout: Layout): string {
   ${logFormat(directory, fields)}
   http-request disable-l7-retry unless { method GET HEAD OPTIONS }
   ${forwardedRules(settings).join("\n  ")}
-  http-request set-var(txn.to) ${quick(files.quickPlain)} if !{ ssl_fc } !${isOdd}
-  http-request set-var(txn.to) ${quick(files.quickSecure)} if { ssl_fc } !${isOdd}
+  http-request set-var(txn.to) ${quick(files.quickPlain)} if !{ ssl_fc } ${isUsual}
+  http-request set-var(txn.to) ${quick(files.quickSecure)} if { ssl_fc } ${isUsual}
   http-request allow if { var(txn.to),nbsrv gt 0 }
   http-request set-var(txn.odd) int(1) if ${isOdd}
   http-request set-var(txn.sent) pathq
@@ -236,23 +265,74 @@ function frontend(layout: Layout): string {
   http-request normalize-uri path-strip-dotdot full if ${odd}
   http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)
   http-request set-var(txn.path) path
-  http-request set-var(txn.key) var(txn.host),concat(,txn.path,/)
+  http-request set-var(txn.key) str(),concat(,txn.host),concat(,txn.path,/)
   http-request set-pathq %[var(txn.sent)] if { var(txn.sent) -m found }
-${passesTls(layout) ? misdirected(directory) : ""}${thumbprint === undefined ? "" : challengeResponse(directory, thumbprint)}  http-request set-var(txn.away) ssl_fc,iif(https:,http:),concat(,txn.key),map_beg(${directory}/${files.redirects})
+${hasProtected(layout) ? indented([...spellingRules(`${directory}/${files.guarded}`), ...looseLookup(layout)]) : ""}${passesTls(layout) ? misdirected(directory) : ""}${thumbprint === undefined ? "" : challengeResponse(directory, thumbprint)}  http-request set-var(txn.away) ssl_fc,iif(https:,http:),concat(,txn.key),map_beg(${directory}/${files.redirects})
   http-request redirect code 301 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 301 }
   http-request redirect code 302 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 302 }
   ${toHttps} { var(txn.host),${secureMap} }
-  ${findRoute("txn.key")}
-  http-request set-var(txn.any) var(txn.key),regsub(^[^./]+,*) unless { var(txn.to) -m found }
-  ${toHttps} { var(txn.any) -m found } { var(txn.any),field(1,/),${secureMap} }
-  ${findRoute("txn.any", " !{ var(txn.to) -m found }")}
-  http-request set-var(txn.any) str(*),concat(,txn.path,/) unless { var(txn.to) -m found }
-  ${findRoute("txn.any", " !{ var(txn.to) -m found }")}
-  http-request set-var(txn.idle) int(1) unless { var(txn.to),nbsrv gt 0 } || { stopping }
+${indented(lookupRules(layout, sentLookup, [redirectsToHttps]))}${hasProtected(layout) ? indented([otherReadingRule(loose.to, protectedPrefix)]) : ""}  http-request set-var(txn.idle) int(1) unless { var(txn.to),nbsrv gt 0 } || { stopping } || { var(txn.to) -m beg ${chainPrefix} }
   http-request return status 503 hdr x-weft-route none if ${idle} !{ var(txn.to) -m found }
   http-request lua.await_task if ${idle} { fe_conn le ${maxConnections} }
   http-request return status 503 hdr x-weft-route no-task hdr retry-after 2 if ${idle} { var(txn.to),nbsrv eq 0 }
   use_backend %[var(txn.to)]`;
+}
+
+/** The variables of a lookup in the maps: `key` has `host/path/`, and `any` the same for a wildcard. */
+interface MapLookup extends Lookup {
+  readonly key: string;
+  readonly any: string;
+}
+
+const sentLookup: MapLookup = { path: "txn.path", key: "txn.key", any: "txn.any", to: "txn.to", rank: "txn.rank" };
+const loose: MapLookup = {
+  path: "txn.loose",
+  key: "txn.loose_key",
+  any: "txn.loose_any",
+  to: "txn.loose_to",
+  rank: "txn.loose_rank",
+};
+
+function looseLookup(layout: Layout): readonly string[] {
+  return [
+    `http-request set-var(${loose.key}) var(txn.host),concat(,${loose.path},/) if ${hasLoosePath}`,
+    ...lookupRules(layout, loose),
+  ];
+}
+
+/**
+ * The rules that find a request's backend: by its host name, by a wildcard, and among the routes with conditions. They
+ * do nothing if the variable `key` is not set.
+ * @param forWildcard rules that apply before wildcards are looked up.
+ */
+function lookupRules(
+  { directory, conditional }: Layout,
+  lookup: MapLookup,
+  forWildcard: readonly string[] = [],
+): readonly string[] {
+  const { key, any, path, to, rank } = lookup;
+  const isOpen = `{ var(${key}) -m found } !{ var(${to}) -m found }`;
+  const find = (variable: string, condition = "") =>
+    [`${files.plainRoutes}) if !{ ssl_fc }`, `${files.routes}) if { ssl_fc }`].map(
+      (map) => `http-request set-var(${to}) var(${variable}),map_beg(${directory}/${map} ${condition}`,
+    );
+  const rankOf = (variable: string) =>
+    `http-request set-var(${rank}) ssl_fc,iif(https:,http:),concat(,${variable}),map_beg_int(${directory}/${files.ranks},${lowestRank}) if { var(${variable}) -m found }`;
+  return [
+    ...find(key),
+    `http-request set-var(${any}) var(${key}),regsub(^[^./]+,*) if ${isOpen}`,
+    ...forWildcard,
+    ...find(any, isOpen),
+    `http-request set-var(${any}) str(*),concat(,${path},/) if ${isOpen}`,
+    ...find(any, isOpen),
+    ...(conditional.length === 0 ? [] : [rankOf(key), rankOf(any), ...conditionalRules(conditional, lookup)]),
+  ];
+}
+
+const lowestRank = Number.MIN_SAFE_INTEGER;
+
+function indented(lines: readonly string[]): string {
+  return lines.map((line) => `  ${line}\n`).join("");
 }
 
 /**
@@ -280,14 +360,21 @@ function portOf(port: number, usual: number): string {
   return port === usual ? "" : `:${port}`;
 }
 
-function ownLines(backend: Backend, cookieKey: string, socket: string): readonly string[] {
-  const { options, stripped, cookie } = backend;
-  const { sticky, passesTls, hidesHost, outage } = options;
-  const lines: string[] = [...(passesTls === true ? ["mode tcp"] : []), ...clientRules(backend)];
+/** @param chain the lines of the backend's middlewares. */
+function ownLines(
+  backend: Backend,
+  chain: readonly string[],
+  { cookieKey, directory, socket }: Layout & { readonly socket: string },
+): readonly string[] {
+  const { options, stripped, cookie, callee } = backend;
+  if (callee !== undefined) return calleeLines(callee, `${directory}/${files.authorities}`);
+  const { sticky, passesTls, hidesHost, outage, healthCheck } = options;
+  const lines: string[] = [...(passesTls === true ? ["mode tcp"] : []), ...clientRules(backend), ...chain];
+  if (healthCheck !== undefined) lines.push(...healthCheckLines(healthCheck));
   if (stripped !== "/") lines.push(...strippingLines(stripped));
   // `serverOf` (running-proxy.ts) names these servers by their addresses.
   if (hidesHost === true) lines.push("http-send-name-header host");
-  if (outage !== undefined && passesTls !== true) lines.push(ignoreHttpErrorsRule(socket));
+  if (outage !== undefined && healthCheck === undefined && passesTls !== true) lines.push(ignoreHttpErrorsRule(socket));
   switch (sticky?.kind) {
     case undefined:
       break;
@@ -344,8 +431,4 @@ function insertedCookie(name: string, cookieKey: string): readonly string[] {
     `dynamic-cookie-key ${cookieKey}`,
     `cookie ${name} insert indirect nocache httponly dynamic attr SameSite=Lax`,
   ];
-}
-
-function escaped(path: string): string {
-  return path.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 }

@@ -1,7 +1,7 @@
 import type { ProxySettings } from "./settings.ts";
 
 /** Headers that tell tasks what only the proxies know of a client. Traefik has the same list. */
-const names = [
+export const forwardedHeaders = [
   ...[
     "for",
     "host",
@@ -31,7 +31,9 @@ export function forwardedRules({ httpPort, httpsPort, trusted }: ProxySettings):
   };
   if (trusted.length === 0) {
     return [
-      ...names.filter((name) => !Object.hasOwn(values, name)).map((name) => `http-request del-header ${name}`),
+      ...forwardedHeaders
+        .filter((name) => !Object.hasOwn(values, name))
+        .map((name) => `http-request del-header ${name}`),
       ...Object.entries(values).map(([name, value]) => `http-request set-header ${name} ${value}`),
     ];
   }
@@ -39,7 +41,7 @@ export function forwardedRules({ httpPort, httpsPort, trusted }: ProxySettings):
   const hasHeader = (name: string) => `{ req.hdr(${name}) -m len gt 0 }`;
   const others = "req.fhdr_cnt(x-forwarded-for)";
   return [
-    ...names.map((name) => `http-request del-header ${name} unless ${isTrusted}`),
+    ...forwardedHeaders.map((name) => `http-request del-header ${name} unless ${isTrusted}`),
     // Many applications read only one line of this header.
     `http-request set-header x-forwarded-for "%[req.fhdr(x-forwarded-for,1)], %[src]" if { ${others} eq 1 }`,
     `http-request add-header x-forwarded-for %[src] if { ${others} gt 1 }`,

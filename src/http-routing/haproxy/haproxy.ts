@@ -1,19 +1,19 @@
+import { getCACertificates } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
 import { asServed, type ProxyCertificate, readCertificate } from "../certificates.ts";
 import type { Backend, RouteTable } from "../table.ts";
 import { runCommand } from "./admin.ts";
 import { assignSlots, type BackendSlots } from "./backend-slots.ts";
-import { adminSocket, configText, files, passesTls, serverLine } from "./config.ts";
+import { adminSocket, configText, files, hasProtected, passesTls, serverLine } from "./config.ts";
 import { type ConnectionLimits, connectionLimits } from "./connection-limits.ts";
 import { DrainingServers } from "./draining-servers.ts";
-import { certificatesText, type Maps, mapCommands, mapFiles, mapsOf, mapText } from "./maps.ts";
-import { ignoreHttpErrorsScript } from "./outage.ts";
+import { certificatesText, type MapFile, type Maps, mapCommands, mapFiles, mapsOf, mapText } from "./maps.ts";
 import { Processes } from "./processes.ts";
 import { readRefusal } from "./refusal.ts";
+import { scriptText } from "./script.ts";
 import { beginsDown, firstCheckMs, type ProxyServer, serverCommands } from "./server.ts";
 import type { ProxySettings } from "./settings.ts";
-import { waitingScript } from "./waiting.ts";
 
 export interface HaproxyOptions {
   /** The directory with the proxy's files. The caller closes it. */
@@ -25,6 +25,8 @@ export interface HaproxyOptions {
   readonly cookieKey: string;
   /** The name of the socket that the first process holds beside the ports. */
   readonly innerSocket: string;
+  /** A path for a socket that HAProxy can reach without root's rights. */
+  readonly callSocket: string;
   /** Asks the container's first process to start HAProxy anew. */
   readonly restart: () => void;
   /** Called when HAProxy ended by itself. The container's first process starts it again with the same files. */
@@ -128,14 +130,20 @@ export class Haproxy {
     // The running HAProxy may have been started by another weftd.
     this.#generation = Math.max(this.#generation + 1, clock.wall().getTime());
     this.#writeCertificates(served.certificates);
-    this.#folder.write(files.actions, `${waitingScript}${ignoreHttpErrorsScript}`);
+    this.#folder.write(files.actions, scriptText(slots.own, this.#options.callSocket));
+    if ([...slots.own.values()].some(({ callee }) => callee?.outside?.isVerified === true)) {
+      this.#folder.write(
+        files.authorities,
+        [...new Set([...getCACertificates(), ...getCACertificates("system")])].join("\n"),
+      );
+    }
     const { maps, servers, text } = this.#writeFiles(served, slots);
     restart();
     const refusal = await this.#untilResponding(signal);
     if (refusal !== undefined) {
       const backends = new Map([...served.table.backends].map(([key, backend]) => [slots.names.get(key), backend]));
       const error = readRefusal(refusal, text, {
-        serviceOf: (slot) => backends.get(slot)?.targets[0]?.serviceId,
+        serviceOf: (slot) => backends.get(slot)?.serviceId,
         certificates: served.certificates.map(({ id }) => id),
       });
       // Otherwise the next start would find the refused certificates among the files.
@@ -178,7 +186,7 @@ export class Haproxy {
         tasks.map((task) => serverLine(task, backend)),
       );
     }
-    const layout = { crowdLimits: connectionLimits, ...this.#options, slots: slots.slots, own: slots.own };
+    const layout = { crowdLimits: connectionLimits, ...this.#options, ...slots };
     const text = configText(layout, String(this.#generation), (name) => lines.get(name) ?? []);
     for (const file of mapFiles) this.#folder.write(files[file], mapText(maps[file]));
     this.#folder.write(files.config, text);
@@ -284,10 +292,15 @@ export class Haproxy {
 
   async #changeMaps(after: Maps, slots: BackendSlots, signal: AbortSignal): Promise<void> {
     const before = this.#maps;
-    const isUsed = { automatic: this.#options.settings.thumbprint !== undefined, passed: passesTls(slots) };
+    const isUsed: Partial<Record<MapFile, boolean>> = {
+      automatic: this.#options.settings.thumbprint !== undefined,
+      passed: passesTls(slots),
+      guarded: hasProtected(slots),
+      ranks: slots.conditional.length > 0,
+    };
     for (const file of mapFiles) {
       // HAProxy does not know a file that its configuration does not name.
-      if ((file === "automatic" || file === "passed") && !isUsed[file]) continue;
+      if (isUsed[file] === false) continue;
       const change = { before: before?.[file] ?? new Map(), after: after[file] };
       const commands = mapCommands(file, this.#options.directory, change);
       for (let first = 0; first < commands.length; first += linesPerCommand) {

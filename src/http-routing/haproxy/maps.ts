@@ -1,4 +1,5 @@
 import { covers, type ProxyCertificate } from "../certificates.ts";
+import { namesCovering } from "../model.ts";
 import type { Backend, RouteTable } from "../table.ts";
 import type { BackendSlots } from "./backend-slots.ts";
 import { files, terminated } from "./config.ts";
@@ -12,6 +13,8 @@ export const mapFiles = [
   "secure",
   "redirects",
   "passed",
+  "guarded",
+  "ranks",
   "routes",
   "plainRoutes",
   "quickPlain",
@@ -28,10 +31,9 @@ export function mapsOf(
   const slotOf = ({ key }: Backend) => slots.names.get(key) as string; // every backend has one
   const secure = new Map<string, string>();
   const passed = new Map([...table.passed].map(([host, backend]) => [host, slotOf(backend)]));
-  for (const [route, { options }] of table.routes) {
-    const host = hostOf(route);
+  for (const [host, { isPlain }] of table.hosts) {
     if (table.passed.has(host)) continue;
-    if (options.isPlain !== true && certificates.some((one) => covers(one, host))) secure.set(host, "1");
+    if (!isPlain && certificates.some((one) => covers(one, host))) secure.set(host, "1");
     // `passed` has a wildcard for this name, which would otherwise win over the name's own route.
     if (table.passed.has(host.replace(/^[^.]+/, "*")) || table.passed.has("*")) passed.set(host, terminated);
   }
@@ -49,14 +51,29 @@ export function mapsOf(
   return {
     routes,
     plainRoutes,
-    quickPlain: quick(plainRoutes, [...secure.keys()], redirected("http:")),
-    quickSecure: quick(routes, redirected("https:")),
+    quickPlain: quick(plainRoutes, [...secure.keys()], redirected("http:"), outranked(table, "http")),
+    quickSecure: quick(routes, redirected("https:"), outranked(table, "https")),
     names: new Map([...table.backends.values()].map((backend) => [slotOf(backend), nameOf(backend)])),
     automatic: new Map([...table.automatic].map((host) => [host, "1"])),
     redirects: table.redirects,
     secure,
     passed,
+    guarded: new Map([...table.guarded].map((host) => [host, "1"])),
+    ranks: new Map([...table.ranks].map(([route, rank]) => [route, String(rank)])),
   };
+}
+
+/** The routes over which a route with conditions may win. */
+function outranked(table: RouteTable, scheme: "http" | "https"): readonly string[] {
+  const highest = new Map<string, number>();
+  for (const { hosts, rank, isTls } of table.conditional) {
+    if (isTls === (scheme === "https")) for (const host of hosts) highest.set(host, rank);
+  }
+  if (highest.size === 0) return [];
+  return [...(scheme === "https" ? table.routes : table.plainRoutes).keys()].filter((route) => {
+    const rank = table.ranks.get(`${scheme}:${route}`) ?? 0;
+    return namesCovering(hostOf(route)).some((name) => (highest.get(name) ?? rank) > rank);
+  });
 }
 
 /** The host name in a route, which is `host/path/` or `host`. */

@@ -1,4 +1,5 @@
 import type { EntryOptions } from "../model.ts";
+import { healthCheckOptions } from "./health-check.ts";
 import { outageOptions } from "./outage.ts";
 
 /** One task as HAProxy knows it. */
@@ -22,8 +23,8 @@ export const retries = 4;
 export const firstCheckMs = 200;
 
 /** Whether a new server gets requests only when it has accepted a connection. */
-export function beginsDown({ outage, isByVirtualIp }: EntryOptions): boolean {
-  return outage === undefined && isByVirtualIp !== true;
+export function beginsDown({ outage, isByVirtualIp, healthCheck }: EntryOptions): boolean {
+  return healthCheck !== undefined || (outage === undefined && isByVirtualIp !== true);
 }
 
 /**
@@ -48,12 +49,13 @@ export function serverCommands(slot: string, task: ProxyServer, options: EntryOp
 
 /** The words after a server's address, in the configuration and in `add server`. Pure. */
 export function serverOptions({ address }: ProxyServer, options: EntryOptions): string {
-  const { sticky, protocol } = options;
+  const { sticky, protocol, healthCheck } = options;
   const words = [reuse];
   if (protocol === "h2c") words.push("proto h2");
   if (protocol === "https") words.push("ssl verify none");
-  if (beginsDown(options)) words.push(`${watch} on-error mark-down`);
-  words.push(...outageOptions(options));
+  if (healthCheck !== undefined) words.push(...healthCheckOptions(healthCheck, protocol));
+  else if (beginsDown(options)) words.push(`${watch} on-error mark-down`);
+  else words.push(...outageOptions(options));
   // Servers without a number of their own would share one point of the hash ring. The numbers must be the same on all
   // nodes.
   if (sticky?.kind === "header" || sticky?.kind === "address") words.push(`id ${ringNumber(address)}`);

@@ -32,6 +32,7 @@ export async function startTestProxy(): Promise<TestProxy> {
   const directory = await mkdtemp(join(tmpdir(), "weft-haproxy-"));
   const [port, securePort] = [await freePort(), await freePort()];
   const innerSocket = `weft-http-test-${port}`;
+  const callSocket = `${directory}.sock`;
   const sockets = [...[port, securePort].map((one) => ({ host: "127.0.0.1", port: one })), { name: innerSocket }];
   const config = `${directory}/${files.config}`;
   const child = spawn(process.execPath, supervisorArguments(programPath("haproxy-supervisor"), { config, sockets }), {
@@ -53,6 +54,7 @@ export async function startTestProxy(): Promise<TestProxy> {
         directory,
         cookieKey: "key",
         innerSocket,
+        callSocket,
         clock: systemClock,
         settings: { ...defaultSettings, ...settings },
         ...(connectionLimits !== undefined && { crowdLimits: connectionLimits }),
@@ -67,6 +69,7 @@ export async function startTestProxy(): Promise<TestProxy> {
       child.kill("SIGTERM");
       await ended;
       folder[Symbol.dispose]();
+      await rm(callSocket, { force: true });
       await rm(directory, { recursive: true, force: true });
     },
   };

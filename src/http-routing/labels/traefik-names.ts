@@ -157,20 +157,21 @@ export class SharedNames {
   }
 
   /**
-   * The labels, with those of middlewares that other services define. A middleware that several services define
-   * differently is unknown, as in Traefik.
+   * The labels below a name such as `http.middlewares.auth`. There are none if several services define it differently,
+   * as in Traefik.
    */
+  definitionOf(name: string): readonly (readonly [string, string])[] {
+    const found = (this.#defining.get(name) ?? []).map((names) =>
+      [...names.labels].filter(([label]) => label.startsWith(`${name}.`)).sort(([a], [b]) => (a < b ? -1 : 1)),
+    );
+    return new Set(found.map((one) => JSON.stringify(one))).size === 1 ? (found[0] ?? []) : [];
+  }
+
+  /** The labels, with those of middlewares that other services define. */
   #withBorrowed({ labels, borrowed }: Names): Labels {
-    if (borrowed.size === 0) return labels;
-    const all = new Map(labels);
-    for (const name of borrowed) {
-      const found = (this.#defining.get(name) ?? []).map((names) =>
-        [...names.labels].filter(([label]) => label.startsWith(`${name}.`)).sort(([a], [b]) => (a < b ? -1 : 1)),
-      );
-      if (new Set(found.map((one) => JSON.stringify(one))).size !== 1) continue;
-      for (const [label, value] of found[0] ?? []) all.set(label, value);
-    }
-    return all;
+    return borrowed.size === 0
+      ? labels
+      : new Map([...labels, ...[...borrowed].flatMap((name) => this.definitionOf(name))]);
   }
 }
 

@@ -5,8 +5,8 @@ import { whyIgnored } from "../traefik-settings/constraints.ts";
 import type { TraefikEntryPoint, TraefikSettings } from "../traefik-settings/model.ts";
 import { defaultRuleOf } from "../traefik-settings/templates.ts";
 import { type Listening, type PlacedEntryPoint, placeEntryPoints } from "./entry-points.ts";
-import { hasTls } from "./traefik.ts";
 import { type Labels, namesOf, type Protocol, SharedNames, traefikLabels, traefikLinks } from "./traefik-names.ts";
+import { hasTls } from "./traefik-service.ts";
 import { truths } from "./values.ts";
 
 type LabelRecord = Readonly<Record<string, string>>;

@@ -1,18 +1,19 @@
 import { messageOf } from "../../base/errors.ts";
 import { defaultSettings } from "../haproxy/settings.ts";
-import { type Entry, type EntryOptions, type LabelProblem, type Reading, routesOf } from "../model.ts";
+import { isProtected, type Middleware } from "../middlewares.ts";
+import { type Entry, hasTasks, type LabelProblem, type Match, type Reading, withoutTasks } from "../model.ts";
+import { maxPriority } from "../route-order.ts";
+import { noPeers, type Peers } from "./callees.ts";
 import { type Listening, routerPorts, withOnlyEntryPoint } from "./entry-points.ts";
-import { type ServiceFacts, targetNetwork, targetPort } from "./target.ts";
-import { type Labels, namesFrom, namesOf, SharedNames, serviceFrom, traefikLabels } from "./traefik-names.ts";
+import { checkChain } from "./middleware-values.ts";
+import { type Alternatives, matchesOf, parseRule } from "./rule.ts";
+import type { ServiceFacts } from "./target.ts";
+import { mayBeClosed, readFormerRouters } from "./traefik-former.ts";
+import { readMiddlewares, type Scope } from "./traefik-middlewares.ts";
+import { type Labels, namesFrom, type Router, SharedNames, traefikLabels } from "./traefik-names.ts";
+import { hasTls, readHealthCheck, readTarget, refuseOthers, serviceOf } from "./traefik-service.ts";
 import { isPassing, readPassing } from "./traefik-tcp.ts";
-import { LabelError, parseFlag, parseHost, parsePath, truths } from "./values.ts";
-
-/** Labels of a router and its service that are followed or have no effect here. */
-const followed = [
-  /^http\.routers\.[^.]+\.(entrypoints|service|rule|middlewares|tls|tls\.certresolver|tls\.domains\[\d+\]\.(main|sans))$/,
-  /^http\.services\.[^.]+\.loadbalancer\.(server\.(port|scheme)|passhostheader)$/,
-  /^http\.services\.[^.]+\.loadbalancer\.sticky\.cookie(\.(name|httponly|secure|samesite))?$/,
-];
+import { LabelError, truths } from "./values.ts";
 
 /** Whether the labels request a route, or define something that another service's router may name. */
 export function hasTraefik(labels: Readonly<Record<string, string>>): boolean {
@@ -21,9 +22,8 @@ export function hasTraefik(labels: Readonly<Record<string, string>>): boolean {
 }
 
 /**
- * Reads the part of Traefik's labels that most stack files use (Traefik 3, swarm provider). A router that requests
- * anything else is not served: ignoring its sign-in or its list of addresses would open what was closed. Other routers
- * of the service must not answer its requests either. Pure.
+ * Reads Traefik's labels (Traefik 3, swarm provider). A router that requests anything unknown is not served: ignoring
+ * it might open what was closed. No other router gets its requests either. Pure.
  * @param settings the sets of proxies that serve the service.
  * @param names the names in all services' labels.
  */
@@ -31,40 +31,18 @@ export function readTraefik(
   facts: ServiceFacts,
   settings: Listening = defaultSettings,
   names = new SharedNames([facts.labels]),
+  peers: Peers = noPeers,
 ): Reading {
   const proxies = withOnlyEntryPoint(settings, names.entryPoints);
   const own = traefikLabels(facts.labels);
   const enable = own.get("enable") ?? "true";
   if (truths.get(enable) !== true) return { entries: [], faults: truths.has(enable) ? [] : unclear(own, enable) };
-  const entries: Entry[] = [];
-  const problems: LabelProblem[] = [];
-  const open: { readonly rule: string; readonly entry: Entry; readonly isForHttps: boolean }[] = [];
-  const closed: { readonly router: string; readonly match: Match | undefined }[] = [];
-  for (const { name: router, labels } of names.routersOf(facts.labels, "http")) {
-    if (onlyLeadsToHttps(labels, router)) continue;
-    const rule = labels.get(`http.routers.${router}.rule`) ?? "";
-    let match: Match | undefined;
-    try {
-      match = parseRule(`traefik.http.routers.${router}.rule`, rule);
-      const at = `http.routers.${router}.entrypoints`;
-      const { isForHttp, isForHttps } = routerPorts(`traefik.${at}`, labels.get(at), proxies);
-      const needsTls = !isForHttp || hasTls(labels, router) || leadsToHttps(labels, router);
-      const entry = readRouter(facts, labels, router, match);
-      open.push({ rule, entry: { ...entry, ...(needsTls && { needsTls }) }, isForHttps });
-    } catch (error) {
-      problems.push({ route: rule || `router ${router}`, reason: messageOf(error) });
-      if (mayBeClosed(labels, router)) closed.push({ router, match });
-    }
-  }
-  // Where there is a certificate, routers for HTTP are served by HTTPS too, after those that are meant for HTTPS.
-  for (const { rule, entry } of open.sort((a, b) => Number(b.isForHttps) - Number(a.isForHttps))) {
-    const refused = closed.find(({ match }) => match === undefined || wouldAnswer(entry, match));
-    if (refused === undefined) entries.push(entry);
-    else {
-      const reason = `would answer requests of router ${refused.router} without its middlewares and TLS options`;
-      problems.push({ route: rule, reason });
-    }
-  }
+  const routers = names.routersOf(facts.labels, "http");
+  const http =
+    proxies.traefik === undefined
+      ? readFormerRouters(facts, routers, proxies)
+      : readRouters(routers, proxies, { facts, names, peers });
+  const [entries, problems] = [[...http.entries], [...http.faults]];
   for (const router of names.routersOf(facts.labels, "tcp")) {
     const { name, labels } = router;
     // Other TCP routers are for ports of their own, which the service publishes itself.
@@ -75,7 +53,7 @@ export function readTraefik(
       problems.push({ route: labels.get(`tcp.routers.${name}.rule`) ?? `router ${name}`, reason: messageOf(error) });
     }
   }
-  return { entries, faults: problems };
+  return { ...http, entries, faults: problems };
 }
 
 /** The problems of a service whose `traefik.enable` is neither true nor false. Traefik leaves out such a service. */
@@ -84,149 +62,165 @@ function unclear(labels: Labels, enable: string): readonly LabelProblem[] {
   return [...labels].flatMap(([name, rule]) => (/\.routers\.[^.]+\.rule$/.test(name) ? { route: rule, reason } : []));
 }
 
-/** Whether the router requests TLS. As in Traefik, any text in `tls` but `true` overrules the labels below it. */
-export function hasTls(labels: Labels, router: string): boolean {
-  const own = `http.routers.${router}.tls`;
-  const value = labels.get(own);
-  if (value !== undefined && value !== "") return value.toLowerCase() === "true";
-  return value === "" || [...labels.keys()].some((name) => name.startsWith(`${own}.`));
+/** The requests that a router is for. */
+interface Reach {
+  readonly alternatives: Alternatives;
+  readonly priority: number;
+  readonly isForPlain: boolean;
+  /** False if Traefik would give it only plain requests. */
+  readonly isForTls: boolean;
 }
 
-function readRouter(facts: ServiceFacts, labels: Labels, router: string, match: Match): Entry {
-  const services = namesOf(labels, "http.services");
-  const [first = router, ...others] = services;
-  const service = serviceFrom(labels, `http.routers.${router}.service`) ?? first;
-  if (others.length > 0 && !labels.has(`http.routers.${router}.service`)) {
-    throw new Error(`services ${services.join(" and ")}: select one with traefik.http.routers.${router}.service`);
-  }
-  const strips = middlewaresOf(labels, router).flatMap((name) => {
-    const prefixes = strippedBy(labels, name);
-    if (prefixes === undefined) {
-      const isKnown = [...labels.keys()].some((label) => label.startsWith(`http.middlewares.${name}.`));
-      const reason = isKnown ? "is not supported" : "is not defined, or defined differently by several services";
-      throw new LabelError(`traefik.http.routers.${router}.middlewares`, `the middleware ${name} ${reason}`);
-    }
-    return prefixes.map((text) => parsePath(`traefik.http.middlewares.${name}.stripprefix.prefixes`, text));
-  });
-  refuseOthers(labels, router, service);
-  const loadBalancer = `http.services.${service}.loadbalancer`;
-  const port = targetPort(facts, `traefik.${loadBalancer}.server.port`, labels.get(`${loadBalancer}.server.port`));
-  const network = targetNetwork(
-    facts,
-    "traefik.swarm.network",
-    labels.get("swarm.network") ?? labels.get("docker.network"),
+/** Where a router's requests go. */
+type Destination = Pick<Entry, "network" | "port" | "options"> & { readonly middlewares: readonly Middleware[] };
+
+interface ReadRouter extends Router {
+  readonly rule: string;
+  readonly reach?: Reach;
+  readonly destination?: Destination;
+  readonly problem?: string;
+}
+
+function readRouters(routers: readonly Router[], proxies: Listening, scope: Omit<Scope, "labels">): Reading {
+  const all = routers.map((router) => readRouter(router, proxies, scope));
+  const problems = all.flatMap(({ name, rule, problem }) =>
+    problem === undefined ? [] : { route: rule || `router ${name}`, reason: problem },
   );
-  if (strips.some((prefix) => prefix !== match.path)) {
-    throw new Error(`stripprefix removes ${strips.join()}, but the router's path is ${match.path}`);
+  // Without its rule, nothing tells which requests a router was meant to keep from the others.
+  const unknown = all.find(
+    (one) =>
+      one.problem !== undefined &&
+      one.reach === undefined &&
+      isOnPorts(one, proxies) &&
+      mayBeClosed(one.labels, one.name),
+  );
+  if (unknown !== undefined) {
+    const reason = `would answer requests of router ${unknown.name} without its middlewares and TLS options`;
+    return {
+      entries: [],
+      faults: [
+        ...problems,
+        ...all.flatMap(({ rule, problem }) => (problem === undefined ? { route: rule, reason } : [])),
+      ],
+    };
   }
-  const options = { ...optionsOf(labels, loadBalancer), ...(strips.length > 0 && { stripsPath: true as const }) };
-  return { ...match, network, port, options };
+  return { ...routesOfRouters(all), faults: problems };
 }
 
-function optionsOf(labels: Labels, loadBalancer: string): EntryOptions {
-  const scheme = labels.get(`${loadBalancer}.server.scheme`) ?? "http";
-  if (scheme !== "http" && scheme !== "https" && scheme !== "h2c") {
-    throw new LabelError(
-      `traefik.${loadBalancer}.server.scheme`,
-      `${JSON.stringify(scheme)} is not http, https or h2c`,
-    );
+function routesOfRouters(all: readonly ReadRouter[]): Omit<Reading, "faults"> {
+  const routers = all.flatMap(({ reach, destination }) =>
+    reach === undefined
+      ? []
+      : { ...reach, destination, keepsOut: destination === undefined || isProtected(destination.middlewares) },
+  );
+  const isExact = routers.length > 1 && routers.some(({ keepsOut }) => keepsOut);
+  const hasTlsRouter = routers.some(({ isForPlain }) => !isForPlain);
+  const hasRouterForBoth = routers.some(({ isForPlain, isForTls }) => isForPlain && isForTls);
+  const [entries, closed]: [Entry[], Match[]] = [[], []];
+  // Routers with TLS come first, so that they win over others of the same rank.
+  for (const router of routers.sort((a, b) => Number(a.isForPlain) - Number(b.isForPlain))) {
+    const { alternatives, priority, isForPlain, isForTls, destination, keepsOut } = router;
+    // Where there is a certificate, routers for HTTP are served by HTTPS too, and must protect there what they do by HTTP.
+    const isLast = !isForTls && !(keepsOut && hasRouterForBoth);
+    const schemes: Pick<Match, "needsTls" | "byTls"> = {
+      ...(!isForPlain && { needsTls: true }),
+      ...(isLast && { byTls: "last" }),
+    };
+    const matches = matchesOf(alternatives, { isExact }).map((one): Match => ({ ...one, priority, ...schemes }));
+    if (destination === undefined) closed.push(...matches);
+    else entries.push(...matches.flatMap((match) => entriesOf(match, destination, { hasTlsRouter })));
   }
-  const cookie = `${loadBalancer}.sticky.cookie`;
-  const isSticky = labels.has(`${cookie}.name`) || parseFlag(`traefik.${cookie}`, labels.get(cookie));
-  const passesHost = labels.get(`${loadBalancer}.passhostheader`) || "true";
-  const isByVirtualIp = ["swarm.lbswarm", "docker.lbswarm"].some((name) => parseFlag(name, labels.get(name)));
+  return { entries, ...(closed.length > 0 && { closed }) };
+}
+
+function readRouter(router: Router, proxies: Listening, scope: Omit<Scope, "labels">): ReadRouter {
+  const { name, labels } = router;
+  const rule = labels.get(`http.routers.${name}.rule`) ?? "";
+  let reach: Reach | undefined;
+  try {
+    reach = reachOf(router, rule, proxies);
+    return { ...router, rule, reach, destination: destinationOf(name, { ...scope, labels }) };
+  } catch (error) {
+    return { ...router, rule, ...(reach !== undefined && { reach }), problem: messageOf(error) };
+  }
+}
+
+function portsOf({ name, labels }: Router, proxies: Listening) {
+  const label = `http.routers.${name}.entrypoints`;
+  return routerPorts(`traefik.${label}`, labels.get(label), proxies);
+}
+
+function isOnPorts(router: Router, proxies: Listening): boolean {
+  try {
+    return portsOf(router, proxies) !== undefined;
+  } catch {
+    return false;
+  }
+}
+
+function reachOf(router: Router, rule: string, proxies: Listening): Reach {
+  const { name, labels } = router;
+  const own = `http.routers.${name}`;
+  const { isForHttp, isForHttps } = portsOf(router, proxies);
+  const given = Number(labels.get(`${own}.priority`) ?? "");
+  if (!Number.isInteger(given)) throw new LabelError(`traefik.${own}.priority`, "is not a whole number");
+  const isTls = hasTls(labels, name);
   return {
-    ...(scheme !== "http" && { protocol: scheme }),
-    ...(isSticky && !isByVirtualIp && { sticky: { kind: "cookie" } }),
-    ...(isByVirtualIp && { isByVirtualIp: true }),
-    ...(!parseFlag(`traefik.${loadBalancer}.passhostheader`, passesHost) && { hidesHost: true }),
+    alternatives: parseRule(`traefik.${own}.rule`, rule),
+    priority: Math.max(-maxPriority, Math.min(given || Buffer.byteLength(rule), maxPriority)),
+    isForPlain: isForHttp && !isTls,
+    isForTls: isForHttps || isTls,
   };
 }
 
-function middlewaresOf(labels: Labels, router: string): readonly string[] {
-  return namesFrom(labels.get(`http.routers.${router}.middlewares`));
+/** The labels that release 0.2.0 did not follow. */
+const newerLabels =
+  /^http\.(routers\.[^.]+\.(priority|rulesyntax|observability\..+)|services\.[^.]+\.loadbalancer\.(healthcheck\..+|responseforwarding\.flushinterval|sticky|sticky\.cookie\.(maxage|path)))$/;
+
+function destinationOf(router: string, scope: Scope): Destination {
+  const { facts, labels } = scope;
+  const own = `http.routers.${router}`;
+  const middlewares = readMiddlewares(`traefik.${own}.middlewares`, labels.get(`${own}.middlewares`), scope);
+  checkChain(middlewares);
+  const service = namesFrom(labels.get(`${own}.service`))[0] === noop ? noop : serviceOf(labels, router);
+  refuseOthers(new Map([...labels].filter(([label]) => !newerLabels.test(label))), router, service);
+  if (service === noop) return { ...withoutTasks, middlewares };
+  const { options, ...target } = readTarget(facts, labels, service);
+  const healthCheck = readHealthCheck(labels, service);
+  return { ...target, options: { ...options, ...(healthCheck !== undefined && { healthCheck }) }, middlewares };
 }
 
-/** Whether a middleware redirects all plain requests to HTTPS. */
-function leadsToHttps(labels: Labels, router: string): boolean {
-  return middlewaresOf(labels, router).some((name) => isToHttps(labels, name));
-}
-
-/** Such a router has no tasks. The proxies lead to HTTPS by themselves where something is served there. */
-function onlyLeadsToHttps(labels: Labels, router: string): boolean {
-  const [service] = namesFrom(labels.get(`http.routers.${router}.service`));
-  return service === "noop@internal" && leadsToHttps(labels, router);
-}
-
-function isToHttps(labels: Labels, middleware: string): boolean {
-  return labels.get(`http.middlewares.${middleware}.redirectscheme.scheme`) === "https";
-}
+const noop = "noop@internal";
 
 /**
- * The prefixes that a middleware takes off the path. The list is empty for a redirect to HTTPS, which the proxies do
- * anyway. Undefined for every other kind.
+ * The entries of a router. One that redirects to HTTPS has an entry for each scheme, so that requests by HTTPS pass no
+ * middleware for it.
  */
-function strippedBy(labels: Labels, name: string): readonly string[] | undefined {
-  const own = [...labels.keys()].filter((label) => label.startsWith(`http.middlewares.${name}.`));
-  if (isToHttps(labels, name) && own.every((label) => /\.redirectscheme\.(scheme|permanent|port)$/.test(label)))
-    return [];
-  const prefixes = labels.get(`http.middlewares.${name}.stripprefix.prefixes`);
-  return prefixes === undefined || own.length > 1 ? undefined : [prefixes];
+function entriesOf(
+  match: Match,
+  destination: Destination,
+  { hasTlsRouter }: { readonly hasTlsRouter: boolean },
+): readonly Entry[] {
+  const { middlewares } = destination;
+  const others = middlewares.filter(({ kind }) => kind !== "to-https");
+  if (others.length === middlewares.length) return [entryOf(match, destination)];
+  const secure = entryOf({ ...match, needsTls: true }, { ...destination, middlewares: others });
+  if (match.needsTls === true) return [secure];
+  // Such a router often has a wider rule than the one for HTTPS, and none of its middlewares.
+  const onlyRedirects = !hasTasks(destination)
+    ? others.length === 0
+    : hasTlsRouter && (match.byTls === "last" || !isProtected(others));
+  return [...(onlyRedirects ? [] : [secure]), entryOf({ ...match, byTls: "never" }, destination)];
 }
 
-/** Kinds of middlewares that let everybody in. */
-const openKinds =
-  /^(addprefix|buffering|circuitbreaker|compress|contenttype|errors|grpcweb|headers|inflightreq|ratelimit|redirectregex|redirectscheme|replacepath|replacepathregex|retry|stripprefix|stripprefixregex)(\.|$)/;
-
-/** Whether the router may request a sign-in, a listed address or a client's certificate. */
-function mayBeClosed(labels: Labels, router: string): boolean {
-  const mayClose = (name: string) => {
-    const prefix = `http.middlewares.${name}.`;
-    const kinds = [...labels.keys()].flatMap((label) => (label.startsWith(prefix) ? [label.slice(prefix.length)] : []));
-    // A middleware that is defined elsewhere can be of any kind.
-    return kinds.length === 0 || !kinds.every((kind) => openKinds.test(kind));
-  };
-  return labels.has(`http.routers.${router}.tls.options`) || middlewaresOf(labels, router).some(mayClose);
-}
-
-/** Whether the entry would answer requests that match if no other entry did. */
-function wouldAnswer({ hosts, ...entry }: Entry, match: Match): boolean {
-  const isWithin = (name: string, other: string) => name === other || name.replace(/^[^.]+/, "*") === other;
-  const isShared = hosts.some((a) => match.hosts.some((b) => isWithin(a, b) || isWithin(b, a)));
-  return isShared && routesOf("", entry).some((route) => routesOf("", match)[0]?.startsWith(route));
-}
-
-/** @throws if this router or its service has labels that are not followed. */
-function refuseOthers(labels: Labels, router: string, service: string): void {
-  for (const name of labels.keys()) {
-    const isOwn = name.startsWith(`http.routers.${router}.`) || name.startsWith(`http.services.${service}.`);
-    if (!isOwn) continue;
-    if (!followed.some((pattern) => pattern.test(name))) throw new LabelError(`traefik.${name}`, "is not supported");
-  }
-}
-
-type Match = Pick<Entry, "hosts" | "path" | "isPartial">;
-
-/**
- * ```
- * rule  = hosts | one && PathPrefix(`/p`)        in any order
- * one   = Host(`a`) | ( hosts )
- * hosts = Host(`a`[, `b`…]) { || Host(`c`) }
- * ```
- */
-function parseRule(label: string, rule: string): Match {
-  const refuse = () => new LabelError(label, `${rule} is not supported: only Host and PathPrefix are`);
-  const text = rule.replace(/\s+/g, "");
-  const hostCall = "Host\\((?:`[^`]+`,?)+\\)";
-  const hosts = `${hostCall}(?:\\|\\|${hostCall})*`;
-  const one = `(?:${hostCall}|\\(${hosts}\\))`;
-  const prefix = "PathPrefix\\(`[^`]+`\\)";
-  const isPlain = new RegExp(`^(?:${hosts}|${one}(?:&&${prefix})?|${prefix}&&${one})$`).test(text);
-  if (!isPlain) throw refuse();
-  const names = [...text.matchAll(/Host\(([^)]*)\)/g)].flatMap(([, list = ""]) => list.split(","));
-  const path = /PathPrefix\(`([^`]+)`\)/.exec(text)?.[1];
-  const parsed = names.filter((name) => name !== "").map((name) => parseHost(label, name.replaceAll("`", "")));
-  // Traefik compares letters: `/app` also matches `/apple`. Only `/app/` ends a segment.
-  const isPartial = path !== undefined && !path.endsWith("/");
-  return { hosts: [...new Set(parsed)], path: parsePath(label, path), ...(isPartial && { isPartial }) };
+/** Taking off the route's own path needs no middleware, so nodes of release 0.2.0 can serve it too. */
+function entryOf(match: Match, { middlewares, ...target }: Destination): Entry {
+  const [only] = middlewares;
+  const isOwnPath =
+    middlewares.length === 1 &&
+    only?.kind === "strip-prefix" &&
+    only.arePatterns !== true &&
+    only.prefixes.join() === match.path;
+  if (isOwnPath && hasTasks(target)) return { ...match, ...target, options: { ...target.options, stripsPath: true } };
+  return { ...match, ...target, ...((only !== undefined || !hasTasks(target)) && { middlewares }) };
 }

@@ -1,4 +1,5 @@
 import { domainToASCII } from "node:url";
+import { formatCidr, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { getOwn } from "../../base/records.ts";
 import { isSafeToken } from "../haproxy/tokens.ts";
@@ -134,4 +135,45 @@ export function parseToken(label: string, text: string): string {
 export function parseCluster(label: string, text: string): string {
   if (text === "" || /^[a-z0-9](?:[\w-]{0,38}[a-z0-9])?$/i.test(text)) return text;
   throw new LabelError(label, `${JSON.stringify(text)} must consist of letters, digits and dashes`);
+}
+
+/** Parses the name of a header to lower case. Of the characters that HTTP allows, only the usual ones are accepted. */
+export function parseHeaderName(label: string, text: string): string {
+  if (/^[\w.-]{1,128}$/.test(text)) return text.toLowerCase();
+  throw new LabelError(label, `${JSON.stringify(text)} is not a name such as X-User`);
+}
+
+const maxTextLength = 8000;
+
+/** Parses a text for a header. Line breaks, as YAML leaves them in long values, become spaces. */
+export function parseText(label: string, text: string): string {
+  const line = text.replace(/[\r\n\t]/g, " ").trim();
+  if (line.length <= maxTextLength && !/\p{Cc}/u.test(line)) return line;
+  throw new LabelError(label, `has a control character or more than ${maxTextLength} characters`);
+}
+
+/** Parses the path and query of a request. */
+export function parseTarget(label: string, text: string): string {
+  if (text.length <= maxTextLength && /^\/[!-~]*$/.test(text)) return text;
+  throw new LabelError(label, `${JSON.stringify(text)} is not a path such as /app`);
+}
+
+/** Parses an address or a subnet. */
+export function parseRange(label: string, text: string): string {
+  const subnet = tryParseCidr(text);
+  const range = subnet === undefined ? tryParseIp(text) : formatCidr(subnet);
+  if (range !== undefined) return range;
+  throw new LabelError(label, `${JSON.stringify(text)} is not an address or a subnet such as 192.0.2.0/24`);
+}
+
+/** Parses a whole number within limits. */
+export function parseNumber(label: string, text: string, [min, max]: readonly [number, number]): number {
+  const number = /^-?\d+$/.test(text.trim()) ? Number(text) : Number.NaN;
+  if (number >= min && number <= max) return number;
+  throw new LabelError(label, `${JSON.stringify(text)} is not a number from ${min} to ${max}`);
+}
+
+/** The parts of a list with commas. */
+export function parseList(text = ""): readonly string[] {
+  return text.split(",").flatMap((part) => part.trim() || []);
 }

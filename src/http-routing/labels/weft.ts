@@ -1,5 +1,6 @@
 import type { EntryOptions, Stickiness } from "../model.ts";
-import { LabelError, parseDuration, parseFlag, parseToken, refuseUnknown } from "./values.ts";
+import { LabelError, parseDuration, parseFlag, parseTarget, parseToken, refuseUnknown } from "./values.ts";
+import { headerLabels, middlewareLabels } from "./weft-middlewares.ts";
 
 const prefix = "weft.http.";
 const stickyLabel = `${prefix}sticky`;
@@ -7,12 +8,18 @@ const tlsLabel = `${prefix}tls`;
 const plainLabel = `${prefix}plain`;
 const protocolLabel = `${prefix}protocol`;
 export const drainLabel = `${prefix}drain`;
-const known = ["sticky", "tls", "plain", "protocol", "drain"];
+const healthLabel = `${prefix}health`;
+export const ruleLabel = `${prefix}rule`;
+export const priorityLabel = `${prefix}priority`;
+const known = ["sticky", "tls", "plain", "protocol", "drain", "health", "rule", "priority", ...middlewareLabels];
+const healthCheck = { method: "GET", headers: [], intervalMs: 5000, timeoutMs: 5000 };
 const maxDrainMs = 24 * 3_600_000;
 
 /** Reads Weft's own labels. They add to the labels that give the service its routes, and win over them. */
 export function readWeftLabels(labels: Readonly<Record<string, string>>): EntryOptions {
-  refuseUnknown(labels, prefix, known);
+  const isForHeader = (label: string) => Object.values(headerLabels).some((one) => label.startsWith(one));
+  refuseUnknown(Object.fromEntries(Object.entries(labels).filter(([label]) => !isForHeader(label))), prefix, known);
+  const health = labels[healthLabel];
   const sticky = labels[stickyLabel];
   const protocol = labels[protocolLabel] ?? "http1";
   if (protocol !== "http1" && protocol !== "h2c") {
@@ -25,6 +32,7 @@ export function readWeftLabels(labels: Readonly<Record<string, string>>): EntryO
     ...(sticky !== undefined && { sticky: stickinessOf(sticky) }),
     ...(protocol === "h2c" && { protocol }),
     ...(parseFlag(plainLabel, labels[plainLabel]) && { isPlain: true }),
+    ...(health !== undefined && { healthCheck: { ...healthCheck, path: parseTarget(healthLabel, health) } }),
   };
 }
 

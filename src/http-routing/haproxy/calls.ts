@@ -1,0 +1,214 @@
+import { isIP } from "node:net";
+import type { Callee } from "../middlewares.ts";
+import { word } from "./quote.ts";
+
+/**
+ * The size of HAProxy's buffers where middlewares call other servers. A page that Lua passes on must fit into one, with
+ * its headers.
+ */
+export const callBufferBytes = 72 * 1024;
+const maxPageBytes = 60 * 1024;
+const backendHeader = "x-weft-call";
+const timeoutSeconds = 30;
+
+/**
+ * The frontend through which Lua calls other servers, so that HAProxy chooses the task, keeps connections and speaks
+ * TLS. A new process takes the socket's path over at once, and then also serves the calls of the earlier one.
+ */
+export function callsFrontend(socket: string): string {
+  return `frontend calls
+  bind unix@${socket} mode 600${process.getuid?.() === 0 ? " uid 65534" : ""}
+  http-request set-var(txn.to) req.hdr(${backendHeader})
+  http-request del-header ${backendHeader}
+  use_backend %[var(txn.to)]`;
+}
+
+/** Needed by callees outside the swarm. */
+export const resolversSection = `resolvers system
+  parse-resolv-conf
+  accepted_payload_size 4096
+  timeout resolve 10s`;
+
+/**
+ * The lines of a callee's backend. Pure.
+ * @param authorities the file with the certificates of trusted authorities.
+ */
+export function calleeLines({ outside, protocol }: Callee, authorities: string): readonly string[] {
+  const lines = ["http-reuse always", `timeout server ${timeoutSeconds}s`];
+  if (outside === undefined) return lines;
+  const { host, port, isVerified } = outside;
+  const isName = isIP(host) === 0;
+  const words = [
+    isName && "resolvers system resolve-prefer ipv4 init-addr none",
+    protocol === "h2c" && "proto h2",
+    protocol === "https" &&
+      `ssl verify ${isVerified ? `required ca-file ${authorities} verifyhost ${word(host)}` : "none"}`,
+    protocol === "https" && isName && `sni str(${host})`,
+  ];
+  return [...lines, ["server outside", word(`${host}:${port}`), ...words.filter((one) => one !== false)].join(" ")];
+}
+
+/** Lua actions for HAProxy: forward authentication and error pages. They need `call_socket` and `step_of`. */
+export const callsScript = `local function set_of(list)
+  local set = {}
+  for _, one in ipairs(list) do set[one] = true end
+  return set
+end
+
+local not_passed_on = set_of({ "connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
+  "upgrade", "content-length", "expect", "host", "${backendHeader}" })
+
+local function parse_headers(text)
+  local headers = {}
+  for line in text:gmatch("[^\\r\\n]+") do
+    local name, value = line:match("^([^:]+): *(.*)$")
+    if name then headers[#headers + 1] = { name:lower(), value } end
+  end
+  return headers
+end
+
+local function value_of(headers, name)
+  for _, header in ipairs(headers) do if header[1] == name then return header[2] end end
+end
+
+-- Returns nil for a body that is incomplete or too large to pass on.
+local function read_body(socket, headers)
+  if not value_of(headers, "transfer-encoding") then
+    local length = tonumber(value_of(headers, "content-length") or "")
+    if length == 0 then return "" end
+    if (length or 0) > ${maxPageBytes} then return nil end
+    local body = socket:receive(length or ${maxPageBytes})
+    return body and #body == (length or #body) and #body < ${maxPageBytes} and body or nil
+  end
+  local chunks, total = {}, 0
+  while true do
+    local size = tonumber((socket:receive("*l") or ""):match("^%x+") or "", 16)
+    if size == 0 then return table.concat(chunks) end
+    if not size or total + size > ${maxPageBytes} then return nil end
+    chunks[#chunks + 1], total = socket:receive(size), total + size
+    socket:receive("*l")
+  end
+end
+
+local function read_response(socket)
+  local status = tonumber((socket:receive("*l") or ""):match("^HTTP/1%.%d (%d%d%d)"))
+  if not status then return nil end
+  local lines = {}
+  repeat
+    local line = socket:receive("*l")
+    if not line then return nil end
+    lines[#lines + 1] = line
+  until line == ""
+  if status < 200 then return read_response(socket) end
+  local headers = parse_headers(table.concat(lines, "\\n"))
+  return { status = status, headers = headers, body = read_body(socket, headers) }
+end
+
+local function call(backend, method, host, path, headers)
+  local lines = { method .. " " .. path .. " HTTP/1.1", "host: " .. host, "connection: close", "${backendHeader}: " .. backend }
+  for _, header in ipairs(headers) do
+    if not not_passed_on[header[1]] then lines[#lines + 1] = header[1] .. ": " .. header[2] end
+  end
+  -- A process that stops drops the connections that it has not accepted yet.
+  for _ = 1, 2 do
+    local socket = core.tcp()
+    socket:settimeout(${timeoutSeconds + 5})
+    local is_sent = socket:connect(call_socket) and socket:send(table.concat(lines, "\\r\\n") .. "\\r\\n\\r\\n")
+    local response = is_sent and read_response(socket)
+    socket:close()
+    if response then return response end
+  end
+end
+
+local function reply(txn, status, response)
+  local answer = txn:reply({ status = status, body = response.body or "" })
+  for _, header in ipairs(response.headers) do
+    local is_of_lost_body = not response.body and header[1] == "content-encoding"
+    if not not_passed_on[header[1]] and not is_of_lost_body then answer:add_header(header[1], header[2]) end
+  end
+  txn:done(answer)
+end
+
+local function error_page(txn, number, status)
+  local step = step_of(txn, number)
+  local shown = status
+  for _, rewrite in ipairs(step.rewrites) do
+    if rewrite[1] <= status and status <= rewrite[2] then shown = rewrite[3] end
+  end
+  local url, sent = txn:get_var("txn.url" .. number), txn:get_var("txn.headers" .. number)
+  local escaped = url:gsub("[^%w._~-]", function(letter) return ("%%%02X"):format(letter:byte()) end)
+  local path = step.path:gsub("{(%a+)}", { status = tostring(shown), originalStatus = tostring(status), url = escaped })
+  local headers = {}
+  for _, header in ipairs(parse_headers(sent)) do
+    -- These would get a part of the page, or none.
+    if header[1] ~= "range" and header[1]:sub(1, 3) ~= "if-" then headers[#headers + 1] = header end
+  end
+  local page = call(step.backend, "GET", value_of(headers, "host") or "", path, headers)
+  if not page or not page.body then return end
+  txn:set_var("txn.step", tonumber(number))
+  reply(txn, shown, page)
+end
+
+core.register_action("error_page", { "http-req", "http-res" }, function(txn, number, status)
+  error_page(txn, number, status == "0" and txn.f:status() or tonumber(status))
+end, 2)
+
+local function auth_headers(txn, step, sent)
+  local seen = {
+    ["x-forwarded-method"] = txn.f:method(),
+    ["x-forwarded-uri"] = txn.f:pathq(),
+    ["x-forwarded-host"] = value_of(sent, "host") or "",
+    ["x-forwarded-proto"] = txn.c:iif(txn.f:ssl_fc(), "https", "http"),
+    ["x-forwarded-for"] = txn.f:src(),
+  }
+  local wanted, trusted, headers = set_of(step.requestHeaders), set_of(step.trustedHeaders), {}
+  for _, header in ipairs(sent) do
+    local name = header[1]
+    local is_wanted = (#step.requestHeaders == 0 or wanted[name]) and not name:match("^x[-_]forwarded[-_]")
+    if is_wanted or trusted[name] then headers[#headers + 1] = header end
+  end
+  for name, value in pairs(seen) do
+    if not value_of(headers, name) then headers[#headers + 1] = { name, value } end
+  end
+  return headers
+end
+
+local function refuse(txn, number, step, response)
+  if step.signIn and response.status == 401 then response = { status = 302, headers = { { "location", step.signIn } } } end
+  for earlier = 1, tonumber(number) - 1 do
+    for _, range in ipairs(step_of(txn, earlier).statuses or {}) do
+      if range[1] <= response.status and response.status <= range[2] then error_page(txn, earlier, response.status) end
+    end
+  end
+  for _, header in ipairs(response.headers) do
+    if header[1] == "location" and (header[2] .. " "):match("^/[^/]") and not step.keepsLocation then
+      header[2] = step.origin .. header[2]
+    end
+  end
+  reply(txn, response.status, response)
+end
+
+core.register_action("forward_auth", { "http-req" }, function(txn, number)
+  local step = step_of(txn, number)
+  local sent = parse_headers(txn.f:req_hdrs())
+  local method = step.keepsMethod and txn.f:method() or "GET"
+  local response = call(step.backend, method, step.origin:match("//(.*)"), step.path, auth_headers(txn, step, sent))
+  if not response then return end
+  if response.status >= 300 then return refuse(txn, number, step, response) end
+  local names, pattern = set_of(step.identity.names), step.identity.pattern
+  step.regex = step.regex or pattern and select(2, Regex.new(pattern, false))
+  local function is_identity(name)
+    return not not_passed_on[name] and (names[name] or step.regex and step.regex:exec(name))
+  end
+  for _, header in ipairs(sent) do
+    if is_identity(header[1]) or is_identity((header[1]:gsub("_", "-"))) then txn.http:req_del_header(header[1]) end
+  end
+  for _, header in ipairs(response.headers) do
+    if is_identity(header[1]) then txn.http:req_add_header(header[1], header[2]) end
+    for index, cookie in ipairs(header[1] == "set-cookie" and step.cookies or {}) do
+      if header[2]:sub(1, #cookie + 1) == cookie .. "=" then txn:set_var("txn.cookie" .. number .. "_" .. index, header[2]) end
+    end
+  end
+  txn:set_var("txn.admitted", tonumber(number))
+end, 1)
+`;

@@ -1,0 +1,56 @@
+import type { Replacement } from "../middlewares.ts";
+import { LabelError } from "./values.ts";
+
+const maxLength = 1000;
+const token =
+  /\\x[\da-f]{2}|\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\])*\]|\(\?P?<\w+>|\(\?[imsU-]*[:)]|\([?*]|[*+?}]\+|./gis;
+
+/**
+ * Parses a regular expression of Go, and returns it for PCRE, which HAProxy uses. What only PCRE knows is refused, such
+ * as back references and its verbs.
+ */
+export function parsePattern(label: string, text: string): string {
+  const refuse = (why: string) => new LabelError(label, `${JSON.stringify(text.slice(0, 100))} ${why}`);
+  if (text.length > maxLength || !/^[ -~]+$/.test(text))
+    throw refuse(`must have 1 to ${maxLength} characters of ASCII`);
+  const tokens = text.match(token) ?? [];
+  const escapes = tokens.flatMap((one) => one.match(/\\x[\da-f]{2}|\\./gi) ?? []);
+  const unknown = [
+    ...tokens.filter((one) => /^(\([?*]|.\+)$/.test(one) && one !== "\\+"),
+    ...escapes.filter((one) => /^\\[^\W_AbBdDsStwWz]$/.test(one)),
+  ];
+  if (unknown[0] !== undefined) throw refuse(`has ${unknown[0]}, which is not supported in a regular expression`);
+  try {
+    new RegExp(tokens.map((one) => (/^\(\?/.test(one) ? (one.endsWith(")") ? "" : "(") : one)).join(""));
+  } catch {
+    throw refuse("is not a regular expression");
+  }
+  // PCRE refuses a dash after a class such as \w, and Go takes it as it is.
+  return tokens
+    .map((one) =>
+      one.startsWith("[") ? one.replace(/\\[dsw]-|\\./gi, (found) => found.replace(/(?<=..)-/, "\\-")) : one,
+    )
+    .join("");
+}
+
+/** Parses a regular expression and its replacement, which names groups as in Go: `$1`, `${1}` or `${name}`. */
+export function parseReplacement(label: string, expression: string, replacement: string): Replacement {
+  const pattern = parsePattern(label, expression);
+  const groups = ["", ...(expression.match(token) ?? []).filter((one) => one === "(" || /^\(\?P?</.test(one))];
+  const parts = (replacement.match(/\$\$|\$\{\w+\}|\$\w+|[^$]+|\$/g) ?? []).flatMap(
+    (part): readonly (string | number)[] => {
+      const [, name] = /^\$\{?(\w+)/.exec(part) ?? [];
+      if (name === undefined) return [part === "$$" ? "$" : part];
+      const group = /^\d+$/.test(name) ? Number(name) : groups.findIndex((one) => one.endsWith(`<${name}>`));
+      if (group < 0 || group >= groups.length) return [];
+      if (group > 9) throw new LabelError(label, "only the first 9 groups can be used in the replacement");
+      return [group];
+    },
+  );
+  return { pattern, parts };
+}
+
+/** Lets a parsed expression for names of headers match `_` where it has `-`. CGI and others cannot tell them apart. */
+export function withUnderscores(pattern: string): string {
+  return pattern.replace(token, (one) => (one === "-" || one === "\\-" ? "[-_]" : one));
+}
