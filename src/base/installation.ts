@@ -35,6 +35,9 @@ export const installation: Installation = isCheckout
 /** The script that starts weftd with its own Node. */
 export const launcher = isCheckout ? `${home}/weftd` : `${home}/tools/package/weftd`;
 
+/** The package's own etcd, then the host's. */
+export const etcdPrograms: readonly string[] = isCheckout ? ["etcd"] : [`${home}/etcd`, "etcd"];
+
 /** The directory for files that can be created again: tools, lab images and set-up logs. */
 export const cacheDirectory = isCheckout ? `${home}/.weft` : "/var/cache/weft";
 

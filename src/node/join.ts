@@ -27,7 +27,7 @@ export async function runJoin(
   const { options, runtime, underlay, own } = membership;
   const { remoteAddresses } = joiner;
   const { certificates } = runtime;
-  const ability = managerSupport(etcdOf(options).program);
+  const ability = managerSupport(etcdOf(options).programs);
   try {
     const enrolled = await enrolAgain(joiner, { ...options, certificates, tries, ability }, signal);
     const { identity, credentials } = enrolled;

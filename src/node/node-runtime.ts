@@ -78,7 +78,7 @@ export class NodeRuntime {
         },
         encryptionProblem: (family) => this.#options.kernel.securityProblem("host", family),
         routedSubnets: () => routedSubnetsOfHost(this.#options),
-        managerProblem: () => findManagerProblem(etcdOf(this.#options).program),
+        managerProblem: () => findManagerProblem(etcdOf(this.#options).programs),
       },
       {
         ...this.#listener,

@@ -1,7 +1,7 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { messageOf } from "../base/errors.ts";
 import { type LocalManager, requestAdmission } from "../manager/mod.ts";
-import { checkEtcd } from "../store/etcd/mod.ts";
+import { findEtcds, newestOf } from "../store/etcd/mod.ts";
 import type { Change, Seal, Store } from "../store/mod.ts";
 import type { NodeCredentials, Role } from "../swarm/ca/model.ts";
 import { certificatesOf, etcdOf } from "../swarm/host-options.ts";
@@ -67,11 +67,11 @@ async function demote(membership: LocalMembership, member: Member, credentials: 
   await membership.begin(member, credentials, closed);
 }
 
-export async function managerSupport(program: string): Promise<ManagerSupport> {
-  const problem = findManagerProblem(program);
+export async function managerSupport(programs: readonly string[]): Promise<ManagerSupport> {
+  const problem = findManagerProblem(programs);
   if (problem !== "") return { problem, etcd: "" };
   try {
-    return { problem: "", etcd: await checkEtcd(program) };
+    return { problem: "", etcd: newestOf(await findEtcds(programs))?.version ?? "" };
   } catch (error) {
     return { problem: messageOf(error), etcd: "" };
   }
@@ -102,13 +102,13 @@ export async function becomeManager(
   }: { readonly own: LocalManager; readonly member: Member; readonly credentials: NodeCredentials },
   signal: AbortSignal,
 ): Promise<void> {
-  const { program } = etcdOf(options);
-  const { etcd } = await managerSupport(program);
+  const { programs } = etcdOf(options);
+  const { etcd } = await managerSupport(programs);
   const enrollment = { ...options, address: addressOf(member), etcd, managers: member.managers, credentials };
   const { ring, token, leader } = await requestAdmission(enrollment, signal);
   // If the swarm is dockerd's, requestAdmission fails. That error matters more than a missing etcd, so etcd is checked after
   // it.
-  if (etcd === "") await checkEtcd(program);
+  if (etcd === "") await findEtcds(programs);
   // The managers that this node knows may stand by, and then serve no records.
   const managers = leader === "" ? member.managers : [...member.managers, { nodeId: "", address: leader }];
   await own.copy({ ...member, managers }, { credentials, ring, token }, signal);

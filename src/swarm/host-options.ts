@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { Clock } from "../base/clock.ts";
+import { etcdPrograms } from "../base/installation.ts";
 import type { Cidr } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
@@ -22,7 +23,7 @@ export interface HostOptions {
   readonly kernel: Pick<Kernel, "links" | "routes" | "securityProblem" | "tableError" | "watchAddresses">;
   /** The host's networks. Only called from `resume` on, because opening them needs the result of `openSwarm`. */
   readonly networks: () => NodeNetworks;
-  /** The etcd program for several managers: a path, or a name in PATH. */
+  /** The etcd program for several managers: a path, or a name in PATH. By default the installation's. */
   readonly etcd?: string;
 }
 
@@ -31,9 +32,9 @@ export function certificatesOf(options: Pick<HostOptions, "dataRoot" | "seal">):
   return new CertificateStore({ directory: join(options.dataRoot, "swarm/certificates"), seal: options.seal });
 }
 
-/** The etcd program and its data directory, which is outside of what a backup contains. */
-export function etcdOf({ dataRoot, etcd = "etcd" }: Pick<HostOptions, "dataRoot" | "etcd">) {
-  return { program: etcd, directory: join(dataRoot, "etcd") };
+/** The etcd programs and their data directory, which is outside of what a backup contains. */
+export function etcdOf({ dataRoot, etcd }: Pick<HostOptions, "dataRoot" | "etcd">) {
+  return { programs: etcd === undefined ? etcdPrograms : [etcd], directory: join(dataRoot, "etcd") };
 }
 
 /** The subnets that the host reaches without us. The default route is ignored, because it overlaps with everything. */

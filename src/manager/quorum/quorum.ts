@@ -9,11 +9,11 @@ import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Scope } from "../../base/scope.ts";
 import {
-  checkEtcd,
   type Elected,
   Election,
   EtcdClient,
   EtcdMember,
+  findEtcds,
   mayFollow,
   mayJoin,
   monitorQuota,
@@ -44,8 +44,8 @@ export interface QuorumOptions {
    * cluster.
    */
   readonly directory: string;
-  /** The etcd program: a path, or a name in PATH. */
-  readonly program: string;
+  /** The etcd programs to choose from: paths, or names in PATH. */
+  readonly programs: readonly string[];
   readonly local: Store;
   readonly store: SharedStore;
   readonly credentials: () => NodeCredentials;
@@ -184,14 +184,14 @@ export class Quorum implements Leadership, AsyncDisposable {
    * it cannot join the managers' etcd.
    */
   async checkNewManager(etcd: string, signal: AbortSignal): Promise<void> {
-    const own = this.#shared?.member.version ?? (await checkEtcd(this.#options.program));
+    const own = this.#shared?.member.version ?? (await findEtcds(this.#options.programs))[0].version;
     const theirs = (await this.#shared?.member.clusterVersion(signal)) ?? own;
     const isFit = mayJoin(etcd, theirs);
     // The new member begins with the leader's data.
     if (etcd === "" || (isFit && mayFollow(etcd, own))) return;
     const needed = theirs.split(".").slice(0, 2).join(".");
     const text = isFit
-      ? `its etcd ${etcd} cannot join that of the managers, which is ${own}: install etcd ${needed} on its host, or 3.5.26 or a later 3.5 on those of all managers`
+      ? `its etcd ${etcd} cannot join that of the managers, which is ${own}: replace it on its host with etcd ${needed} or with that of Weft's package, or install 3.5.26 or a later 3.5 on those of all managers`
       : `its etcd ${etcd} cannot join that of the managers, which is ${needed}: install etcd ${needed} or later on its host`;
     throw new ConnectError(`this node cannot be one of several managers: ${text}`, Code.FailedPrecondition);
   }
@@ -239,8 +239,8 @@ export class Quorum implements Leadership, AsyncDisposable {
   async share(signal: AbortSignal): Promise<void> {
     await this.#moves.run("", async () => {
       if (this.#shared !== undefined) return;
-      const { program, directory, nodeId, store, random, clock } = this.#options;
-      await checkEtcd(program);
+      const { programs, directory, nodeId, store, random, clock } = this.#options;
+      await findEtcds(programs);
       EtcdMember.erase(directory);
       const seat = { members: [nodeId], isVoter: true };
       const etcd = { token: newHexId(random), seat };
@@ -377,9 +377,9 @@ export class Quorum implements Leadership, AsyncDisposable {
   }
 
   #open(): Shared {
-    const { nodeId, address, credentials, managers, directory, program, clock, log } = this.#options;
+    const { nodeId, address, credentials, managers, directory, programs, clock, log } = this.#options;
     const member = new EtcdMember({
-      program,
+      programs,
       directory,
       name: nodeId,
       onRemoved: () => void this.#onMemberRemoved(), // logs its failure

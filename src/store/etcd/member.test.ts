@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -12,9 +12,17 @@ test("a member is not started by an etcd that would misread its data, and says s
   const directory = mkdtempSync(join(tmpdir(), "weft-etcd-"));
   const program = join(directory, "etcd");
   writeFileSync(program, "#!/bin/sh\necho etcd Version: 3.6.4\n", { mode: 0o755 });
+  mkdirSync(join(directory, "data/member"), { recursive: true });
   writeFileSync(join(directory, "version"), "3.5.16");
   try {
-    const shared = { program, directory, name: "one", onRemoved: () => {}, clock: systemClock, log: silentLog };
+    const shared = {
+      programs: [program],
+      directory,
+      name: "one",
+      onRemoved: () => {},
+      clock: systemClock,
+      log: silentLog,
+    };
     await using member = new EtcdMember(shared);
     member.run({ state: "existing", token: "t", members: ["one"] });
     while (member.problem === "") await sleep(10);

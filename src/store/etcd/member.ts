@@ -8,8 +8,8 @@ import { parseJsonObject } from "../../base/json.ts";
 import type { Log } from "../../base/log.ts";
 import { atUsualPriority } from "../../base/priority.ts";
 import { EtcdClient } from "./client.ts";
-import { checkEtcd } from "./program.ts";
-import { checkUpgrade } from "./upgrade.ts";
+import { type Etcd, findEtcds } from "./program.ts";
+import { chooseBeside, chooseForData, mayFollow, noteVersion } from "./upgrade.ts";
 
 const readyMs = 60_000;
 const statusMs = 10_000;
@@ -20,8 +20,8 @@ const missingProgramRetryMs = 5000;
 const keptLogLines = 5;
 
 export interface EtcdMemberOptions {
-  /** The program's path, or its name in PATH. */
-  readonly program: string;
+  /** The programs to choose from: paths, or names in PATH. A new cluster gets the first one that is there. */
+  readonly programs: readonly string[];
   /** The directory for the member's data and sockets. Nothing else may be in it. */
   readonly directory: string;
   readonly name: string;
@@ -133,10 +133,8 @@ export class EtcdMember implements AsyncDisposable {
    * start.
    */
   async clusterVersion(signal: AbortSignal): Promise<string | undefined> {
-    const request = { url: "http://localhost/version", socketPath: this.clientSocket, maxBytes: 4096 };
-    const { text } = await fetchText({ ...request, timeoutMs: Number.POSITIVE_INFINITY }, signal);
-    const etcdcluster = String(parseJsonObject(text)["etcdcluster"] ?? "");
-    return /^\d+\.\d+/.test(etcdcluster) ? etcdcluster : undefined;
+    const { cluster } = await queryVersions(this.clientSocket, signal);
+    return /^\d+\.\d+/.test(cluster) ? cluster : undefined;
   }
 
   /** Starts the member without waiting for it. It only answers if its cluster has a majority. */
@@ -163,14 +161,15 @@ export class EtcdMember implements AsyncDisposable {
    * another version.
    */
   async #begin(cluster: EtcdCluster): Promise<void> {
-    const { program, directory, log } = this.#options;
+    const { directory, log } = this.#options;
     this.#isBeginning = true;
     try {
-      const version = await checkEtcd(program);
-      await checkUpgrade(directory, version);
+      const { program, version } = await this.#choose(cluster);
+      if (this.#isEnding) return;
+      await noteVersion(directory, version);
       this.#version = version;
       this.#problem = "";
-      if (!this.#isEnding) this.#spawn(cluster);
+      if (!this.#isEnding) this.#spawn(program, cluster);
     } catch (error) {
       const problem = messageOf(error);
       if (problem !== this.#problem) log.error("etcd is not started", { error: problem });
@@ -181,6 +180,20 @@ export class EtcdMember implements AsyncDisposable {
     }
   }
 
+  async #choose({ state, members }: EtcdCluster): Promise<Etcd> {
+    const { programs, directory, name, clock } = this.#options;
+    const found = await findEtcds(programs);
+    if (EtcdMember.hasData(directory)) return await chooseForData(directory, found);
+    const isObvious = found.length === 1 && mayFollow(found[0].version, undefined);
+    if (state === "new" || isObvious || this.#isEnding) return found[0];
+    const sockets = members.filter((member) => member !== name).map((member) => this.socketOf(member));
+    const queries = sockets.map((socket) => queryVersions(socket, clock.timeout(statusMs)));
+    const { server } = await Promise.any(queries).catch((cause: unknown) => {
+      throw new EngineError("unavailable", "no other manager's etcd answers with its version", { cause });
+    });
+    return chooseBeside(server, found);
+  }
+
   #beginAfter(ms: number, cluster: EtcdCluster): void {
     this.#again = this.#options.clock.after(ms, () => {
       this.#again = undefined;
@@ -188,8 +201,8 @@ export class EtcdMember implements AsyncDisposable {
     });
   }
 
-  #spawn(cluster: EtcdCluster): void {
-    const { program, directory, name, log, onRemoved, quotaBytes = 2 ** 31, history = "10m" } = this.#options;
+  #spawn(program: string, cluster: EtcdCluster): void {
+    const { directory, name, log, onRemoved, quotaBytes = 2 ** 31, history = "10m" } = this.#options;
     const data = join(directory, "data");
     mkdirSync(data, { recursive: true, mode: 0o700 });
     // Removes the sockets of a killed member, because etcd cannot listen on them again.
@@ -227,6 +240,13 @@ export class EtcdMember implements AsyncDisposable {
     this.#lastLines.push(...text.split("\n").filter((line) => line !== ""));
     this.#lastLines.splice(0, this.#lastLines.length - keptLogLines);
   }
+}
+
+/** The versions of a member and of its cluster. Its sockets for clients and for peers both tell them. */
+async function queryVersions(socketPath: string, signal: AbortSignal) {
+  const request = { url: "http://localhost/version", socketPath, maxBytes: 4096, timeoutMs: Number.POSITIVE_INFINITY };
+  const versions = parseJsonObject((await fetchText(request, signal)).text);
+  return { server: String(versions["etcdserver"] ?? ""), cluster: String(versions["etcdcluster"] ?? "") };
 }
 
 function flagsOf(

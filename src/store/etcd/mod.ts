@@ -5,7 +5,7 @@
 export { EtcdClient, encode } from "./client.ts";
 export { type Elected, Election, leaderKey } from "./election.ts";
 export { type EtcdCluster, EtcdMember } from "./member.ts";
-export { checkEtcd, mayJoin } from "./program.ts";
+export { findEtcds, mayJoin, newestOf } from "./program.ts";
 export { monitorQuota, reclaimSpace } from "./quota.ts";
 export { SharedStore } from "./shared-store.ts";
 export { mayFollow } from "./upgrade.ts";

@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { EngineError } from "../../base/errors.ts";
+import { installCommand } from "../../base/host-packages.ts";
 
 /**
  * Versions of etcd that may lose acknowledged writes, or whose members may differ after a crash, are refused: those
@@ -8,16 +9,45 @@ import { EngineError } from "../../base/errors.ts";
  */
 const oldest = [3, 4, 22] as const;
 const faulty = { from: [3, 5, 0], to: [3, 5, 5] } as const;
-const remedy = `several managers keep the swarm's state in etcd: install it on this host ("apt install etcd-server" on Debian, version 3.4.22 or later)`;
 
 type Version = readonly [number, number, number];
 
+export interface Etcd {
+  /** A path, or a name in PATH. */
+  readonly program: string;
+  /** Such as `3.4.23`. */
+  readonly version: string;
+}
+
 /**
- * Finds the version of the host's etcd, such as `3.4.23`.
- * @param program the program's path, or its name in PATH.
- * @throws {EngineError} `unavailable` if there is none, or if its version is refused; the message says what to install.
+ * Finds the programs that are an etcd of an accepted version, in the given order.
+ * @throws {EngineError} `unavailable` if there is none; the message says what to install.
  */
-export async function checkEtcd(program: string): Promise<string> {
+export async function findEtcds(programs: readonly string[]): Promise<readonly [Etcd, ...Etcd[]]> {
+  const results = await Promise.allSettled(
+    programs.map(async (program) => ({ program, version: await checkEtcd(program) })),
+  );
+  const [first, ...others] = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  if (first === undefined) throw results.findLast((result) => result.status === "rejected")?.reason;
+  return [first, ...others];
+}
+
+/**
+ * Chooses the etcd for data of a version: one of the same minor version, else of the next that is there. So a swarm
+ * does not change its format while it need not. Undefined if all are older. Pure.
+ */
+export function chooseEtcd(found: readonly Etcd[], version: string): Etcd | undefined {
+  const fit = found.filter((one) => mayJoin(one.version, version));
+  return newestOf(fit.filter((one) => fit.every((other) => mayJoin(other.version, one.version))));
+}
+
+export function newestOf(found: readonly Etcd[]): Etcd | undefined {
+  return found.find((one) => !found.some((other) => isOlder(parseVersion(one.version), parseVersion(other.version))));
+}
+
+async function checkEtcd(program: string): Promise<string> {
+  const install = installCommand([{ apt: "etcd-server", dnf: "etcd" }]);
+  const remedy = `several managers keep the swarm's state in etcd: install Weft's deb, RPM or tarball, which have it, or etcd ${oldest.join(".")} or later ("${install}")`;
   let output: string;
   try {
     output = (await promisify(execFile)(program, ["--version"], { timeout: 10_000 })).stdout;

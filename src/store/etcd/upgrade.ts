@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { writeFileAtomic } from "../../base/atomic-file.ts";
 import { EngineError } from "../../base/errors.ts";
-import { isOlder, parseVersion } from "./program.ts";
+import { chooseEtcd, type Etcd, isOlder, newestOf, parseVersion } from "./program.ts";
 
 /**
  * Since this version a member reads the list of members from another place, which only the last versions of 3.5 keep
@@ -27,19 +27,43 @@ export function mayFollow(version: string, before: string | undefined): boolean 
 }
 
 /**
- * Checks whether this etcd can use a member's data, and notes its version before it does.
- * @throws {EngineError} `unavailable` if it cannot.
+ * Chooses the etcd that goes on with a member's data.
+ * @throws {EngineError} `unavailable` if none can.
  */
-export async function checkUpgrade(directory: string, version: string): Promise<void> {
-  const note = join(directory, "version");
+export async function chooseForData(directory: string, found: readonly Etcd[]): Promise<Etcd> {
   // The note is empty if an earlier release wrote it on a full disk.
-  const noted = await readFile(note, "utf8").catch(() => "");
-  const before = noted || (await guessVersion(directory));
-  if (before !== "none" && !mayFollow(version, before)) {
-    const text = `etcd ${version} cannot use the data of etcd ${before ?? "3.5"}: ${remedy}`;
+  const before = (await readNote(directory)) || (await guessVersion(directory));
+  const chosen = chooseEtcd(found, before ?? "3.4");
+  if (chosen === undefined) {
+    const versions = found.map(({ version }) => version).join(" and ");
+    const text = `etcd ${versions} cannot use the data of etcd ${before}: install that version again, or demote this node and promote it again`;
     throw new EngineError("unavailable", text);
   }
-  if (noted !== version) await writeFileAtomic(note, version);
+  return checkFollows(chosen, before);
+}
+
+/**
+ * Chooses the etcd for a member that gets its data from others. Pure.
+ * @param other the version of one of them. It may be newer than the cluster, which an older etcd can then join.
+ * @throws {EngineError} `unavailable` if none can use that data.
+ */
+export function chooseBeside(other: string, found: readonly [Etcd, ...Etcd[]]): Etcd {
+  return checkFollows(chooseEtcd(found, other) ?? newestOf(found) ?? found[0], other);
+}
+
+function checkFollows(etcd: Etcd, before: string | undefined): Etcd {
+  if (mayFollow(etcd.version, before)) return etcd;
+  const text = `etcd ${etcd.version} cannot use the data of etcd ${before ?? "3.5"}: ${remedy}`;
+  throw new EngineError("unavailable", text);
+}
+
+/** Notes the version that is about to write a member's data. tools/package/check-successor reads the note too. */
+export async function noteVersion(directory: string, version: string): Promise<void> {
+  if ((await readNote(directory)) !== version) await writeFileAtomic(join(directory, "version"), version);
+}
+
+function readNote(directory: string): Promise<string> {
+  return readFile(join(directory, "version"), "utf8").catch(() => "");
 }
 
 /** Guesses the version for data without a note: 3.6 and later name their version in it. */
@@ -47,6 +71,6 @@ async function guessVersion(directory: string): Promise<string | undefined> {
   const search = ["--quiet", "--text", "--fixed-strings", "storageVersion", join(directory, "data/member/snap/db")];
   return await promisify(execFile)("grep", search).then(
     () => otherList.join("."),
-    ({ code }: { readonly code?: number }) => (code === 1 ? undefined : "none"),
+    () => undefined,
   );
 }

@@ -85,7 +85,14 @@ describe("a store that two hosts share", () => {
   before(async () => {
     directory = await mkdtemp(join(tmpdir(), "weft-etcd-"));
     const onRemoved = () => assert.fail("nobody removed it");
-    member = new EtcdMember({ program, directory, name: "one", onRemoved, clock: systemClock, log: silentLog });
+    member = new EtcdMember({
+      programs: [program],
+      directory,
+      name: "one",
+      onRemoved,
+      clock: systemClock,
+      log: silentLog,
+    });
     await member.start({ state: "new", token: "test", members: ["one"] }, signal);
     parts.use(member);
   });
@@ -137,7 +144,7 @@ it("a host that connects anew goes on knowing who leads, and learns of the next 
   try {
     await using parts = new AsyncDisposableStack();
     const common = { clock: systemClock, log: silentLog };
-    const member = parts.use(new EtcdMember({ ...common, program, directory, name: "one", onRemoved }));
+    const member = parts.use(new EtcdMember({ ...common, programs: [program], directory, name: "one", onRemoved }));
     await member.start({ state: "new", token: "test", members: ["one"] }, signal);
     const [one, two] = [openHost("one", { member, parts }), openHost("two", { member, parts })];
     one.stand();
@@ -162,7 +169,7 @@ it("a host that finds itself elected by the lease of its last life is elected an
   try {
     await using parts = new AsyncDisposableStack();
     const common = { clock: systemClock, log: silentLog };
-    const member = parts.use(new EtcdMember({ ...common, program, directory, name: "one", onRemoved }));
+    const member = parts.use(new EtcdMember({ ...common, programs: [program], directory, name: "one", onRemoved }));
     await member.start({ state: "new", token: "test", members: ["one"] }, signal);
     const { client, election, stand } = openHost("one", { member, parts });
     const { ID: lease } = await client.lease.leaseGrant({ TTL: 3600n });
@@ -187,7 +194,7 @@ it("a database that has reached its quota is cleared, and takes writes again", a
   try {
     await using member = new EtcdMember({
       ...common,
-      program,
+      programs: [program],
       directory,
       name: "one",
       onRemoved,
@@ -215,7 +222,7 @@ it("a service whose tasks are too much for one transaction is made and removed",
   const common = { clock: systemClock, log: silentLog };
   try {
     await using parts = new AsyncDisposableStack();
-    const member = parts.use(new EtcdMember({ ...common, program, directory, name: "one", onRemoved }));
+    const member = parts.use(new EtcdMember({ ...common, programs: [program], directory, name: "one", onRemoved }));
     await member.start({ state: "new", token: "test", members: ["one"] }, signal);
     const one = openHost("one", { member, parts });
     await one.store.commit([put("swarm/version", "0")]);
@@ -250,7 +257,9 @@ it("after many updates the files are no larger than after some, and all copies a
   try {
     await using parts = new AsyncDisposableStack();
     // A day of updates takes minutes here, so history that is normally kept for ten minutes is kept for a second.
-    const member = parts.use(new EtcdMember({ ...common, program, directory, name: "one", onRemoved, history: "1s" }));
+    const member = parts.use(
+      new EtcdMember({ ...common, programs: [program], directory, name: "one", onRemoved, history: "1s" }),
+    );
     await member.start({ state: "new", token: "test", members: ["one"] }, signal);
     const [one, two] = [openHost("one", { member, parts }), openHost("two", { member, parts })];
     await one.store.commit([put("swarm/version", "0")]);
