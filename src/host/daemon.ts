@@ -1,4 +1,5 @@
 import { EngineError } from "../base/errors.ts";
+import { installCommand, type PackageName } from "../base/host-packages.ts";
 import { launcher } from "../base/installation.ts";
 import { findProgram } from "../base/programs.ts";
 import { isWeftd, weftdIn } from "../base/weftd-process.ts";
@@ -98,13 +99,24 @@ async function queryDataRoot(): Promise<string | undefined> {
   return (await run(info).catch(() => "")).trim() || undefined;
 }
 
-/** Checks the programs that weftd needs. A checkout's launcher and the Debian package install them; npm does not. */
+/** The programs that weftd needs, with their packages. */
+const neededPrograms: readonly (readonly [string, PackageName])[] = [
+  ["containerd", "containerd"],
+  ["runc", "runc"],
+  ["nft", "nftables"],
+  ["ip", { apt: "iproute2", dnf: "iproute" }],
+  ["docker", { apt: "docker-cli", dnf: "docker-ce-cli" }],
+];
+
+/** Checks the programs that weftd needs. A checkout's launcher, the deb and the RPM install them; the others do not. */
 export function requirePrograms(): void {
-  const missing = ["containerd", "runc", "nft", "ip", "docker"].filter((name) => findProgram(name) === undefined);
+  const missing = neededPrograms.filter(([name]) => findProgram(name) === undefined);
   if (missing.length === 0) return;
+  const names = missing.map(([name]) => name).join(", ");
+  const command = installCommand(missing.map(([, inPackage]) => inPackage));
   throw new EngineError(
     "unavailable",
-    `cannot start weftd: ${missing.join(", ")} not found; on Debian: apt-get install containerd runc nftables netbase iproute2 tini docker-cli (elsewhere: see "Other systems" in docs/install.md)`,
+    `cannot start weftd: ${names} not found: run '${command}', or see "Other systems" in docs/install.md`,
   );
 }
 

@@ -24,7 +24,7 @@ const aliases = [
   { name: "docker.socket", unit: dockerSocketUnit },
 ] as const;
 const adminDirectory = "/etc/systemd/system";
-/** The package's postrm removes the group `docker` only if this file exists. */
+/** A purge (tools/package/hooks.sh) removes the group `docker` only if this file exists. */
 const groupRecord = join(hostPaths.dataRoot, "made-group-docker");
 
 export function hasDockerNames(): boolean {

@@ -16,7 +16,7 @@ export function hasSystemd(): boolean {
   return existsSync("/run/systemd/system");
 }
 
-/** Whether systemd runs this host's weftd, as the Debian package sets it up. */
+/** Whether systemd runs this host's weftd, as the deb, the RPM and the tarball set it up. */
 export function isService(): boolean {
   return !isCheckout && hasSystemd() && existsSync(`/usr/lib/systemd/system/${serviceUnit}`);
 }

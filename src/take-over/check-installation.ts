@@ -32,7 +32,7 @@ async function serviceSettings({ dockerd }: Facts): Promise<readonly Finding[]> 
       text: `${units}: not stopped with Docker, and served by Weft afterwards`,
     });
   } else if (units !== "") {
-    const text = `${units} cannot start at the next boot if they require docker.service, which will be masked: install Weft's Debian package, which provides that unit`;
+    const text = `${units} cannot start at the next boot if they require docker.service, which will be masked: install Weft's deb, RPM or tarball, which provides that unit`;
     found.push({ kind: "stays", about: "units", text });
   }
   const dropIns = isService() ? (await readDropIns()).join("\n") : "";

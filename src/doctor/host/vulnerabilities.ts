@@ -1,3 +1,4 @@
+import { upgradeCommand } from "../../base/host-packages.ts";
 import { getOwn } from "../../base/records.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 import type { Runtime } from "./readings.ts";
@@ -71,7 +72,7 @@ export function findVulnerabilities(runtime: Runtime): readonly Cause[] {
         ...found.map(({ names, lets, fixedIn }) => `${names[0]} lets ${lets}; fixed in ${fixedIn.join(", ")}`),
         ...(source === "" ? [] : [`installed: ${source}`]),
       ],
-      remedy: `apt-get update && apt-get install --only-upgrade ${packageOf(runtime)}${restart}`,
+      remedy: `${upgradeCommand([packageOf(runtime)])}${restart}`,
     }),
   ];
 }

@@ -1,8 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { readFile, realpath, stat } from "node:fs/promises";
 import { join, relative } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
+import { installCommand } from "../../base/host-packages.ts";
 import { runInGroup } from "../../base/process-group.ts";
 
 /** A repository, what to take from it and which of its directories. */
@@ -154,7 +156,7 @@ async function runGit(
   );
   if (code === 0) return;
   if (code === 127) {
-    const remedy = `install it on this host ("apt install git" on Debian), or build from a directory`;
+    const remedy = `install it on this host ("${installCommand(["git"])}"), or build from a directory`;
     throw new EngineError("unsupported", `building from a git address needs git: ${remedy}`);
   }
   throw new GitFailure("internal", `error fetching: ${output.trim()}`);

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError } from "../../../base/errors.ts";
+import { installCommand } from "../../../base/host-packages.ts";
 import { getOwn } from "../../../base/records.ts";
 import { hostPlatform } from "../../images/mod.ts";
 
@@ -28,7 +29,7 @@ export function refuseForeign(platform: string, binfmt = "/proc/sys/fs/binfmt_mi
   const [, wanted = own] = platform.split("/");
   if (wanted === own || getOwn(related, own)?.includes(wanted) === true) return;
   if (isRegistered(binfmt, `qemu-${getOwn(emulated, wanted) ?? wanted}`)) return;
-  const remedy = `install an emulator ("apt install qemu-user-static" on Debian), or build on such a host`;
+  const remedy = `install an emulator ("${installCommand(["qemu-user-static"])}"), or build on such a host`;
   throw new EngineError("unsupported", `cannot run commands for ${platform} on linux/${own}: ${remedy}`);
 }
 
