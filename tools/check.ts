@@ -98,6 +98,11 @@ function comments(): readonly string[] {
     );
 }
 
+const packageScripts = [
+  ...["hooks.sh", "install.sh", "uninstall", "check-successor", "dpkg-hook", "tarball/setup", "systemd/weft-generator"],
+  ...["preinst", "postinst", "prerm", "postrm"].map((name) => `debian/${name}`),
+];
+
 const checks: readonly Check[] = [
   { name: "format and lint", run: () => command(biome, "check", "--error-on-warnings", ".") },
   { name: "lint fixture", run: lintFixture },
@@ -112,7 +117,7 @@ const checks: readonly Check[] = [
   {
     name: "shell scripts",
     run: () =>
-      ["weft", "weftd", "tools/package/dpkg-hook", "tools/package/systemd/weft-generator"]
+      ["weft", "weftd", ...packageScripts.map((name) => `tools/package/${name}`)]
         .flatMap((path) => command("sh", "-n", path))
         .concat(
           ["rootfs", "debian-suite", "hosts/full-kernel", "hosts/booted-host"].flatMap((name) =>

@@ -116,7 +116,7 @@ export const scriptCommands: readonly Command[] = [
   },
   {
     name: "package",
-    summary: "Build Debian packages for amd64 and arm64, and an archive for npm",
+    summary: "Build a deb, an RPM and a tarball for amd64 and arm64, their install script, and archives for npm",
     takes: [{ name: "DIRECTORY", about: "where to write them (default dist)", isOptional: true }],
     options: {
       only: {
@@ -124,9 +124,11 @@ export const scriptCommands: readonly Command[] = [
         about: "build only one: amd64, arm64, npm or client",
         takes: oneOf("amd64", "arm64", "npm", "client"),
       },
+      format: { value: "FORMAT", about: "build only deb, rpm or tar", takes: oneOf("deb", "rpm", "tar") },
     },
     example: "weft package /tmp/packages",
-    run: (given) => runScript("tools/package/build.ts", [given.words[0] ?? "", given.value("only") ?? ""]),
+    run: ({ words: [directory = ""], value }) =>
+      runScript("tools/package/build.ts", [directory, value("only") ?? "", value("format") ?? ""]),
   },
 ];
 

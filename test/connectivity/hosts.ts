@@ -4,6 +4,7 @@ import { callDaemon } from "../../src/cli/daemon.ts";
 import { namespacePath } from "../../src/lab/model.ts";
 import { command, restart, succeeds, type TestLab } from "../support/lab.ts";
 
+/** The two hosts that probes go between. The worker may be a manager too. */
 export const roles = ["manager", "worker"] as const;
 export type Role = (typeof roles)[number];
 
@@ -31,6 +32,13 @@ export interface Hosts extends Readonly<Record<Role, Host>> {
   readonly name: string;
   /** The hosts' default gateway. It has no route to anywhere else. */
   readonly router: Machine;
+  /** Further nodes. They run clients and proxies and may hold floating addresses, but no probe names them. */
+  readonly others: readonly Host[];
+}
+
+/** All nodes: the manager, the worker, then the others. */
+export function nodesOf({ manager, worker, others }: Hosts): readonly Host[] {
+  return [manager, worker, ...others];
 }
 
 /** @param lab has a swarm of two hosts. */
@@ -41,7 +49,7 @@ export function hostsOfLab(lab: TestLab): Hosts {
     return { namespace: namespacePath(namespace), link: "eth0", address, socket, root: "/", restartDaemon };
   };
   const router = { namespace: namespacePath(lab.lab.switchNamespace), link: "br0" };
-  return { name: lab.lab.name, router, manager: host(1), worker: host(2) };
+  return { name: lab.lab.name, router, manager: host(1), worker: host(2), others: [] };
 }
 
 export function docker({ socket }: Host, ...words: readonly string[]): Promise<string> {

@@ -15,7 +15,9 @@ export const outsideSubnets = {
   unlisted: { 4: "198.51.100.0/24", 6: "2001:db8:2::/64" },
 } as const;
 
-export const lanIpv6 = { router: "2001:db8::1", manager: "2001:db8::11", worker: "2001:db8::12" } as const;
+/** The IPv6 address of a host on the LAN, by its index in `nodesOf`. */
+export const nodeIpv6 = (index: number) => `2001:db8::${11 + index}`;
+export const lanIpv6 = { router: "2001:db8::1", manager: nodeIpv6(0), worker: nodeIpv6(1) } as const;
 export const multicastGroup = "239.1.1.1";
 export const nameServer = "198.51.100.253";
 export const partnerDomain = "partner.test";

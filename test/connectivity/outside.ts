@@ -3,8 +3,8 @@ import { namespacePath } from "../../src/lab/model.ts";
 import { must } from "../support/doctor.ts";
 import { command } from "../support/lab.ts";
 import type { Combination } from "./conditions.ts";
-import { type Hosts, ipBatch, roles, runIn } from "./hosts.ts";
-import { families, type Layout, lanIpv6, nameServer, outsideSubnets } from "./layout.ts";
+import { type Hosts, ipBatch, nodesOf, runIn } from "./hosts.ts";
+import { families, type Layout, lanIpv6, nameServer, nodeIpv6, outsideSubnets } from "./layout.ts";
 
 const gateway = { 4: "203.0.113.1", 6: "2001:db8:1::1" } as const;
 
@@ -27,7 +27,7 @@ export async function openOutside(hosts: Hosts): Promise<AsyncDisposable> {
     `link add outside up type veth peer name eth0 netns ${name}`,
     `address add ${gateway[4]}/24 dev outside`,
     `address add ${gateway[6]}/64 dev outside nodad noprefixroute`,
-    `address add ${lanIpv6.router}/64 dev ${router.link} nodad noprefixroute`,
+    `address replace ${lanIpv6.router}/64 dev ${router.link} nodad noprefixroute`,
   ]);
   await ipBatch(outsideNamespace(hosts), [
     "link set lo up",
@@ -35,11 +35,10 @@ export async function openOutside(hosts: Hosts): Promise<AsyncDisposable> {
     `address add ${nameServer} dev eth0`,
     ...families.map((family) => `route add default via ${gateway[family]} dev eth0 onlink`),
   ]);
-  for (const role of roles) {
-    const { namespace, link } = hosts[role];
+  for (const [index, { namespace, link }] of nodesOf(hosts).entries()) {
     await ipBatch(namespace, [
       `link set ${link} gso_max_segs 1`,
-      `address add ${lanIpv6[role]}/64 dev ${link} nodad`,
+      `address add ${nodeIpv6(index)}/64 dev ${link} nodad`,
       `route add default via ${lanIpv6.router}`,
     ]);
   }
@@ -54,7 +53,7 @@ export async function configureLinks(
   const { router, manager } = hosts;
   const clients = Object.values(layout.outsideClients);
   await Promise.all([
-    ...roles.map((role) => ipBatch(hosts[role].namespace, [`link set ${hosts[role].link} mtu ${hostMtu}`])),
+    ...nodesOf(hosts).map(({ namespace, link }) => ipBatch(namespace, [`link set ${link} mtu ${hostMtu}`])),
     ipBatch(manager.namespace, [`address replace ${layout.egressAddress}/24 dev ${manager.link}`]),
     ipBatch(outsideNamespace(hosts), [
       `address add ${layout.partner} dev eth0`,

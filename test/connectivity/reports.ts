@@ -3,7 +3,7 @@
 import type { CheckReport, DoctorReport, FlowsReport, PathReport } from "../../src/api/mod.ts";
 import { ofThisMachine } from "../support/doctor.ts";
 import type { Deployment } from "./deployment.ts";
-import { request, roles } from "./hosts.ts";
+import { nodesOf, request } from "./hosts.ts";
 import { partnerName } from "./layout.ts";
 import { isLogged, verdictOf } from "./model.ts";
 import { isHairpin, type Path, pathsOf, protocolsOf } from "./paths.ts";
@@ -52,11 +52,11 @@ export async function compareFlows(deployment: Deployment, sinceMs: number): Pro
 export async function compareDoctor(deployment: Deployment): Promise<readonly string[]> {
   const { hosts, server, clients } = deployment;
   const ofKernel = deployment.combination.kernel === "user namespace" && "WEFT350";
-  const onHosts = roles.map(async (role) => {
-    const { findings } = await request<DoctorReport>(hosts[role], "/weft/doctor");
+  const onHosts = nodesOf(hosts).map(async (host) => {
+    const { findings } = await request<DoctorReport>(host, "/weft/doctor");
     const unexpected = findings.filter(({ code }) => !ofThisMachine.has(code) && code !== ofKernel);
     return unexpected.map(
-      ({ code, what, evidence }) => `weft doctor on the ${role}: ${code} ${what} (${evidence.join("; ")})`,
+      ({ code, what, evidence }) => `weft doctor on ${host.address}: ${code} ${what} (${evidence.join("; ")})`,
     );
   });
   const onPaths = pathsOf(deployment).map(async (path) => {

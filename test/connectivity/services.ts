@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { eventually, scaledTimeout } from "../support/lab.ts";
 import type { Combination } from "./conditions.ts";
-import { docker, type Host, type Hosts, request } from "./hosts.ts";
+import { docker, type Host, type Hosts, nodesOf, type Role, request } from "./hosts.ts";
 import { labelsOf, type ServiceLabels, when } from "./labels.ts";
 import { type ByFamily, type Layout, nameServer, ports } from "./layout.ts";
 import { hasHostPort } from "./paths.ts";
@@ -22,13 +22,11 @@ export interface Task {
 const image = "127.0.0.1:1/toolbox";
 
 /** Disposing the result removes them. */
-export async function createServices(
-  { manager, worker }: Hosts,
-  { combination, layout }: Setup,
-): Promise<AsyncDisposable> {
+export async function createServices(hosts: Hosts, { combination, layout }: Setup): Promise<AsyncDisposable> {
+  const { manager } = hosts;
   const { names, overlay } = layout;
   const labels = labelsOf(combination, layout);
-  for (const host of [manager, worker]) await docker(host, "tag", "toolbox", image);
+  for (const host of nodesOf(hosts)) await docker(host, "tag", "toolbox", image);
   await using stack = new AsyncDisposableStack();
   await docker(
     manager,
@@ -48,13 +46,17 @@ export async function createServices(
     );
     stack.defer(async () => void (await docker(manager, "service", "rm", names[service])));
   };
+  const on = async (role: Role) => {
+    const { Swarm } = await request<{ readonly Swarm: { readonly NodeID: string } }>(hosts[role], "/info");
+    return `--constraint=node.id==${Swarm.NodeID}`;
+  };
   const publish = (mode: string, port: number) =>
     ["tcp", "udp"].map((one) => `--publish=mode=${mode},published=${port},target=${ports.listed},protocol=${one}`);
   if (combination.egress === "service")
-    await create("vpn", "--constraint=node.role==worker", "--cap-add=NET_ADMIN", "--sysctl=net.ipv4.ip_forward=1");
+    await create("vpn", await on("worker"), "--cap-add=NET_ADMIN", "--sysctl=net.ipv4.ip_forward=1");
   await create(
     "server",
-    `--constraint=node.role==${combination.server}`,
+    await on(combination.server),
     ...publish("ingress", layout.meshPort),
     ...when(hasHostPort(combination), ...publish("host", layout.hostPort)),
   );

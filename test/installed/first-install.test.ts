@@ -4,22 +4,23 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { home } from "../../src/base/installation.ts";
 import { BootedHosts } from "../support/booted-host.ts";
-import { architecture, currentPackage, importToolbox } from "./weft-package.ts";
+import { copyPackages, currentFolder, importToolbox } from "./weft-package.ts";
 
-/** The README's commands for each host. The tests are root already, and answer apt's request. */
+/** The README's commands for each host. The tests are root already. */
 function readmeCommands(): readonly string[] {
   const [, block = ""] = /run there:\n\n```sh\n(.*?)\n```/s.exec(readFileSync(`${home}/README.md`, "utf8")) ?? [];
-  return block.split("\n").map((line) => line.replace(/^sudo /, "").replace("amd64", architecture));
+  return block.split("\n").map((line) => line.replace(/^sudo /, ""));
 }
 
 test("a fresh Debian 13 runs, builds and composes after the README's commands", async (t) => {
   await using hosts = await BootedHosts.open("first");
-  const [host, file] = await Promise.all([hosts.boot("first", "trixie"), currentPackage()]);
+  const [host, folder] = await Promise.all([hosts.boot("first", "trixie"), currentFolder("deb")]);
   const [installs = "", runsHello = ""] = readmeCommands();
-  host.copyIn(file, "/root");
+  copyPackages(host, folder);
+  await host.prefetch("install ./dist/*.deb");
   // A mirror on the host itself stands in for Docker Hub.
   host.write("/etc/docker/daemon.json", JSON.stringify({ "registry-mirrors": ["http://127.0.0.1:5000"] }));
-  assert.match(await host.apt(installs.replace(/^apt-get /, "")), /^Use it with: {2}docker ps$/m);
+  assert.match(await host.ok(installs), /^Use it with: {2}docker ps$.*( is healthy: |\[WEFT\d+\])/ms);
   assert.match(await host.ok("weft version"), /^weft [\d.]+ \(commit [0-9a-f]{8,}\)$/);
 
   await t.test("docker run pulls and runs an image, with crun", async () => {

@@ -1,10 +1,11 @@
-// Builds Weft's Debian packages for the tests, once for each state of the sources, and installs them.
+// Builds Weft's packages for the tests, once for each state of the sources, and installs them.
 import { createHash } from "node:crypto";
-import { existsSync, globSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, globSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { home } from "../../src/base/installation.ts";
 import { toolboxArchive } from "../../src/lab/mod.ts";
+import { installedVersion } from "../../tools/package/model.ts";
 import type { BootedHost } from "../support/booted-host.ts";
 import { command, succeeds, takeTurn } from "../support/lab.ts";
 
@@ -18,23 +19,40 @@ export function runWithNpm(...words: readonly string[]): Promise<string> {
   return succeeds(words.join(" "), () => command(["env", trust, ...words], { timeoutMs: 1_200_000 }));
 }
 
-/** The package of this checkout. */
-export async function currentPackage(): Promise<string> {
+/** The folder with this checkout's deb, or with all formats, and with the install script. */
+export async function currentFolder(formats: "deb" | "all"): Promise<string> {
   const sources = ["src", "tools/package", "tools/bundle.ts", "package.json", "package-lock.json"];
   const listed = await runWithNpm("git", "-C", home, "ls-files", "-co", "--exclude-standard", ...sources);
-  const hash = createHash("sha256");
+  const hash = createHash("sha256").update(installedVersion());
   for (const path of listed.split("\n").map((name) => join(home, name))) {
     if (existsSync(path) && !path.endsWith(".test.ts")) hash.update(path).update(readFileSync(path));
   }
-  return await buildOnce(`${home}/.weft/package-${hash.digest("hex").slice(0, 12)}`, async (output) => {
-    for (const old of globSync(`${home}/.weft/package-*`)) rmSync(old, { recursive: true });
-    await runWithNpm(`${home}/weft`, "package", "--only", architecture, output);
+  const prefix = `${home}/.weft/package-${hash.digest("hex").slice(0, 12)}`;
+  if (existsSync(`${prefix}-all`)) return `${prefix}-all`;
+  return await buildOnce(`${prefix}-${formats}`, async (output) => {
+    const outdated = globSync(`${home}/.weft/package-*`).filter((path) => !path.startsWith(prefix));
+    for (const path of outdated) rmSync(path, { recursive: true, force: true });
+    const format = formats === "all" ? [] : ["--format", formats];
+    await runWithNpm(
+      "DPKG_DEB_COMPRESSOR_LEVEL=1",
+      `${home}/weft`,
+      "package",
+      "--only",
+      architecture,
+      ...format,
+      output,
+    );
   });
 }
 
-/** The package of an earlier release, built from this repository's history. */
-export function releasedPackage(commit: (typeof releases)[number] = releases[0]): Promise<string> {
-  return buildOnce(`${home}/.weft/tools/release-${commit}`, async (output) => {
+/** The deb of this checkout. */
+export async function currentPackage(): Promise<string> {
+  return debIn(await currentFolder("deb"));
+}
+
+/** The deb of an earlier release, built from this repository's history. */
+export async function releasedPackage(commit: (typeof releases)[number] = releases[0]): Promise<string> {
+  const folder = await buildOnce(`${home}/.weft/tools/release-${commit}`, async (output) => {
     const tree = mkdtempSync(join(tmpdir(), "weft-release-"));
     try {
       await runWithNpm("bash", "-ec", 'set -o pipefail; git -C "$0" archive "$1" | tar -x -C "$2"', home, commit, tree);
@@ -43,6 +61,7 @@ export function releasedPackage(commit: (typeof releases)[number] = releases[0])
       rmSync(tree, { recursive: true });
     }
   });
+  return debIn(folder);
 }
 
 async function buildOnce(directory: string, build: (output: string) => Promise<void>): Promise<string> {
@@ -51,10 +70,19 @@ async function buildOnce(directory: string, build: (output: string) => Promise<v
     await build(`${directory}.new`);
     renameSync(`${directory}.new`, directory);
   }
-  return globSync(`${directory}/weft_*_${architecture}.deb`)[0] ?? "";
+  return directory;
 }
 
-/** Installs a package as the README says. It replaces one of the same version. Returns apt's output. */
+function debIn(folder: string): string {
+  return globSync(`${folder}/weft_*_${architecture}.deb`)[0] ?? "";
+}
+
+/** Copies a folder of packages to /root/dist on a host, as the README says. */
+export function copyPackages(host: BootedHost, folder: string): void {
+  cpSync(folder, host.path("/root/dist"), { recursive: true });
+}
+
+/** Installs a deb with apt. It replaces one of the same version. Returns apt's output. */
 export function install(host: BootedHost, file: string, options = ""): Promise<string> {
   return host.apt(`install --reinstall ${options} ${host.copyIn(file)}`);
 }

@@ -134,6 +134,11 @@ export class BootedHost {
     return Number(await succeeds("pid", () => this.#options.tool("pid")));
   }
 
+  /** The name of the network namespace with its gateway, which all hosts of the group share. */
+  router(): Promise<string> {
+    return succeeds("router", () => this.#options.tool("router"));
+  }
+
   async reboot(): Promise<void> {
     await succeeds("reboot", () => this.#options.tool("reboot"));
   }

@@ -40,7 +40,7 @@ const folders: Readonly<Record<PartName, readonly string[]>> = {
   unit: ["src/**/*.test.ts", "tools/**/*.test.ts", "test/{connectivity,faults,fuzz}/*.test.ts"],
   simulation: ["test/simulation/**/*.test.ts"],
   integration: ["test/conformance/*.test.ts", "test/integration/**/*.test.ts"],
-  // These tests install the Debian package on hosts that boot with systemd.
+  // These tests install the packages on hosts that boot with systemd.
   installed: ["test/installed/*.test.ts"],
   alone: alone.map(pathOf),
   "full-kernel": ["test/full-kernel/**/*.test.ts"],

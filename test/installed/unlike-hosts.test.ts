@@ -1,0 +1,73 @@
+// One swarm of three managers on unlike hosts, each installed from another format by the install script.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { namespacePath } from "../../src/lab/model.ts";
+import { sample } from "../connectivity/conditions.ts";
+import type { Host, Hosts } from "../connectivity/hosts.ts";
+import { testCombinations } from "../connectivity/suite.ts";
+import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { makeLikeRhel, makeLikeUbuntu, removePackageManager } from "./stand-ins.ts";
+import { importToolbox } from "./weft-package.ts";
+
+/** A flush of nftables takes ufw's rules away, so it comes last. */
+const combinations = sample.toSorted((a, b) => Number(a.event === "flush") - Number(b.event === "flush"));
+const voters = "docker node ls --format '{{.Status}} {{.ManagerStatus}}' | sort";
+
+test("three unlike hosts, all managers", async (t) => {
+  await using group = await BootedHosts.open("unlike");
+  const [ubuntu, rhel, plain] = [
+    await group.boot("ubuntu", "bookworm"),
+    await group.boot("rhel", "trixie"),
+    await group.boot("plain", "trixie"),
+  ];
+  const all = [ubuntu, rhel, plain];
+  const setUp = async (host: BootedHost, makeUnlike: typeof makeLikeRhel, file: RegExp) => {
+    await makeUnlike(host, "haproxy wireguard-go");
+    assert.match(await host.ok("systemctl disable --now haproxy; sh dist/install.sh 2>&1"), file);
+    await importToolbox(host);
+  };
+  await Promise.all([
+    setUp(ubuntu, makeLikeUbuntu, /installing .*\.deb$/m),
+    setUp(rhel, makeLikeRhel, /installing .*\.rpm$/m),
+    setUp(plain, removePackageManager, /installing .*\.tar\.gz$/m),
+  ]);
+  await ubuntu.ok("ufw allow in on weft-wg");
+  await rhel.ok("firewall-cmd --permanent --zone=trusted --add-interface=weft-wg; firewall-cmd --reload");
+  const untilComplete = async () => {
+    for (const host of all) await host.until(voters, "Ready Leader\nReady Reachable\nReady Reachable");
+  };
+  await rhel.ok(`docker swarm init --advertise-addr ${rhel.address}`);
+  const token = await rhel.ok("docker swarm join-token -q manager");
+  for (const host of [ubuntu, plain]) await host.ok(`docker swarm join --token ${token} ${rhel.address}:2377`);
+  await untilComplete();
+
+  await t.test("the sample of the connectivity suite passes", async (inner) => {
+    await testCombinations(inner, await hostsOf(ubuntu, rhel, plain), combinations);
+  });
+
+  await t.test("it passes after a reboot of all hosts, with other hosts in its roles", async (inner) => {
+    await Promise.all(all.map((host) => host.reboot()));
+    await untilComplete();
+    assert.match(await ubuntu.ok("ufw status"), /^Status: active/);
+    assert.equal(await rhel.ok("firewall-cmd --state; sysctl -n net.ipv4.conf.eth0.rp_filter"), "running\n1");
+    await testCombinations(inner, await hostsOf(rhel, plain, ubuntu), combinations);
+  });
+});
+
+async function hostsOf(manager: BootedHost, worker: BootedHost, other: BootedHost): Promise<Hosts> {
+  const router = { namespace: namespacePath(await manager.router()), link: "bridge0" };
+  const others = [await hostOf(other)];
+  return { name: "unlike", router, manager: await hostOf(manager), worker: await hostOf(worker), others };
+}
+
+async function hostOf(host: BootedHost): Promise<Host> {
+  const init = `/proc/${await host.pid()}`;
+  return {
+    namespace: `${init}/ns/net`,
+    link: "eth0",
+    address: host.address,
+    root: `${init}/root`,
+    socket: `${init}/root/run/docker.sock`,
+    restartDaemon: async () => void (await host.ok("weft restart")),
+  };
+}

@@ -1,0 +1,80 @@
+// The programs that the packages take from Debian, or from Ubuntu if they are built there.
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { messageOf } from "../../src/base/errors.ts";
+import { home } from "../../src/base/installation.ts";
+import { glibcMinor, type Tree } from "./model.ts";
+import { run } from "./run.ts";
+
+interface Source {
+  readonly suite: string;
+  readonly package: string;
+}
+
+interface Program {
+  readonly name: string;
+  /** The first one that fits is taken. */
+  readonly debian: readonly Source[];
+  readonly ubuntu: Source;
+  readonly versions: RegExp;
+}
+
+export const debianPrograms: readonly Program[] = [
+  {
+    name: "docker",
+    debian: [{ suite: "trixie", package: "docker-cli" }],
+    ubuntu: { suite: "here", package: "docker.io" },
+    versions: /^/,
+  },
+  {
+    name: "etcd",
+    // Only data of the last versions of 3.5, which sid has, can go on to 3.6 (src/store/etcd/upgrade.ts).
+    debian: ["sid", "trixie"].map((suite) => ({ suite, package: "etcd-server" })),
+    ubuntu: { suite: "here", package: "etcd-server" },
+    versions: /^3\.[45]\./,
+  },
+];
+
+/**
+ * Adds a program and its licence to the tree. Ubuntu may have none that fits: its mirrors often have the packages of
+ * one processor only. The program is then left out, with a warning.
+ */
+export async function addProgram(program: Program, { tree, work }: { readonly tree: Tree; readonly work: string }) {
+  const isUbuntu = /^UBUNTU_CODENAME=/m.test(readFileSync("/etc/os-release", "utf8"));
+  const problems: string[] = [];
+  for (const source of isUbuntu ? [program.ubuntu] : program.debian) {
+    try {
+      return await takeFrom(source, { program, tree, unpacked: join(work, `${program.name}-${source.suite}`) });
+    } catch (error) {
+      problems.push(`${source.suite}: ${messageOf(error).trim()}`);
+    }
+  }
+  const missing = `the packages for ${tree.architecture.debian} get no ${program.name}: ${problems.join("; ")}`;
+  if (!isUbuntu) throw new Error(missing);
+  process.stderr.write(`weft: ${missing}. Their hosts need one of their own\n`);
+}
+
+async function takeFrom(
+  source: Source,
+  { program, tree, unpacked }: { readonly program: Program; readonly tree: Tree; readonly unpacked: string },
+): Promise<void> {
+  const unpack = [join(home, "tools/debian-suite"), source.suite, unpacked, source.package];
+  await run(home, "env", `ARCH=${tree.architecture.debian}`, ...unpack);
+  const [file, manual] = [join(unpacked, "usr/bin", program.name), join(unpacked, "usr/share/doc", source.package)];
+  const changelog = gunzipSync(readFileSync(join(manual, "changelog.Debian.gz"))).toString();
+  const [, sourcePackage = "", version = ""] = /^(\S+) \((.+?)\)/.exec(changelog) ?? [];
+  if (!program.versions.test(version)) throw new Error(`found version ${version}, expected ${program.versions}`);
+  const needed = await neededGlibcMinor(file);
+  if (needed > glibcMinor) throw new Error(`it needs glibc 2.${needed}, expected at most 2.${glibcMinor}`);
+  cpSync(file, join(tree.root, "usr/lib/weft", program.name));
+  const origin = `This is the distribution's build of its source package ${sourcePackage} ${version}, unchanged.`;
+  const licence = readFileSync(join(manual, "copyright"), "utf8");
+  writeFileSync(join(tree.root, `usr/share/doc/weft/copyright.${program.name}`), `${origin}\n\n${licence}`);
+}
+
+/** The N of the newest glibc 2.N whose symbols a program or library uses. */
+export async function neededGlibcMinor(file: string): Promise<number> {
+  const symbols = await run("/", "readelf", "--version-info", file);
+  return Math.max(0, ...Array.from(symbols.matchAll(/Name: GLIBC_2\.(\d+)/g), ([, minor]) => Number(minor)));
+}

@@ -1,0 +1,114 @@
+# The steps around installing, upgrading and removing Weft, for the deb, the RPM and the tarball alike. Some of them run
+# while Weft's files are missing, so the build puts this file into each script that has the line "# @HOOKS@".
+export HOME="${HOME:-/root}"
+library=/usr/lib/weft
+# Only an installation from the tarball has this list of its files.
+file_list=$library/files
+
+say() { echo "weft: $*" >&2; }
+fail() { say "$@"; exit 1; }
+has_systemd() { [ -d /run/systemd/system ]; }
+reload_units() { if has_systemd; then systemctl daemon-reload; fi; }
+
+# rpm's plugin "unshare" gives scripts an empty network, in which weft would not find the host's links and rules.
+weft() {
+  if has_systemd && [ "$(readlink /proc/1/ns/net)" != "$(readlink /proc/self/ns/net)" ]; then
+    systemd-run --quiet --wait --pipe --collect --setenv "HOME=$HOME" /usr/bin/weft "$@"
+  else
+    /usr/bin/weft "$@"
+  fi
+}
+
+# Prints deb, rpm or tar, or nothing if Weft is not installed.
+installed_format() {
+  if [ -e "$file_list" ]; then echo tar
+  elif dpkg-query -S "$library/package.json" >/dev/null 2>&1; then echo deb
+  elif [ -e "$library/package.json" ]; then echo rpm
+  fi
+}
+
+# before_install FORMAT: refuses to overwrite the files of another format.
+before_install() {
+  found=$(installed_format)
+  [ "${found:-$1}" = "$1" ] ||
+    fail "cannot install the format $1 over $found: use $found again, or run $library/uninstall first, which keeps your data"
+}
+
+# before_replace VERSION: fails if the installed release knows that VERSION cannot follow it on this host.
+before_replace() {
+  if [ -x "$library/tools/package/check-successor" ]; then "$library/tools/package/check-successor" "$1"; fi
+}
+
+# Many systems have no package with only the docker command. If the host has none, or loses it with Docker's package,
+# ours is used until a package replaces it.
+link_docker_command() {
+  if ! command -v docker >/dev/null && [ -e "$library/docker" ]; then ln -sf ../lib/weft/docker /usr/bin/docker; fi
+}
+
+# after_install first|upgrade
+after_install() {
+  link_docker_command
+  getent group weft >/dev/null || groupadd --system weft
+  reload_units
+  if [ "$1" = upgrade ]; then
+    # Containers keep running. If weftd was stopped (3), it stays stopped. If it did not answer (1), it is restarted too.
+    weft status >/dev/null 2>&1 && status=0 || status=$?
+    if [ "$status" -ne 3 ]; then weft restart || true; else say "weftd stays stopped; start it with 'weft up'"; fi
+  elif ! has_systemd; then
+    say "systemd does not run here; start weftd with 'weft up'"
+  elif systemctl --quiet is-active docker.service; then
+    say "Docker keeps running. To bring this host to Weft, run 'weft take-over --check' and then 'weft take-over'"
+  else
+    # weftd refuses to start if another engine uses its ports. Weft counts as installed even then.
+    weft up || say "weftd is installed but not running; start it with 'weft up'"
+  fi
+}
+
+before_remove() {
+  # Docker's package may be removed in the same run.
+  unprotect_weftd
+  weft down --release
+}
+
+after_remove() {
+  if [ "$(readlink /usr/bin/docker)" = ../lib/weft/docker ]; then rm /usr/bin/docker; fi
+  rm -rf --one-file-system /var/cache/weft /run/weft
+  reload_units
+}
+
+delete_data() {
+  if [ -e /var/lib/weft/made-group-docker ] && ! command -v dockerd >/dev/null && getent group docker >/dev/null; then
+    groupdel docker
+  fi
+  if getent group weft >/dev/null; then groupdel weft; fi
+  # /var/lib/weft-docker is Docker's data that Weft has kept because Docker is gone, or a link to Docker's own.
+  rm -rf --one-file-system /var/lib/weft /var/lib/weft-docker /var/log/weft /etc/weft ||
+    say "not all of Weft's data could be deleted; is a disk mounted there?"
+  rm -f /etc/systemd/system/weftd.service.d/take-over.conf
+  rmdir /etc/systemd/system/weftd.service.d 2>/dev/null || true
+}
+
+# When Docker's package is removed, it stops docker.service, which is an alias of weftd.service. That would stop every
+# container, so systemd refuses it between protect_weftd and unprotect_weftd.
+protections='/run/systemd/system/weftd.service.d/keep-running.conf /run/systemd/system/weftd-docker.socket.d/keep-running.conf'
+
+protect_weftd() {
+  [ -L /usr/local/lib/systemd/system/docker.service ] && has_systemd || return 0
+  say "docker.service is weftd here, so it keeps running while Docker's package is removed"
+  for file in $protections; do
+    mkdir -p "${file%/*}"
+    printf '[Unit]\nRefuseManualStop=yes\n' >"$file"
+  done
+  reload_units
+}
+
+unprotect_weftd() {
+  [ -e "${protections%% *}" ] || return 0
+  for file in $protections; do
+    rm -f "$file"
+    rmdir "${file%/*}" 2>/dev/null || true
+  done
+  reload_units
+  # Docker's RPM also disables its units, and thereby ours.
+  if systemctl --quiet is-active weftd.service; then systemctl --quiet enable weftd.service weftd-docker.socket; fi
+}
