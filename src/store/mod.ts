@@ -12,3 +12,4 @@ export { meteredStore } from "./metered.ts";
 export { aesSeal, type Seal } from "./seal.ts";
 export { openSqliteStore } from "./sqlite.ts";
 export { type Change, type Entry, keyOf, type Store, type StoreEvent } from "./store.ts";
+export { StoredTable, type StoredTableDeps, type TableUpdate } from "./stored-table.ts";
