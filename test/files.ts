@@ -91,6 +91,8 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "api/tcp-and-tls": ["daemon"],
   backup: ["cli", "daemon", "store"],
   cli: ["ui"],
+  "node/calls": ["swarm/calls", "manager/control"],
+  "node/calls-between-releases": ["swarm/calls", "manager/control", "doctor/path", "edge", "flows", "policy"],
   "cluster-store": ["gossip/serf"],
   daemon: ["api"],
   "daemon/live-restore": ["engine"],

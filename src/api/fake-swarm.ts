@@ -1,8 +1,10 @@
+import type { DescService } from "@bufbuild/protobuf";
 import { create } from "@bufbuild/protobuf";
 import { Hub } from "../base/async.ts";
 import { EngineError } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
 import type { ServiceControl, Swarm, SwarmInfo, UnderlayControl } from "../swarm/mod.ts";
+import { channelTo, type NodeClient, nodeClient } from "../swarm/mod.ts";
 import { ClusterSchema, type Node, NodeSchema } from "../wire/gen/swarm_objects_pb.ts";
 import type { NodeSpec } from "../wire/gen/swarm_specs_pb.ts";
 import { FakeServices } from "./fake-services.ts";
@@ -29,8 +31,8 @@ export class FakeSwarm implements Swarm {
   node: Node | undefined;
   workers: Node[] = [];
 
-  queryNode(): Promise<string> {
-    return Promise.reject(new EngineError("unsupported", "no node answers in memory"));
+  nodeClient<S extends DescService>(service: S): NodeClient<S> {
+    return nodeClient(service, channelTo([]));
   }
 
   certificatesEnd() {

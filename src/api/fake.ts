@@ -2,7 +2,6 @@ import type { Backups } from "../backup/mod.ts";
 import { systemClock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import { silentLog } from "../base/log.ts";
-import type { Doctor } from "../doctor/mod.ts";
 import { completeCgroups } from "../engine/mod.ts";
 import { BuildClients } from "./buildkit/mod.ts";
 import { EventLog } from "./event-log.ts";
@@ -73,9 +72,8 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
 }
 
 /** Finds every host healthy. */
-const fakeDoctor: Doctor = {
+const fakeDoctor: ApiModules["doctor"] = {
   examinePath: () => Promise.reject(new EngineError("not-found", "these modules are in memory alone")),
-  handleQuery: () => Promise.reject(new EngineError("unsupported", "these modules are in memory alone")),
   [Symbol.asyncDispose]: async () => {},
   glance: async () => ({
     findings: [],

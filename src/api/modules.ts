@@ -30,7 +30,7 @@ export interface ApiModules {
   readonly networks: Networks;
   readonly swarm: Swarm;
   readonly backups: Backups;
-  readonly doctor: Doctor;
+  readonly doctor: Omit<Doctor, "handlers">;
   readonly edge: EdgeApi;
   readonly flows: Pick<Flows, "query" | "follow">;
   readonly policy: Pick<PolicyControl, keyof PolicyControl>;

@@ -103,7 +103,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   const engine = Promise.withResolvers<TaskEngine>();
   const opened = Promise.withResolvers<{ readonly doctor: Doctor; readonly edge: Edge }>();
   const routes = new ReceivedRoutes(log("http"));
-  const later = { engine: engine.promise, queried: opened.promise, networks: () => network.node };
+  const later = { engine: engine.promise, opened: opened.promise, networks: () => network.node };
   const swarm = stack.use(
     await openNode(context, { ...later, kernel, routes, hostFlows, policy: () => network.policy }, signal),
   );

@@ -2,7 +2,8 @@ import type { Instant } from "../base/clock.ts";
 import type { MissingFiles } from "../engine/mod.ts";
 import type { Gossip } from "../gossip/mod.ts";
 import type { NetworkInspector } from "../network/mod.ts";
-import type { Swarm } from "../swarm/mod.ts";
+import type { NodeHandlers, Swarm } from "../swarm/mod.ts";
+import type { DoctorCalls } from "../wire/gen/node_doctor_pb.ts";
 import { hostChecks } from "./host/checks.ts";
 import { hasLostPackets } from "./host/full-tables.ts";
 import { httpRoutesCheck, readPendingRoutes } from "./host/http-routes.ts";
@@ -17,7 +18,7 @@ import { isLost } from "./host/underlay.ts";
 import { readWorkloads, type WorkloadSources, workloadCheck } from "./host/workloads.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
 import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
-import { QueryHandler, type QueryHandlerOptions } from "./path/query-handler.ts";
+import { PathHandlers, type PathHandlersOptions } from "./path/path-handlers.ts";
 
 /** The time between two checks. A counter that grows meanwhile shows a current problem. */
 const sampleIntervalMs = 1000;
@@ -42,8 +43,8 @@ export interface Doctor extends AsyncDisposable {
    * @throws {EngineError} `not-found`
    */
   examinePath(request: PathRequest, signal: AbortSignal): Promise<PathReport>;
-  /** Answers a manager's query about this host. Query and answer are JSON. */
-  handleQuery(query: string, signal: AbortSignal): Promise<string>;
+  /** This node's side of managers' calls. */
+  readonly handlers: NodeHandlers<typeof DoctorCalls>;
   /**
    * The same as `examineHost` for callers that look regularly. It does not wait, because it compares with the previous
    * call, and it sends nothing to other hosts.
@@ -53,13 +54,13 @@ export interface Doctor extends AsyncDisposable {
 
 type Shared = "containers" | "examiner" | "gossip" | "networks";
 
-export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<QueryHandlerOptions, Shared | "swarm"> {
+export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<PathHandlersOptions, Shared | "swarm"> {
   readonly examiner: NetworkInspector;
   readonly gossip: () => Gossip | undefined;
   readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
-  readonly containers: QueryHandlerOptions["containers"];
-  readonly networks: ReadOptions["networks"] & QueryHandlerOptions["networks"];
-  readonly swarm: ReadOptions["swarm"] & WorkloadSources["swarm"] & Pick<Swarm, "queryNode">;
+  readonly containers: PathHandlersOptions["containers"];
+  readonly networks: ReadOptions["networks"] & PathHandlersOptions["networks"];
+  readonly swarm: ReadOptions["swarm"] & WorkloadSources["swarm"] & Pick<Swarm, "nodeClient">;
   readonly policy: ExamineOptions["policy"];
   /** The longest write of the store in the last minute. */
   readonly slowestWriteMs: () => number;
@@ -67,18 +68,18 @@ export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<
 
 export function openDoctor(options: DoctorOptions): Doctor {
   const { clock, swarm } = options;
-  const handler = new QueryHandler(options);
+  const handlers = new PathHandlers(options);
   const load = new LoadReader(clock, options.slowestWriteMs);
   load.start();
   const sources = { ...options, load };
   let last: HostReadings | undefined;
   let firewallReadAt: Instant | undefined;
   return {
-    examinePath: (request, signal) => examinePath(request, { handler, swarm, clock, policy: options.policy }, signal),
-    handleQuery: (query, signal) => handler.handle(query, signal),
+    examinePath: (request, signal) => examinePath(request, { handlers, swarm, clock, policy: options.policy }, signal),
+    handlers,
     [Symbol.asyncDispose]: async () => {
       load[Symbol.dispose]();
-      await handler[Symbol.asyncDispose]();
+      await handlers[Symbol.asyncDispose]();
     },
     glance: async (signal) => {
       const isFresh = firewallReadAt !== undefined && clock.now() - firewallReadAt < firewallAgeMs;

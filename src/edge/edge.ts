@@ -1,21 +1,19 @@
 import type { Socket } from "node:net";
-import { assertNever } from "../base/errors.ts";
 import { type IpAddress, parseCidr } from "../base/ip.ts";
 import type { HostKernel } from "../kernel/mod.ts";
 import type { BlockedEgress, EdgeNetworks } from "../network/mod.ts";
 import type { OpenSwarm } from "../node/mod.ts";
-import { floatingAddressKind, nodeEntryKind, probeHost } from "../swarm/mod.ts";
+import { floatingAddressKind, type NodeHandlers, nodeEntryKind, probeHost } from "../swarm/mod.ts";
 import { hostEndpoints } from "../underlay/mod.ts";
+import type { EdgeCalls } from "../wire/gen/node_edge_pb.ts";
 import { followEgress } from "./egress.ts";
 import { AddressControl, type AddressStatus } from "./floating/address-control.ts";
 import { FloatingAddresses } from "./floating/floating-addresses.ts";
 import { connectBack, connectTo, type ForwardDeps } from "./forward/forward.ts";
 import { type ForwardTarget, findHere, locate } from "./forward/locate.ts";
 import { nearNodesOf } from "./near-nodes.ts";
-import type { GatewayOffer } from "./peers/choose-gateways.ts";
 import { Gateway, type GatewayDeps } from "./peers/gateway.ts";
 import { Peers, type PeersDeps } from "./peers/peers.ts";
-import { decodeRequest, encodeResponse, type NodeRequest } from "./requests.ts";
 
 /** The interface for the API. */
 export interface EdgeApi {
@@ -38,8 +36,8 @@ export interface EdgeReport {
 }
 
 export interface Edge extends EdgeApi, AsyncDisposable {
-  /** Handles a manager's request to this node; undefined if it is meant for another module. Both are JSON. */
-  handle(request: string, signal: AbortSignal): Promise<string> | undefined;
+  /** This node's side of managers' calls. */
+  readonly handlers: NodeHandlers<typeof EdgeCalls>;
   report(): EdgeReport;
   /** The sandboxes of peers and egress gateways, which belong to no container. */
   sandboxIds(): readonly string[];
@@ -85,10 +83,7 @@ export async function openEdge(deps: EdgeDeps): Promise<Edge> {
     addresses,
     locate: (term, signal) => locate(deps, term, signal),
     connect: (request, signal) => connectTo(deps, request, signal),
-    handle: (json, signal) => {
-      const request = decodeRequest(json);
-      return request && encodeResponse(handleRequest({ ...deps, gateway }, request, signal));
-    },
+    handlers: edgeHandlers(deps, gateway),
     report: () => ({
       addresses: addresses.list(),
       blockedEgress: edgeNetworks.blockedEgress(),
@@ -102,32 +97,20 @@ export async function openEdge(deps: EdgeDeps): Promise<Edge> {
   };
 }
 
-async function handleRequest(
-  deps: EdgeDeps & { readonly gateway: Gateway },
-  request: NodeRequest,
-  signal: AbortSignal,
-): Promise<unknown> {
-  const { gateway, kernel, clock } = deps;
-  switch (request.kind) {
-    case "forward.find":
-      return findHere(deps, request.term);
-    case "forward.connect":
-      return await connectBack(deps, request, signal);
-    case "peer.offer": {
-      const floating = deps.swarm.resources.list(floatingAddressKind).map(({ value }) => value.address);
+function edgeHandlers(deps: EdgeDeps, gateway: Gateway): NodeHandlers<typeof EdgeCalls> {
+  const { swarm, kernel, clock } = deps;
+  return {
+    findContainer: ({ term }) => findHere(deps, term),
+    connectBack: (request, signal) => connectBack(deps, request, signal).then(() => ({})),
+    async offerGateway() {
+      const floating = swarm.resources.list(floatingAddressKind).map(({ value }) => value.address);
       const all = hostEndpoints(kernel.links("host"), parseCidr("0.0.0.0/32"));
-      return {
-        publicKey: await gateway.publicKey(),
-        addresses: all.filter((one) => !floating.includes(one)),
-      } satisfies GatewayOffer;
-    }
-    case "peer.state": {
-      const { id, goal } = request;
+      return { publicKey: await gateway.publicKey(), addresses: all.filter((one) => !floating.includes(one)) };
+    },
+    async getPeerState({ id, goal }) {
       // After a time-out the state says what is missing.
-      if (goal !== undefined) await gateway.waitFor(id, goal, clock.timeout(waitMs)).catch(() => {});
+      if (goal === "open" || goal === "removed") await gateway.waitFor(id, goal, clock.timeout(waitMs)).catch(() => {});
       return await gateway.read(id);
-    }
-    default:
-      return assertNever(request);
-  }
+    },
+  };
 }

@@ -1,46 +1,30 @@
-import * as z from "zod";
 import { newHexId } from "../base/ids.ts";
 import type { Meter } from "../base/meter.ts";
 import type { Random } from "../base/random.ts";
 import type { FlowEnd, FlowEvent } from "../network/mod.ts";
-import { FlowTable, fitFlows } from "./flow-table.ts";
+import { FlowTable } from "./flow-table.ts";
 import { FlowHistory, type FlowHistoryOptions } from "./history.ts";
-import { LiveFeed } from "./live-feed.ts";
-import {
-  droppedFlow,
-  type Flow,
-  flowFilterSchema,
-  flowListSchema,
-  many,
-  matchesFilter,
-  maxNameLength,
-  type Peer,
-} from "./model.ts";
+import { type Cursor, LiveFeed, type LiveFlows } from "./live-feed.ts";
+import { droppedFlow, type Flow, type FlowFilter, many, matchesFilter, maxNameLength, type Peer } from "./model.ts";
 
-const cursorSchema = z.object({ feed: z.string().max(64), batch: z.int().min(0) });
-
-/** A manager's request to a node. Without a cursor, `flows.follow` returns only the current position. */
-const requestSchema = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("flows.query"), filter: flowFilterSchema, withCurrent: z.boolean().optional() }),
-  z.object({ kind: z.literal("flows.follow"), filter: flowFilterSchema, cursor: cursorSchema.optional() }),
-]);
-export type FlowsRequest = z.infer<typeof requestSchema>;
-
-export const responseSchema = z.object({
-  flows: flowListSchema,
-  current: flowListSchema.optional(),
-  next: cursorSchema.optional(),
-});
-export type FlowsResponse = {
-  readonly flows: readonly Flow[];
-  readonly current?: readonly Flow[] | undefined;
-  readonly next?: z.infer<typeof cursorSchema> | undefined;
-};
-
-/** A manager accepts messages of 4 MiB. */
-const maxResponseBytes = 3 * 1024 * 1024;
-const maxCurrentBytes = 768 * 1024;
 const maxCurrentRows = 10_000;
+
+export interface FlowQuery {
+  readonly filter: FlowFilter;
+  /** Whether to report open connections and remembered lookups too. */
+  readonly withCurrent: boolean;
+}
+
+export interface FoundFlows {
+  readonly flows: readonly Flow[];
+  /** Undefined if they were not requested, or the node's release does not report them. */
+  readonly current: readonly Flow[] | undefined;
+}
+
+export interface FeedRequest {
+  readonly filter: FlowFilter;
+  readonly cursor: Cursor | undefined;
+}
 
 export interface HostFlowsOptions extends FlowHistoryOptions {
   readonly random: Random;
@@ -76,25 +60,15 @@ export class HostFlows implements AsyncDisposable {
     this.#live.add(flows);
   }
 
-  async handle(request: FlowsRequest, signal: AbortSignal): Promise<FlowsResponse> {
-    if (request.kind === "flows.query") {
-      const current = request.withCurrent ? await this.#current(request.filter.name, signal) : undefined;
-      return { flows: await this.#history.query(request.filter), ...(current && { current }) };
-    }
-    const { flows, next } = await this.#live.read(request.cursor, signal);
-    return { flows: flows.filter((flow) => matchesFilter(flow, request.filter)), next };
+  async query({ filter, withCurrent }: FlowQuery, signal: AbortSignal): Promise<FoundFlows> {
+    const current = withCurrent ? await this.#current(filter.name, signal) : undefined;
+    return { flows: await this.#history.query(filter), current };
   }
 
-  /** Handles a manager's request in JSON; undefined if it is not about flows. */
-  async handleText(text: string, signal: AbortSignal): Promise<string | undefined> {
-    const request = requestSchema.safeParse(JSON.parse(text)).data;
-    if (request === undefined) return undefined;
-    const { flows, current, next } = await this.handle(request, signal);
-    return JSON.stringify({
-      flows: fitFlows(flows, maxResponseBytes),
-      current: current && fitFlows(current, maxCurrentBytes),
-      next,
-    });
+  /** See `LiveFeed.read`. */
+  async read({ filter, cursor }: FeedRequest, signal: AbortSignal): Promise<LiveFlows> {
+    const { flows, next } = await this.#live.read(cursor, signal);
+    return { flows: flows.filter((flow) => matchesFilter(flow, filter)), next };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

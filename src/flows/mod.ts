@@ -5,4 +5,5 @@
 
 export { HostFlows } from "./host-flows.ts";
 export { type AuditReport, type Flow, type FlowFilter, type FlowsReport, maxNameLength, type Peer } from "./model.ts";
+export { flowHandlers } from "./node-flows.ts";
 export { type Flows, SwarmFlows } from "./swarm-flows.ts";

@@ -1,19 +1,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { create } from "@bufbuild/protobuf";
+import { create, type DescService } from "@bufbuild/protobuf";
 import { silentLog } from "../base/log.ts";
 import { noMeter } from "../base/meter.ts";
 import { systemRandom } from "../base/random.ts";
 import type { FlowEvent } from "../network/mod.ts";
-import type { SwarmInfo } from "../swarm/mod.ts";
+import { type Channel, channelTo, nodeClient, provide, type SwarmInfo } from "../swarm/mod.ts";
+import { FlowCalls, QueryFlowsResponseSchema } from "../wire/gen/node_flows_pb.ts";
 import { NodeSchema } from "../wire/gen/swarm_objects_pb.ts";
 import { HostFlows } from "./host-flows.ts";
 import type { FlowsReport } from "./model.ts";
+import { flowHandlers } from "./node-flows.ts";
 import { SwarmFlows } from "./swarm-flows.ts";
 import { everything, manualClock } from "./testing.ts";
 
-function call(from: string): FlowEvent {
+const unsupported = "this node's version of Weft does not support this request";
+
+function call(from: string): Extract<FlowEvent, { kind: "connection" }> {
   const ends = { from: { kind: "service", name: from }, to: { kind: "service", name: "db" } } as const;
   return { kind: "connection", ...ends, protocol: "tcp", port: 80, side: "to", verdict: "allowed", connections: 1 };
 }
@@ -31,13 +35,12 @@ function setUp() {
       current: async () => [],
     });
   const [manager, worker] = [newHost(), newHost()];
-  const responders = new Map([
-    ["worker", async (text: string) => (await worker.handleText(text, new AbortController().signal)) ?? ""],
-  ]);
+  const responders = new Map<string, Channel>([["worker", provide(FlowCalls, flowHandlers(worker)).channel]]);
   const swarm = {
     info: () => ({ controlAvailable: true, nodeId: "manager" }) as SwarmInfo,
     nodes: async () => ["manager", ...responders.keys()].map((id) => create(NodeSchema, { id })),
-    queryNode: (id: string, text: string) => responders.get(id)?.(text) ?? Promise.reject(new Error("no such node")),
+    nodeClient: <S extends DescService>(service: S, id: string) =>
+      nodeClient(service, (request, signal) => (responders.get(id) ?? channelTo([]))(request, signal)),
   };
   const pass = async (ms: number) => {
     for (let passedMs = 0; passedMs < ms; passedMs += 500) {
@@ -53,14 +56,38 @@ test("a query adds up all nodes, and names those that send no flows", async () =
   const { manager, worker, responders, flows } = setUp();
   manager.record([call("web")]);
   worker.record([call("web")]);
-  responders.set("garbled", async () => '{"flows":7}');
-  responders.set("newer", async () => '{"flows":[{"from":{"kind":"future"}}]}');
+  responders.set("older", channelTo([]));
+  responders.set("newer", async function* () {
+    yield create(QueryFlowsResponseSchema, { flows: [{ from: { kind: "future" } }] });
+  });
   const report = await flows.query(everything, new AbortController().signal);
   assert.deepEqual(
     report.flows.map(({ connections }) => connections),
     [2],
   );
-  assert.deepEqual(report.missingNodes, [{ node: "garbled", reason: "its response is not a list of flows" }]);
+  assert.deepEqual(report.missingNodes, [{ node: "older", reason: unsupported }]);
+});
+
+test("a flow has the same fields whether it comes from this host or from a node", async () => {
+  const events: readonly FlowEvent[] = [
+    call("web"),
+    {
+      ...call("api"),
+      from: { kind: "service", name: "api", stack: "shop", service: "api" },
+      to: { kind: "domain", name: "a.test", addressClass: "internet", aliases: ["b.test"], mayHaveName: true },
+      needsNoRule: true,
+    },
+  ];
+  const [local, remote] = await Promise.all(
+    (["manager", "worker"] as const).map(async (host) => {
+      const swarm = setUp();
+      swarm[host].record(events);
+      const { flows } = await swarm.flows.audit(everything, new AbortController().signal);
+      return flows.map((flow) => ({ ...flow, firstSeenMs: 0, lastSeenMs: 0 }));
+    }),
+  );
+  assert.equal(local?.length, 2);
+  assert.deepEqual(remote, local);
 });
 
 test("a follower gets each new flow once, also across an outage of the node", async () => {
@@ -76,7 +103,7 @@ test("a follower gets each new flow once, also across an outage of the node", as
 
   const respond = responders.get("worker");
   assert.ok(respond);
-  responders.set("worker", () => Promise.reject(new Error("not connected")));
+  responders.set("worker", channelTo([]));
   await pass(4000);
   worker.record([call("c")]);
   await pass(7000);
@@ -91,19 +118,19 @@ test("a follower gets each new flow once, also across an outage of the node", as
   );
   assert.deepEqual(
     reports.flatMap((report) => report.missingNodes),
-    [{ node: "worker", reason: "not connected" }],
+    [{ node: "worker", reason: unsupported }],
   );
 });
 
 test("a reader that falls behind is notified that records were dropped", async () => {
   const { worker, pass } = setUp();
   const { signal } = new AbortController();
-  const { next: cursor } = await worker.handle({ kind: "flows.follow", filter: everything }, signal);
+  const { next: cursor } = await worker.read({ filter: everything, cursor: undefined }, signal);
   for (let second = 0; second < 18; second++) {
     worker.record([call("web")]);
     await pass(1000);
   }
-  const { flows } = await worker.handle({ kind: "flows.follow", filter: everything, cursor }, signal);
+  const { flows } = await worker.read({ filter: everything, cursor }, signal);
   assert.deepEqual(
     flows.map(({ verdict, connections }) => [verdict, connections]),
     [

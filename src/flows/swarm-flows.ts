@@ -1,13 +1,15 @@
-import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import { valueFor } from "../base/groups.ts";
 import type { Swarm } from "../swarm/mod.ts";
+import { FlowCalls } from "../wire/gen/node_flows_pb.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import { combineSides } from "./combine-sides.ts";
 import { FlowTable } from "./flow-table.ts";
-import { type FlowsRequest, type FlowsResponse, type HostFlows, responseSchema } from "./host-flows.ts";
+import type { FlowQuery } from "./host-flows.ts";
+import type { Cursor } from "./live-feed.ts";
 import type { AuditReport, FlowFilter, FlowsReport, MissingNode } from "./model.ts";
+import { type FlowSource, remoteFlows } from "./node-flows.ts";
 
 /** The flows of all nodes on a manager, and those of this host elsewhere. */
 export interface Flows {
@@ -23,8 +25,8 @@ export interface Flows {
 }
 
 export interface SwarmFlowsOptions {
-  readonly host: Pick<HostFlows, "handle">;
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "queryNode">;
+  readonly host: FlowSource;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "nodeClient">;
   readonly clock: Clock;
 }
 
@@ -34,10 +36,16 @@ const retryMs = 3000;
 /** Limits the memory that a query takes on the manager. */
 const maxParallelQueries = 16;
 
-interface NodeClient {
+interface FlowNode {
   readonly id: string;
   readonly name: string;
-  call(request: FlowsRequest, signal: AbortSignal): Promise<FlowsResponse>;
+  readonly source: FlowSource;
+}
+
+const down: FlowSource = { query: refuseAsDown, read: refuseAsDown };
+
+async function refuseAsDown(): Promise<never> {
+  throw new Error("it is down");
 }
 
 export class SwarmFlows implements Flows {
@@ -48,15 +56,15 @@ export class SwarmFlows implements Flows {
   }
 
   async query(filter: FlowFilter, signal: AbortSignal): Promise<FlowsReport> {
-    const { flows, missingNodes } = await this.#queryNodes({ kind: "flows.query", filter }, signal);
+    const { flows, missingNodes } = await this.#queryNodes({ filter, withCurrent: false }, signal);
     return { flows: combineSides(flows).toSorted((a, b) => a.lastSeenMs - b.lastSeenMs), missingNodes };
   }
 
   audit(filter: FlowFilter, signal: AbortSignal): Promise<AuditReport> {
-    return this.#queryNodes({ kind: "flows.query", filter, withCurrent: true }, signal);
+    return this.#queryNodes({ filter, withCurrent: true }, signal);
   }
 
-  async #queryNodes(request: FlowsRequest, signal: AbortSignal): Promise<AuditReport> {
+  async #queryNodes(request: FlowQuery, signal: AbortSignal): Promise<AuditReport> {
     const [table, current] = [new FlowTable(maxReportRows), new FlowTable(maxReportRows)];
     const olderNodes: string[] = [];
     const missingNodes: MissingNode[] = [];
@@ -64,7 +72,7 @@ export class SwarmFlows implements Flows {
     const work = async () => {
       for (const node of waiting) {
         try {
-          const response = await node.call(request, signal);
+          const response = await node.source.query(request, signal);
           table.add(response.flows);
           if (response.current === undefined) olderNodes.push(node.name);
           else current.add(response.current);
@@ -84,7 +92,7 @@ export class SwarmFlows implements Flows {
     signal: AbortSignal,
   ): Promise<void> {
     const followers = new Map<string, NodeFollower>();
-    const followerOf = ({ id }: NodeClient) =>
+    const followerOf = ({ id }: FlowNode) =>
       valueFor(followers, id, () => new NodeFollower(filter, this.#options.clock));
     const first = await Promise.all((await this.#nodes()).map((node) => followerOf(node).read(node, signal)));
     await publish({ flows: [], missingNodes: first.flatMap(({ missingNodes }) => missingNodes) });
@@ -100,23 +108,17 @@ export class SwarmFlows implements Flows {
     }
   }
 
-  async #nodes(): Promise<readonly NodeClient[]> {
+  async #nodes(): Promise<readonly FlowNode[]> {
     const { host, swarm } = this.#options;
     const { controlAvailable, nodeId } = swarm.info();
-    const local = { id: "", name: "this host", call: host.handle.bind(host) };
+    const local = { id: "", name: "this host", source: host };
     const others = controlAvailable ? (await swarm.nodes()).filter(({ id }) => id !== nodeId) : [];
     return [
       local,
       ...others.map(({ id, description, status }) => ({
         id,
         name: description?.hostname ?? id,
-        call: async (request: FlowsRequest, signal: AbortSignal) => {
-          if (status?.state === NodeStatus_State.DOWN) throw new Error("it is down");
-          const text = await withSignal(swarm.queryNode(id, JSON.stringify(request)), signal);
-          const response = responseSchema.safeParse(JSON.parse(text)).data;
-          if (response === undefined) throw new Error("its response is not a list of flows");
-          return response;
-        },
+        source: status?.state === NodeStatus_State.DOWN ? down : remoteFlows(swarm.nodeClient(FlowCalls, id)),
       })),
     ];
   }
@@ -129,7 +131,7 @@ const minReadIntervalMs = 500;
 class NodeFollower {
   readonly #filter: FlowFilter;
   readonly #clock: Clock;
-  #cursor: FlowsResponse["next"];
+  #cursor: Cursor | undefined;
   #hasFailed = false;
   #isRunning = false;
 
@@ -138,12 +140,9 @@ class NodeFollower {
     this.#clock = clock;
   }
 
-  async read(node: NodeClient, signal: AbortSignal): Promise<FlowsReport> {
+  async read(node: FlowNode, signal: AbortSignal): Promise<FlowsReport> {
     try {
-      const { flows, next } = await node.call(
-        { kind: "flows.follow", filter: this.#filter, cursor: this.#cursor },
-        signal,
-      );
+      const { flows, next } = await node.source.read({ filter: this.#filter, cursor: this.#cursor }, signal);
       this.#cursor = next;
       this.#hasFailed = false;
       return { flows, missingNodes: [] };
@@ -156,7 +155,7 @@ class NodeFollower {
   }
 
   /** Reads until the node fails. */
-  ensureRunning(node: NodeClient, publish: (report: FlowsReport) => Promise<void>, signal: AbortSignal): void {
+  ensureRunning(node: FlowNode, publish: (report: FlowsReport) => Promise<void>, signal: AbortSignal): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
     const run = async () => {

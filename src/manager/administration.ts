@@ -2,6 +2,7 @@ import type { KeyedMutex } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, invariant } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
+import type { Channel } from "../swarm/calls/channel.ts";
 import type { HostOptions } from "../swarm/host-options.ts";
 import { translatingRpc } from "../swarm/rpc-errors.ts";
 import { formatUnlockKey, unlockKeyOf } from "../swarm/state/unlock-key.ts";
@@ -9,6 +10,7 @@ import type { JoinTokens, KeyRotationReport, Swarm, UnderlayRequest } from "../s
 import type { Cluster, Node } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { relockFor } from "./control/manager-lock.ts";
+import { callNode } from "./quorum/call-node.ts";
 import { fieldsOf, type LeaderStub } from "./quorum/leader-transport.ts";
 import type { RunningManager } from "./running-manager.ts";
 
@@ -27,7 +29,6 @@ export class Administration
   implements
     Pick<
       Swarm,
-      | "queryNode"
       | "inspect"
       | "update"
       | "unlockKey"
@@ -90,12 +91,13 @@ export class Administration
     return await this.#onLeader(remote, ({ manager }) => manager.term.networkKeys.rotate());
   }
 
-  async queryNode(...query: Parameters<Swarm["queryNode"]>): Promise<string> {
-    const [nodeId, text] = query;
-    return await this.#onLeader(
-      async (leader) => (await leader.queryNode({ id: nodeId, query: text })).value,
-      ({ manager }) => manager.term.queries.query(nodeId, text),
-    );
+  /** Its calls throw like the other methods if this node is no manager. */
+  channelTo(nodeId: string): Channel {
+    const { managing } = this.#options;
+    return async function* (call, signal) {
+      const { leaderClient, manager } = managing();
+      yield* callNode({ nodeId, leaderClient, ownNodes: () => manager.term.nodes }, call, signal);
+    };
   }
 
   async enableUnderlay(request: UnderlayRequest): Promise<void> {

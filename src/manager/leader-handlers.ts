@@ -1,5 +1,7 @@
 import { EngineError } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
+import { respondToQuery } from "../swarm/calls/legacy-queries.ts";
+import { encodeTrafficRows } from "../swarm/calls/traffic.ts";
 import { translatingRpc } from "../swarm/rpc-errors.ts";
 import type { Administration } from "./administration.ts";
 import type { LeaderHandlers } from "./quorum/leader-server.ts";
@@ -21,7 +23,9 @@ export function leaderHandlers(
     updateNode: ({ id, version, spec }) => administration.updateNode(id, version, required(spec)).then(empty),
     removeNode: ({ id, force }) => administration.removeNode(id, force).then(empty),
     releaseManager: ({ id }) => administration.release(id).then(empty),
-    queryNode: async ({ id, query }) => ({ value: await administration.queryNode(id, query) }),
+    queryNode: async ({ id, query }, { signal }) => ({
+      value: await respondToQuery(query, administration.channelTo(id), signal),
+    }),
     enableUnderlay: ({ settings }) => administration.enableUnderlay(required(settings)).then(empty),
     disableUnderlay: () => administration.disableUnderlay().then(empty),
 
@@ -62,9 +66,7 @@ export function leaderHandlers(
       return services.serviceLogs(required(selector), { stdout, stderr, follow, tail, since }, signal);
     },
     async *traffic(_request, { signal }) {
-      for await (const { nodeId, rows } of services.traffic(signal)) {
-        yield { nodeId, rows: rows.map(({ talks = [], ...row }) => ({ ...row, flows: [...talks] })) };
-      }
+      for await (const { nodeId, rows } of services.traffic(signal)) yield { nodeId, rows: encodeTrafficRows(rows) };
     },
   };
 }

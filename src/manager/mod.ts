@@ -7,7 +7,6 @@ export { Certificates } from "./control/certificates.ts";
 export type { Manager } from "./control/manager.ts";
 export { createSwarm } from "./control/new-swarm.ts";
 export { wantedIssuerOf } from "./control/signer.ts";
-export { encodeTraffic, trafficId } from "./control/traffic-subscription.ts";
 export { checkFirstClusterSpec } from "./control/validation/cluster-spec.ts";
 export { checkServiceSpec } from "./control/validation/service-spec.ts";
 export { leaderHandlers } from "./leader-handlers.ts";

@@ -14,6 +14,7 @@ import { callerKey } from "./control/authorization.ts";
 import { Control } from "./control/control.ts";
 import { Manager } from "./control/manager.ts";
 import { Services } from "./control/service-control.ts";
+import { swarmTraffic } from "./control/swarm-traffic.ts";
 import type { ManagerStore } from "./manager-store.ts";
 import { admitManager } from "./quorum/admission.ts";
 import { EpochMonitor } from "./quorum/epoch-monitor.ts";
@@ -96,6 +97,9 @@ export async function openRunningManager(
     },
   });
   let manager: Manager | undefined;
+  // A node that connects while the manager opens tries again.
+  const acceptCalls: Manager["acceptCalls"] = (socket, from) =>
+    manager === undefined ? void socket.destroy() : manager.acceptCalls(socket, from);
   manager = resources.use(
     await Manager.open(
       {
@@ -111,6 +115,8 @@ export async function openRunningManager(
         onManagerSocket: (socket, protocol, identity) => {
           if (protocol === "weft-tunnel") onTunnel(identity.nodeId, socket);
           else if (protocol === "weft-forward") onForward(identity.nodeId, socket);
+          else if (protocol === "weft-calls") acceptCalls(socket, identity.nodeId);
+          else if (protocol === "weft-calls-relay") acceptCalls(socket, undefined);
           else quorum.accept(socket, protocol);
         },
         checkNewManager: (etcd) => quorum.checkNewManager(etcd, ended.signal),
@@ -151,10 +157,8 @@ export async function openRunningManager(
   const here = new Services({
     ...options,
     objects,
-    logs: {
-      subscribe: (...request) => opened.term.logs.subscribe(...request),
-      traffic: (until) => opened.term.logs.traffic(until),
-    },
+    logs: { subscribe: (...request) => opened.term.logs.subscribe(...request) },
+    traffic: (until) => swarmTraffic(opened.term.nodes, until),
     rebalance: (serviceIds, dryRun) => opened.term.orchestrator.rebalance(serviceIds, dryRun),
   });
   const leaderClient = new LeaderClient({ lead: opened.lead, objects, clock });

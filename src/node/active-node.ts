@@ -10,8 +10,8 @@ import type { NodeNetworks } from "../network/mod.ts";
 import type { Seal, Store } from "../store/mod.ts";
 import type { CertificateStore } from "../swarm/ca/certificate-store.ts";
 import { identityOf, parseBundle } from "../swarm/ca/chain.ts";
-import { managerServerName, type NodeCredentials, type Role, roleOf } from "../swarm/ca/model.ts";
-import { dialManager, type ManagerConnection } from "../swarm/connection.ts";
+import { type NodeCredentials, type Role, roleOf } from "../swarm/ca/model.ts";
+import { dialManager, type ManagerConnection, type ManagerRoute, trustOf } from "../swarm/connection.ts";
 import { defaultDataPathPort } from "../swarm/defaults.ts";
 import { hostOf } from "../swarm/host-of.ts";
 import { probeHost } from "../swarm/host-probe.ts";
@@ -25,6 +25,7 @@ import type { Node } from "../wire/gen/swarm_objects_pb.ts";
 import { type EncryptionKey, IssuanceStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import type { UnderlayDirectory } from "../wire/gen/underlay_pb.ts";
 import { Agent } from "./agent/agent.ts";
+import { CallServer } from "./agent/call-server.ts";
 import { describeNode, type EngineFacts } from "./agent/description.ts";
 import { EncryptionSupport } from "./agent/encryption-support.ts";
 import { refusedPromotion } from "./agent/foreign-managers.ts";
@@ -34,7 +35,6 @@ import { Worker } from "./agent/worker.ts";
 import { NodeGossip } from "./node-gossip.ts";
 import { DownNodes } from "./peers/down-nodes.ts";
 import { gossipKeysFile } from "./peers/restart-files.ts";
-import type { QueryHandler } from "./queries/serve-queries.ts";
 import { rejectionReason } from "./rejection.ts";
 import { Renewal } from "./renewal.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
@@ -46,14 +46,14 @@ import {
   TaskLogs,
   taskNodeOf,
 } from "./tasks/mod.ts";
-import { withTunnelQueries } from "./underlay/control.ts";
+import { tunnelService } from "./underlay/control.ts";
 import { UnreachableHosts } from "./unreachable-hosts.ts";
 
 const keysPerSubsystem = 3;
 /** How many former peers a node contacts to get back into the gossip. One living node is enough. */
 const gossipPeers = 5;
 
-export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity"> {
+export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity" | "services"> {
   readonly facts: EngineFacts;
   /** Checks now why this host's kernel cannot encrypt. */
   readonly encryptionProblem: (family: IpFamily) => string | undefined;
@@ -66,7 +66,6 @@ export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity"> {
   readonly routeListener?: RouteListener;
   readonly store: Store;
   readonly seal: Seal;
-  readonly handleQuery?: QueryHandler;
   readonly openGossip: (options: GossipOptions) => Promise<Gossip>;
   readonly clock: Clock;
   readonly random: Random;
@@ -186,11 +185,10 @@ export class ActiveNode implements AsyncDisposable {
         if (!this.#changeRole()) this.agent.reconnect();
       },
     });
+    const services = [tunnelService(() => start.underlay.report()), ...(options.services ?? [])];
     this.agent = new Agent({
       ...options,
-      ...(options.handleQuery && {
-        handleQuery: withTunnelQueries(() => start.underlay.report(), options.handleQuery),
-      }),
+      calls: new CallServer({ ...options, services, routeTo: (peer) => this.#routeTo(peer) }, this.signal),
       remotes: this.#remotes,
       connect: (peer) => {
         this.#outsideTo = start.underlay.pathTo(peer.nodeId) === undefined ? peer : undefined;
@@ -285,7 +283,7 @@ export class ActiveNode implements AsyncDisposable {
   }
 
   /** The address of a manager and the certificate to show there; undefined if no such manager is known. */
-  routeTo(managerId: string): { readonly address: string; readonly own: NodeCredentials } | undefined {
+  routeTo(managerId: string): ManagerRoute | undefined {
     const peer = this.#start.underlay.pathTo(managerId) ?? this.managers.find(({ nodeId }) => nodeId === managerId);
     return peer && { address: peer.address, own: this.#renewal.credentials };
   }
@@ -293,9 +291,14 @@ export class ActiveNode implements AsyncDisposable {
   #connect(peer: ManagerPeer): ManagerConnection {
     const { manager } = this.#start;
     if (manager !== undefined && peer.nodeId === this.nodeId) return { transport: manager.transport, close: () => {} };
-    const own = this.#renewal.credentials;
-    const address = this.#start.underlay.pathTo(peer.nodeId)?.address ?? peer.address;
-    return dialManager(address, { kind: "root", rootPem: own.rootPem, serverName: managerServerName, own });
+    const { address, own } = this.#routeTo(peer);
+    return dialManager(address, trustOf(own));
+  }
+
+  #routeTo({ nodeId, address }: ManagerPeer): ManagerRoute {
+    const { manager, underlay } = this.#start;
+    const local = nodeId === this.nodeId ? manager?.localAddress : undefined;
+    return { address: local ?? underlay.pathTo(nodeId)?.address ?? address, own: this.#renewal.credentials };
   }
 
   #onSession(message: SessionMessage): void {

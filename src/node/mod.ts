@@ -6,7 +6,7 @@
 export { type ImportedMember, storeImportedMember } from "./imported-member.ts";
 export { openPeerTable } from "./peers/peer-table.ts";
 export type { SwarmOptions } from "./swarm-options.ts";
-export { measureTraffic, mountJson, type TaskEngine } from "./tasks/mod.ts";
+export { measureTraffic, mountJson, type TaskEngine, trafficHandlers } from "./tasks/mod.ts";
 
 import type { Hub } from "../base/async.ts";
 import type { Gossip } from "../gossip/mod.ts";

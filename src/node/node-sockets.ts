@@ -1,21 +1,15 @@
-import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import { newHexId } from "../base/ids.ts";
 import type { Random } from "../base/random.ts";
 import { setUserTimeout } from "../kernel/mod.ts";
-import { managerServerName, type NodeCredentials } from "../swarm/ca/model.ts";
-import { connectToManager } from "../swarm/connection.ts";
-import { hostOf } from "../swarm/host-of.ts";
+import { type ManagerRoute, openManagerSocket, readTicket } from "../swarm/connection.ts";
 import type { ExpectedSocket, NodeSockets } from "../swarm/swarm.ts";
-
-const ticketLength = 64;
-const ticketTimeoutMs = 10_000;
 
 interface NodeSocketsDeps {
   /** How this node reaches a manager; undefined if it knows no such manager. */
-  readonly routeTo: (managerId: string) => { readonly address: string; readonly own: NodeCredentials } | undefined;
+  readonly routeTo: (managerId: string) => ManagerRoute | undefined;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -41,38 +35,22 @@ export class ManagerPortSockets implements NodeSockets {
 
   /** Takes a connection to the manager's port. `nodeId` is from the client's certificate. */
   accept(nodeId: string, socket: Socket): void {
-    const timeout = this.#deps.clock.after(ticketTimeoutMs, () => socket.destroy());
     socket.allowHalfOpen = true;
     socket.setNoDelay(true).on("error", () => {});
-    const readTicket = () => {
-      const ticket = (socket.read(ticketLength) as Buffer | null)?.toString("latin1");
-      if (ticket === undefined) return;
-      socket.off("readable", readTicket);
-      timeout[Symbol.dispose]();
+    const deliver = (ticket: string) => {
       const expected = this.#expected.get(ticket);
       if (expected?.nodeId !== nodeId) return void socket.destroy();
       this.#expected.delete(ticket);
       expected.resolve(socket);
     };
-    socket.on("readable", readTicket);
+    readTicket(socket, this.#deps.clock).then(deliver, () => socket.destroy());
   }
 
   async connect(managerId: string, ticket: string, signal: AbortSignal): Promise<Socket> {
     const route = this.#deps.routeTo(managerId);
     if (route === undefined) throw new EngineError("unavailable", `this node does not know the manager ${managerId}`);
-    const { address, own } = route;
-    const socket = connectToManager(
-      { host: hostOf(address), port: address.slice(address.lastIndexOf(":") + 1), protocol: "weft-forward" },
-      { kind: "root", rootPem: own.rootPem, serverName: managerServerName, own },
-    );
+    const socket = await openManagerSocket(route, "weft-forward", signal);
     socket.allowHalfOpen = true;
-    socket.setNoDelay(true).on("error", () => {});
-    try {
-      await once(socket, "secureConnect", { signal });
-    } catch (cause) {
-      socket.destroy();
-      throw new EngineError("unavailable", `cannot connect to the manager at ${address}: ${String(cause)}`, { cause });
-    }
     // The limit for sessions would also end a connection whose reader pauses.
     setUserTimeout(socket, { connectingMs: 0, silentMs: 0 });
     socket.write(ticket);

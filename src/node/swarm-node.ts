@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import type { DescService } from "@bufbuild/protobuf";
 import { Hub, withSignal } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError } from "../base/errors.ts";
@@ -15,6 +16,7 @@ import {
   openRecords,
   type RunningManager,
 } from "../manager/mod.ts";
+import { type NodeClient, nodeClient } from "../swarm/calls/channel.ts";
 import { type Joiner, type Membership, MembershipStore } from "../swarm/membership.ts";
 import { ResourceTable } from "../swarm/resources/table.ts";
 import { fromRpc, translatingRpc } from "../swarm/rpc-errors.ts";
@@ -273,8 +275,8 @@ export class SwarmNode implements Swarm {
     return this.#administration.rotateNetworkKeys();
   }
 
-  queryNode(nodeId: string, query: string): Promise<string> {
-    return this.#administration.queryNode(nodeId, query);
+  nodeClient<S extends DescService>(service: S, nodeId: string): NodeClient<S> {
+    return nodeClient(service, this.#administration.channelTo(nodeId));
   }
 
   checkRecords(signal: AbortSignal) {

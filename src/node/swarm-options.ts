@@ -1,15 +1,15 @@
 import type { Gossip, GossipOptions } from "../gossip/mod.ts";
+import type { NodeService } from "../swarm/calls/channel.ts";
 import type { HostOptions } from "../swarm/host-options.ts";
 import type { Tunnels, TunnelsStart } from "../underlay/mod.ts";
 import type { NodeResource } from "./agent/description.ts";
-import type { QueryHandler } from "./queries/serve-queries.ts";
 import type { RouteListener, TaskEngine } from "./tasks/mod.ts";
 
 export interface SwarmOptions extends HostOptions {
   /** The engine that runs services' tasks. Resolves when containers from before a restart are back. */
   readonly engine: () => Promise<TaskEngine>;
-  /** Answers managers' requests about this node. */
-  readonly handleQuery?: QueryHandler;
+  /** The services of other modules that managers can call on this node. */
+  readonly services?: readonly NodeService[];
   /** Receives what a manager sends for the HTTP proxies on this node. */
   readonly routeListener?: RouteListener;
   readonly openGossip: (options: GossipOptions) => Promise<Gossip>;

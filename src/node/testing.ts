@@ -12,6 +12,7 @@ import { Secret } from "../base/secret.ts";
 import type { Gossip, GossipOptions } from "../gossip/mod.ts";
 import type { NetworkSpec, NodeNetworks, SwarmNetwork } from "../network/mod.ts";
 import { aesSeal, openSqliteStore, type Seal, type Store } from "../store/mod.ts";
+import type { NodeService } from "../swarm/calls/channel.ts";
 import type { InitRequest, JoinRequest } from "../swarm/swarm.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine } from "./mod.ts";
 
@@ -48,6 +49,8 @@ export interface TestNode extends AsyncDisposable {
 export interface TestNodeOptions {
   /** The engine that runs tasks; without it they wait for one. */
   readonly engine?: TaskEngine;
+  /** The services that managers can call on this node. */
+  readonly services?: readonly NodeService[];
   /** A program to run instead of etcd. */
   readonly etcd?: string;
   /** Labels of the engine, which the node reports of itself. */
@@ -116,6 +119,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
           gossipOptions.push(options);
           return recordedGossip(gossipJoins);
         },
+        services: options.services ?? [],
         etcd: options.etcd ?? realEtcd,
         hostname: `host-${ip}`,
         engineVersion: "0.1.0",

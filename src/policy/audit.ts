@@ -5,7 +5,7 @@ import type { AuditReport, Flow, Flows } from "../flows/mod.ts";
 import { acceptedPolicy, containerWorkload, type Network, type Participant, policyLabels } from "../network/mod.ts";
 import { egressOf } from "../swarm/mod.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
-import { findContainer } from "./node-queries.ts";
+import { findContainer } from "./node-handlers.ts";
 import { findOnNodes } from "./nodes.ts";
 import { type AuditedMember, memberName, type Suggestion, suggestLabels } from "./suggest.ts";
 import { type Findings, hasRandomName, identityOf, repeatAudit } from "./suggest-rules.ts";

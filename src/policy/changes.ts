@@ -13,12 +13,12 @@ import {
   protectionOf,
 } from "../network/mod.ts";
 import {
+  hasCapability,
   lockNameOf,
   memberWithoutRules,
   networkRulesKind,
   type PolicyUpdate,
   policyLockKind,
-  supportsPolicyUpdates,
 } from "../swarm/mod.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { networkOwner } from "./mistakes.ts";
@@ -182,7 +182,10 @@ export async function setLock(
 /** The host names of the managers that would ignore locks as leaders. */
 export async function earlierManagers({ swarm }: WorkloadSources): Promise<readonly string[]> {
   return (await swarm.nodes())
-    .filter((node) => node.role === NodeRole.MANAGER && node.id !== swarm.info().nodeId && !supportsPolicyUpdates(node))
+    .filter(
+      (node) =>
+        node.role === NodeRole.MANAGER && node.id !== swarm.info().nodeId && !hasCapability(node, "policy-updates"),
+    )
     .map(({ id, description }) => description?.hostname ?? id);
 }
 

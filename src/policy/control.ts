@@ -25,7 +25,7 @@ import {
 } from "./changes.ts";
 import { type CheckReport, checkConnection, type End } from "./check.ts";
 import { type ListFilter, listPolicy, type PolicyList } from "./list.ts";
-import { findContainer } from "./node-queries.ts";
+import { findContainer } from "./node-handlers.ts";
 import { confirmOnNodes, findOnNodes, type NodeStatus } from "./nodes.ts";
 import type { Suggestion } from "./suggest.ts";
 import {

@@ -1,11 +1,11 @@
-import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import { type HostPolicy, type Participant, policyDigest } from "../network/mod.ts";
-import { networkRulesKind, policyProblemOf, type Swarm, workloadOfService } from "../swarm/mod.ts";
+import { type Fields, networkRulesKind, policyProblemOf, type Swarm, workloadOfService } from "../swarm/mod.ts";
+import { PolicyCalls, type WaitForRulesRequest } from "../wire/gen/node_policy_pb.ts";
 import type { Node } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
-import { foundSchema, type PolicyRequest } from "./node-queries.ts";
+import { foundSchema } from "./node-handlers.ts";
 
 export interface NodeStatus {
   readonly node: string;
@@ -15,7 +15,7 @@ export interface NodeStatus {
 }
 
 export interface NodesOptions {
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "queryNode" | "control" | "changes">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "nodeClient" | "control" | "changes">;
   readonly host: HostPolicy;
   readonly clock: Clock;
 }
@@ -35,8 +35,7 @@ export async function confirmOnNodes(options: NodesOptions, signal: AbortSignal)
     const services = (await swarm.control().services()).filter(({ endpoint }) => endpoint !== undefined);
     const digest = policyDigest(services.map((service) => workloadOfService(service, () => undefined)));
     const rules = await swarm.control().resources(networkRulesKind);
-    const networks = Object.fromEntries(rules.map(({ name, value }) => [name, value.labels]));
-    const request = { kind: "policy.wait", digest, networks } as const;
+    const request = { digest, networkRules: rules.map(({ name, value }) => ({ id: name, labels: value.labels })) };
     const statuses = await Promise.all(
       (await swarm.nodes()).map(async (node) => {
         const status =
@@ -54,7 +53,7 @@ export async function confirmOnNodes(options: NodesOptions, signal: AbortSignal)
 
 async function confirm(
   { swarm }: NodesOptions,
-  { node, request }: { readonly node: Node; readonly request: PolicyRequest },
+  { node, request }: { readonly node: Node; readonly request: Fields<WaitForRulesRequest> },
   signal: AbortSignal,
 ): Promise<NodeStatus> {
   const name = node.description?.hostname ?? node.id;
@@ -62,7 +61,7 @@ async function confirm(
   if (problem !== undefined) return { node: name, state: "unable", reason: problem };
   if (node.status?.state === NodeStatus_State.DOWN) return { node: name, state: "behind", reason: "it is down" };
   try {
-    await withSignal(query(swarm, node, request), signal);
+    await swarm.nodeClient(PolicyCalls, node.id).waitForRules(request, signal);
     return { node: name, state: "enforcing", reason: "" };
   } catch (error) {
     const reason = signal.aborted ? `no confirmation within ${confirmTimeoutMs / 1000} s` : messageOf(error);
@@ -78,11 +77,10 @@ export async function findOnNodes({ swarm }: NodesOptions, term: string): Promis
       node.id !== nodeId && node.status?.state === NodeStatus_State.READY && policyProblemOf(node) === undefined,
   );
   const found = await Promise.allSettled(
-    able.map(async (node) => foundSchema.parse(JSON.parse(await query(swarm, node, { kind: "policy.find", term })))),
+    able.map(async ({ id }) => {
+      const response = await swarm.nodeClient(PolicyCalls, id).findParticipant({ term }, new AbortController().signal);
+      return foundSchema.parse(response.participant);
+    }),
   );
   return found.flatMap((result) => (result.status === "fulfilled" ? (result.value ?? []) : []))[0];
-}
-
-function query(swarm: NodesOptions["swarm"], { id }: Node, request: PolicyRequest): Promise<string> {
-  return swarm.queryNode(id, JSON.stringify(request));
 }

@@ -1,14 +1,18 @@
 import type { X509Certificate } from "node:crypto";
+import { once } from "node:events";
 import type { SecureClientSessionOptions } from "node:http2";
-import { isIP } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import type { Interceptor, Transport } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
+import { withSignal } from "../base/async.ts";
+import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import { connectWithSmallSegments, setUserTimeout } from "../kernel/mod.ts";
 import { identityOf, intermediatesOf, verifyChain } from "./ca/chain.ts";
-import type { Identity, NodeCredentials } from "./ca/model.ts";
+import { type Identity, managerServerName, type NodeCredentials } from "./ca/model.ts";
 import { agentHeader } from "./headers.ts";
+import { hostOf } from "./host-of.ts";
 
 /**
  * How long a connection may be silent. The times are short, because managers that had lost each other have no leader
@@ -45,12 +49,71 @@ const common = { minVersion: "TLSv1.2", rejectUnauthorized: false } as const;
 
 /** gRPC over TLS to `host:port`, opened by the first call. Ignores HTTP proxies (reference: swarm-control-plane 5). */
 export function dialManager(address: string, trust: Trust): ManagerConnection {
-  const url = `https://${address}`;
-  const sessions = new Http2SessionManager(url, pings, tlsOptions(trust));
+  const sessions = managerSessions(address, trust);
   return {
-    transport: createGrpcTransport({ baseUrl: url, sessionManager: sessions, interceptors: [namingOurselves] }),
+    transport: createGrpcTransport({
+      baseUrl: sessions.authority,
+      sessionManager: sessions,
+      interceptors: [namingOurselves],
+    }),
     close: () => sessions.abort(),
   };
+}
+
+/** The HTTP/2 connection behind `dialManager`. */
+export function managerSessions(address: string, trust: Trust): Http2SessionManager {
+  return new Http2SessionManager(`https://${address}`, pings, tlsOptions(trust));
+}
+
+/** The `host:port` of a manager, and the certificate to show there. */
+export interface ManagerRoute {
+  readonly address: string;
+  readonly own: NodeCredentials;
+}
+
+/** A member of the swarm trusts managers of its own root. */
+export function trustOf(own: NodeCredentials): Extract<Trust, { kind: "root" }> {
+  return { kind: "root", rootPem: own.rootPem, serverName: managerServerName, own };
+}
+
+/** Connects to a manager's port with another protocol than HTTP/2. @throws {EngineError} `unavailable` */
+export async function openManagerSocket(
+  { address, own }: ManagerRoute,
+  protocol: string,
+  signal: AbortSignal,
+): Promise<TLSSocket> {
+  const port = address.slice(address.lastIndexOf(":") + 1);
+  const socket = connectToManager({ host: hostOf(address), port, protocol }, trustOf(own));
+  socket.setNoDelay(true).on("error", () => {});
+  try {
+    await once(socket, "secureConnect", { signal });
+    return socket;
+  } catch (cause) {
+    socket.destroy();
+    throw new EngineError("unavailable", `cannot connect to the manager at ${address}: ${String(cause)}`, { cause });
+  }
+}
+
+/** Whether `openManagerSocket` has failed because the manager's release lacks the protocol. */
+export function isUnknownProtocol(error: unknown): boolean {
+  const cause = error instanceof EngineError ? error.cause : undefined;
+  return cause instanceof Error && Reflect.get(cause, "code") === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
+}
+
+export const ticketLength = 64;
+const ticketTimeoutMs = 10_000;
+
+/** Reads the first bytes of a connection, which say what it is for. @throws if they do not come soon. */
+export async function readTicket(socket: Socket, clock: Clock): Promise<string> {
+  const { promise, resolve } = Promise.withResolvers<string>();
+  const read = () => {
+    const ticket = socket.read(ticketLength) as Buffer | null;
+    if (ticket === null) return;
+    socket.off("readable", read);
+    resolve(ticket.toString("latin1"));
+  };
+  socket.on("readable", read);
+  return await withSignal(promise, clock.timeout(ticketTimeoutMs));
 }
 
 function tlsOptions(trust: Trust): SecureClientSessionOptions {

@@ -8,7 +8,3 @@ export const advertisedHeader = "weft-advertised";
 export const leavingHeader = "weft-leaving";
 /** Marks a Weft agent's last heartbeat when its weftd stops and the next one takes over. */
 export const returningHeader = "weft-returning";
-/** Reports that a Weft agent takes `WeftRoute`. Earlier releases take configs and secrets in its place. */
-export const routesHeader = "weft-routes";
-/** Marks a Weft agent that takes the assignments for every node: settings of services, and attachable networks. */
-export const sharedHeader = "weft-shared";

@@ -2,6 +2,17 @@
  * Nodes and managers share this: the swarm's objects, certificates and join tokens, and connections between the two. It
  * also contains the interfaces by which other modules see a swarm.
  */
+export {
+  type Channel,
+  channelTo,
+  type Fields,
+  type NodeClient,
+  type NodeHandlers,
+  type NodeService,
+  nodeClient,
+  provide,
+} from "./calls/channel.ts";
+export { hasCapability } from "./capabilities.ts";
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
 export { type HostProbe, probeHost } from "./host-probe.ts";
 export { disableProxies, enableProxies, findService, isProxyService, proxySettingsOf } from "./http-proxies/enable.ts";
@@ -40,7 +51,6 @@ export { labelWarnings } from "./service-labels.ts";
 export {
   edgeLabelWarnings,
   egressOf,
-  supportsEdge,
   unknownGatewayWarnings,
   unsupportedNodesWarning,
 } from "./state/edge-labels.ts";
@@ -49,7 +59,6 @@ export {
   aliasesOf,
   memberWithoutRules,
   policyProblemOf,
-  supportsPolicyUpdates,
   workloadOfService,
 } from "./state/policy.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";

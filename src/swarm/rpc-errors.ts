@@ -1,5 +1,6 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { EngineError, type ErrorCode } from "../base/errors.ts";
+import { EngineError, type ErrorCode, toErrorCode } from "../base/errors.ts";
+import { RefusalSchema } from "../wire/gen/leader_pb.ts";
 import { UnheardSchema } from "../wire/gen/managers_pb.ts";
 
 // gRPC codes that become user errors (reference: swarm-control-plane 13.4). All others are server errors.
@@ -24,6 +25,18 @@ export function rpcText(error: ConnectError): string {
 export function fromRpc(error: unknown): unknown {
   if (!(error instanceof ConnectError)) return error;
   return new EngineError(codes[error.code] ?? "internal", rpcText(error), { cause: error });
+}
+
+/** A refusal as it travels between Weft's hosts, with its own code and message. */
+export function encodeRefusal({ code, message }: EngineError): ConnectError {
+  return new ConnectError(message, Code.FailedPrecondition, undefined, [{ desc: RefusalSchema, value: { code } }]);
+}
+
+/** Undefined if the error is no such refusal. */
+export function decodeRefusal(error: unknown): EngineError | undefined {
+  if (!(error instanceof ConnectError)) return undefined;
+  const [refusal] = error.findDetails(RefusalSchema);
+  return refusal && new EngineError(toErrorCode(refusal.code), error.rawMessage);
 }
 
 /** Node's codes for a call that ended because its connection did. */

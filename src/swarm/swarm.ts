@@ -1,9 +1,11 @@
 import type { Socket } from "node:net";
+import type { DescService } from "@bufbuild/protobuf";
 import type { IpAddress } from "../base/ip.ts";
 import type { Secret } from "../base/secret.ts";
 import type { HostTunnels } from "../underlay/mod.ts";
 import type { Cluster, Config, Node, Secret as SecretObject, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, ConfigSpec, NodeSpec, SecretSpec, ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
+import type { NodeClient } from "./calls/channel.ts";
 import type { Resource, ResourceKind } from "./resources/kind.ts";
 import type { NodeResources } from "./resources/table.ts";
 
@@ -45,12 +47,8 @@ export interface Swarm extends AsyncDisposable {
    * @throws {EngineError} `unavailable` if a running node has not received the last rotation.
    */
   rotateNetworkKeys(): Promise<KeyRotationReport>;
-  /**
-   * Asks a node about itself, for `weft doctor`.
-   * @throws {EngineError} `unsupported` for nodes that are not Weft's or have no session, `unavailable` without a
-   * response in time, or the node's own error.
-   */
-  queryNode(nodeId: string, query: string): Promise<string>;
+  /** A client for one of the services in `protos/weft/node_*.proto`. It works on any manager. */
+  nodeClient<S extends DescService>(service: S, nodeId: string): NodeClient<S>;
   /**
    * Must pass before users see the swarm's records. A manager that has known no leader since its start may have old
    * ones.
@@ -71,7 +69,7 @@ export interface Swarm extends AsyncDisposable {
   changes(listener: (change: SwarmChange) => void): Disposable;
 }
 
-/** Encrypted byte streams between a manager and other nodes. The manager sends the ticket to the node by `queryNode`. */
+/** Encrypted byte streams between a manager and other nodes. The manager sends the ticket to the node in a call. */
 export interface NodeSockets {
   /** On a manager: accepts one connection from this node, until the result is disposed. */
   expect(nodeId: string): ExpectedSocket;

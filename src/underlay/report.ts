@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { messageOf } from "../wire/json/fields.ts";
+import { messageOf, orNull } from "../wire/json/fields.ts";
 
 /** One host's tunnels, as that host sees them. */
 export interface HostTunnels {
@@ -43,7 +43,7 @@ const text = z.string().max(1000);
 /** Nodes send their reports to managers. */
 export const hostTunnelsMessage = messageOf<HostTunnels>({
   device: text,
-  runsIn: z.enum(["kernel", "wireguard-go"]).nullable(),
+  runsIn: orNull(z.enum(["kernel", "wireguard-go"])),
   fault: text,
   address: text,
   port: z.int(),
@@ -57,9 +57,9 @@ export const hostTunnelsMessage = messageOf<HostTunnels>({
       isDown: z.boolean(),
       path: z.enum(["direct", "relayed", "tcp", "none"]),
       via: text,
-      latencyMs: z.number().nullable(),
-      mtuBytes: z.int().nullable(),
-      lastContactMs: z.number().nullable(),
+      latencyMs: orNull(z.number()),
+      mtuBytes: orNull(z.int()),
+      lastContactMs: orNull(z.number()),
       tried: z.array(text),
       relays: z.array(text),
     }),

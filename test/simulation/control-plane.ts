@@ -15,9 +15,10 @@ import { Certificates, newNode } from "../../src/manager/control/certificates.ts
 import { Control } from "../../src/manager/control/control.ts";
 import { firstNetworks, newCluster } from "../../src/manager/control/first-objects.ts";
 import { LeaderRouter } from "../../src/manager/control/leader-router.ts";
+import { LegacyNodes } from "../../src/manager/control/legacy-nodes.ts";
 import { NodeLogBroker } from "../../src/manager/control/log-broker.ts";
 import type { Manager } from "../../src/manager/control/manager.ts";
-import { NodeQueries } from "../../src/manager/control/node-queries.ts";
+import { NodeChannels } from "../../src/manager/control/node-channels.ts";
 import { type LeaderDependencies, registerServices } from "../../src/manager/control/services.ts";
 import { UnderlayRegistry } from "../../src/manager/control/underlay.ts";
 import { Dispatcher } from "../../src/manager/dispatcher/dispatcher.ts";
@@ -103,6 +104,7 @@ export async function openManager(options: {
     reallocate,
     managers: () => [create(WeightedPeerSchema, { peer, weight: 10n })],
   });
+  const logs = new NodeLogBroker(common);
   const parts = {
     dispatcher,
     certificates: new Certificates({
@@ -111,8 +113,8 @@ export async function openManager(options: {
       checkNewManager: async () => {},
     }),
     attachments: new Attachments({ ...common, pointers, reallocate }),
-    logs: new NodeLogBroker(common),
-    queries: new NodeQueries(common),
+    logs,
+    legacyNodes: new LegacyNodes({ ...common, logs, nodes: new NodeChannels((id) => dispatcher.sessionEnd(id)) }),
     volumes: new VolumeTracker(common),
     underlay: new UnderlayRegistry({ ...common, managers: () => [] }),
   };

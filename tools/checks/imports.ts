@@ -95,10 +95,10 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ],
     ...["drivers", "firewall", "flows", "plugins"],
   ],
-  node: ["underlay", "agent", "queries", "tasks", "peers"],
+  node: ["underlay", "agent", "tasks", "peers"],
   edge: ["forward", "peers", "floating"],
   "take-over": ["swarm", "formats"],
-  swarm: ["http-proxies", "resources", "volumes", "templates", "state", "ca", "tokens"],
+  swarm: ["calls", "http-proxies", "resources", "volumes", "templates", "state", "ca", "tokens"],
 };
 function moduleOf(path: string): string | undefined {
   const [top, module] = path.split("/");

@@ -3,22 +3,26 @@
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { dockerVersion } from "../../api/mod.ts";
-import { withSignal } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts";
 import type { Doctor } from "../../doctor/mod.ts";
 import type { Edge } from "../../edge/mod.ts";
 import { FullDisk } from "../../engine/mod.ts";
-import type { HostFlows } from "../../flows/mod.ts";
+import { flowHandlers, type HostFlows } from "../../flows/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
 import { ableLabel, haproxyProblem, type ReceivedRoutes } from "../../http-routing/mod.ts";
 import type { HostKernel } from "../../kernel/mod.ts";
 import type { HostPolicy, NodeNetworks } from "../../network/mod.ts";
-import { type OpenSwarm, openSwarm, type TaskEngine } from "../../node/mod.ts";
-import { handlePolicyQuery } from "../../policy/mod.ts";
+import { type OpenSwarm, openSwarm, type TaskEngine, trafficHandlers } from "../../node/mod.ts";
+import { policyHandlers } from "../../policy/mod.ts";
 import { meteredStore } from "../../store/mod.ts";
-import { fullDiskLabel, probeHost } from "../../swarm/mod.ts";
+import { fullDiskLabel, probeHost, provide } from "../../swarm/mod.ts";
 import { openTunnels } from "../../underlay/mod.ts";
+import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
+import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
+import { FlowCalls } from "../../wire/gen/node_flows_pb.ts";
+import { PolicyCalls } from "../../wire/gen/node_policy_pb.ts";
+import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
 import type { ModuleContext } from "./context.ts";
 
 /** This host's node. It is opened before the modules that these promises and functions lead to. */
@@ -28,11 +32,10 @@ export function openNode(
     readonly kernel: HostKernel;
     readonly networks: () => NodeNetworks;
     readonly engine: Promise<TaskEngine>;
-    /** The modules that handle managers' queries. */
-    readonly queried: Promise<{ readonly doctor: Doctor; readonly edge: Edge }>;
+    readonly opened: Promise<{ readonly doctor: Doctor; readonly edge: Edge }>;
     readonly routes: ReceivedRoutes;
     readonly policy: () => HostPolicy;
-    readonly hostFlows: Pick<HostFlows, "handleText">;
+    readonly hostFlows: HostFlows;
   },
   signal: AbortSignal,
 ): Promise<OpenSwarm> {
@@ -62,13 +65,22 @@ export function openNode(
         recovered: later.engine,
         probe: async (host, until) => (await probeHost(host, until)) !== "silent",
       },
-      handleQuery: async (query, until) => {
-        const early =
-          (await later.hostFlows.handleText(query, until)) ?? (await handlePolicyQuery(later.policy, query, until));
-        if (early !== undefined) return early;
-        const { edge, doctor } = await withSignal(later.queried, until);
-        return await (edge.handle(query, until) ?? doctor.handleQuery(query, until));
-      },
+      services: [
+        provide(
+          DoctorCalls,
+          later.opened.then(({ doctor }) => doctor.handlers),
+        ),
+        provide(
+          EdgeCalls,
+          later.opened.then(({ edge }) => edge.handlers),
+        ),
+        provide(FlowCalls, flowHandlers(later.hostFlows)),
+        provide(PolicyCalls, policyHandlers(later.policy)),
+        provide(
+          TrafficCalls,
+          later.engine.then((engine) => trafficHandlers(engine, clock)),
+        ),
+      ],
       hostname: hostname(),
       engineVersion: dockerVersion,
       get labels() {

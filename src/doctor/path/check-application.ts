@@ -1,7 +1,7 @@
 import { isLoopback, isUnspecified } from "../../base/ip.ts";
 import { smallProbeBytes } from "../probes.ts";
 import { hasValidChecksums } from "./check-tunnel.ts";
-import type { Reach } from "./queries.ts";
+import type { Reach } from "./responses.ts";
 import { bad, named, ok, type Path, type Step, untested } from "./step.ts";
 
 /**

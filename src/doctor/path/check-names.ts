@@ -5,10 +5,10 @@ import { bad, named, ok, type Path, type Step, untested } from "./step.ts";
 export function findsName({ from, to, shared, trip }: Path): Step {
   const name = "name";
   const wanted = shared?.to.names[0];
-  if (shared === undefined || wanted === undefined || trip?.reach.resolved === undefined) return untested(name);
-  const { resolved } = trip.reach;
+  if (shared === undefined || wanted === undefined || trip?.reach.lookup === undefined) return untested(name);
+  const { isAnswered, addresses: resolved } = trip.reach.lookup;
   const common = { node: from.node, network: shared.to.networkName };
-  if (resolved === null) {
+  if (!isAnswered) {
     return bad(name, "WEFT105", {
       ...common,
       what: `the resolver of ${named(from)} does not answer`,

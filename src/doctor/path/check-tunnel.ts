@@ -2,7 +2,7 @@ import { shell } from "../../base/foreign-text.ts";
 import { withoutPath } from "../host/underlay.ts";
 import type { Finding } from "../model.ts";
 import { smallProbeBytes } from "../probes.ts";
-import type { Reach } from "./queries.ts";
+import type { Reach } from "./responses.ts";
 import { bad, type End, ok, type Path, type Step, untested } from "./step.ts";
 
 const maxClocksApartMs = 10_000;

@@ -18,7 +18,7 @@ import {
 import type { Swarm } from "../../swarm/mod.ts";
 import { netstatValue } from "../host/read.ts";
 import { readListeners } from "./listeners.ts";
-import type { DescribedContainer, HostDescription } from "./queries.ts";
+import type { DescribedContainer, HostDescription } from "./responses.ts";
 
 export interface DescribeOptions {
   readonly node: string;

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import type { CauseCode } from "../causes.ts";
 import { diagnosePath, sharedNetwork } from "./diagnose.ts";
-import type { DescribedContainer, Reach, Received } from "./queries.ts";
+import type { DescribedContainer, Reach, Received } from "./responses.ts";
 import type { End, Path } from "./step.ts";
 
 const [any, self] = [parseIp("0.0.0.0"), parseIp("127.0.0.1")];
@@ -59,7 +59,7 @@ const frames = { out: 12, in: 12, strangers: [] };
 const refused = { damaged: 0, undecrypted: 0 };
 const open = { port: 5432, outcome: "open" } as const;
 const reach: Reach = {
-  resolved: [dbIp],
+  lookup: { isAnswered: true, addresses: [dbIp] },
   way: { mac: "02:42:0a:00:03:07", host: hostB },
   sealFault: null,
   sent: [100, 1450],
@@ -148,9 +148,17 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
     { ...withTrip(lost, { sizes: [], refused: { ...refused, undecrypted: 6 } }), ...onNetwork({ isEncrypted: true }) },
     /^node-b cannot decrypt packets from node-a/,
   ],
-  ["WEFT101", withTrip({ resolved: [] }), /^node-a does not know the name db$/],
-  ["WEFT102", withTrip({ resolved: [virtualIp] }), /the name db leads to 10\.0\.3\.2, not to 10\.0\.3\.7/],
-  ["WEFT105", withTrip({ resolved: null }), /resolver of web\.1 \(node-a\) does not answer/],
+  ["WEFT101", withTrip({ lookup: { isAnswered: true, addresses: [] } }), /^node-a does not know the name db$/],
+  [
+    "WEFT102",
+    withTrip({ lookup: { isAnswered: true, addresses: [virtualIp] } }),
+    /the name db leads to 10\.0\.3\.2, not to 10\.0\.3\.7/,
+  ],
+  [
+    "WEFT105",
+    withTrip({ lookup: { isAnswered: false, addresses: [] } }),
+    /resolver of web\.1 \(node-a\) does not answer/,
+  ],
   [
     "WEFT201",
     withTrip({
@@ -232,7 +240,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
 describe("diagnosePath()", () => {
   it("finds nothing on a healthy way, also without a name, a port or a virtual IP", () => {
     assert.deepEqual(diagnosePath(healthy).findings, []);
-    const { resolved: _, ...unnamed } = reach;
+    const { lookup: _, ...unnamed } = reach;
     const plain = {
       ...healthy,
       trip: { reach: { ...unnamed, connections: [], way: null, frames: null }, heard: received },
@@ -252,7 +260,10 @@ describe("diagnosePath()", () => {
   }
 
   it("names the earlier of two causes first", () => {
-    const path = { ...healthy, ...withTrip({ resolved: [], answered: [100] }, { sizes: [100] }) };
+    const path = {
+      ...healthy,
+      ...withTrip({ lookup: { isAnswered: true, addresses: [] }, answered: [100] }, { sizes: [100] }),
+    };
     assert.deepEqual(
       diagnosePath(path).findings.map(({ code }) => code),
       ["WEFT101", "WEFT208"],

@@ -14,7 +14,7 @@ import {
   keepsAddress,
   usesSamePort,
 } from "./check-tunnel.ts";
-import type { DescribedContainer } from "./queries.ts";
+import type { DescribedContainer } from "./responses.ts";
 import { bad, type End, named, ok, type Path, type Step, untested } from "./step.ts";
 
 /**

@@ -1,29 +1,19 @@
-import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
 import type { PolicyControl } from "../../policy/mod.ts";
-import type { Swarm } from "../../swarm/mod.ts";
+import { type NodeClient, type NodeHandlers, nodeClient, provide, type Swarm } from "../../swarm/mod.ts";
+import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { PathReport } from "../model.ts";
 import { smallProbeBytes } from "../probes.ts";
 import { differences } from "./check-names.ts";
 import { diagnosePath, sharedNetwork } from "./diagnose.ts";
-import {
-  descriptionSchema,
-  type HostDescription,
-  listeningSchema,
-  type Query,
-  type Received,
-  reachSchema,
-  receivedSchema,
-  triedSchema,
-} from "./queries.ts";
-import type { QueryHandler } from "./query-handler.ts";
+import { descriptionSchema, listeningSchema, type Received, reachSchema, receivedSchema } from "./responses.ts";
 import type { End, Path, PortVerdict } from "./step.ts";
 
 export interface ExamineOptions {
-  readonly handler: QueryHandler;
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "queryNode">;
+  readonly handlers: NodeHandlers<typeof DoctorCalls>;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "nodeClient">;
   readonly clock: Clock;
   readonly policy: Pick<PolicyControl, "check">;
 }
@@ -38,8 +28,7 @@ export interface PathRequest {
 const maxPorts = 5;
 const gossipDelayMs = 1000;
 
-/** Sends a query to one host. */
-type SendQuery = (query: Query, signal: AbortSignal) => Promise<unknown>;
+type Host = NodeClient<typeof DoctorCalls>;
 
 /**
  * Finds both containers and tests the way between them. On a manager they may be on any Weft node, otherwise they must
@@ -105,14 +94,12 @@ async function policyVerdicts(
 
 interface Found {
   readonly end: End;
-  readonly send: SendQuery;
+  readonly host: Host;
 }
 
 async function find(term: string, options: ExamineOptions, signal: AbortSignal): Promise<Found> {
-  const { handler, swarm } = options;
-  const here: SendQuery = (query, until) => handler.reply(query, until);
-  const query = { kind: "look", term } as const;
-  const own = found(descriptionSchema.parse(await here(query, signal)), here);
+  const { handlers, swarm } = options;
+  const own = await findOn(nodeClient(DoctorCalls, provide(DoctorCalls, handlers).channel), term, signal);
   if (own !== undefined) return own;
   const { controlAvailable, nodeId } = swarm.info();
   if (!controlAvailable) {
@@ -129,10 +116,8 @@ async function find(term: string, options: ExamineOptions, signal: AbortSignal):
         unasked.push(`${name} (down)`);
         return undefined;
       }
-      const send: SendQuery = async (request, until) =>
-        JSON.parse(await withSignal(swarm.queryNode(id, JSON.stringify(request)), until));
       try {
-        return found(descriptionSchema.parse(await send(query, signal)), send);
+        return await findOn(swarm.nodeClient(DoctorCalls, id), term, signal);
       } catch (error) {
         unasked.push(`${name} (${messageOf(error).split("\n")[0]})`);
         return undefined;
@@ -150,8 +135,9 @@ function rank({ end }: Found): number {
   return end.container.isRunning ? 0 : 1;
 }
 
-function found({ container, ...host }: HostDescription, send: SendQuery): Found | undefined {
-  return container === null ? undefined : { end: { ...host, container }, send };
+async function findOn(host: Host, term: string, signal: AbortSignal): Promise<Found | undefined> {
+  const { container, ...description } = descriptionSchema.parse(await host.describe({ term }, signal));
+  return container === null ? undefined : { end: { ...description, container }, host };
 }
 
 /**
@@ -169,8 +155,8 @@ async function awaitingGossip(
   if (shared === undefined || first.length === 0) return shared;
   await clock.sleep(gossipDelayMs, signal);
   const descriptions = await Promise.all(
-    ends.map(async ({ send, end }) => {
-      const { container } = descriptionSchema.parse(await send({ kind: "look", term: end.container.id }, signal));
+    ends.map(async ({ host, end }) => {
+      const { container } = descriptionSchema.parse(await host.describe({ term: end.container.id }, signal));
       return container?.endpoints.find(({ network }) => network === shared.to.network);
     }),
   ).catch(() => []);
@@ -196,11 +182,11 @@ function isCutBetween({ trip }: Pick<Path, "trip">): boolean {
  */
 async function tryOtherPort(a: Found, b: Found, signal: AbortSignal): Promise<boolean | undefined> {
   try {
-    const { ticket, port } = listeningSchema.parse(await b.send({ kind: "open" }, signal));
+    const { ticket, port } = listeningSchema.parse(await b.host.listenOnHost({}, signal));
     const address = b.end.dataPath;
     if (address === null) return undefined;
-    const tried = triedSchema.parse(await a.send({ kind: "try", address, port, ticket }, signal));
-    await b.send({ kind: "heard", ticket }, signal);
+    const tried = await a.host.probeHost({ address, port, ticket }, signal);
+    await b.host.stopListening({ ticket }, signal);
     return tried.isAnswered;
   } catch {
     signal.throwIfAborted();
@@ -244,14 +230,8 @@ async function tryTrip({ a, b, path, ports, isTcpOnly }: TripRequest, signal: Ab
   const [near, far] = [isRemote ? from.dataPath : null, isRemote ? to.dataPath : null];
   try {
     const { ticket, port: probePort } = listeningSchema.parse(
-      await b.send(
-        {
-          kind: "listen",
-          container: to.container.id,
-          network: shared.to.network,
-          peer: near,
-          from: shared.from.address,
-        },
+      await b.host.listen(
+        { container: to.container.id, network: shared.to.network, peer: near, from: shared.from.address },
         signal,
       ),
     );
@@ -259,9 +239,8 @@ async function tryTrip({ a, b, path, ports, isTcpOnly }: TripRequest, signal: Ab
     const addresses = virtualIp ? [shared.to.address, virtualIp] : [shared.to.address];
     const targets = ports.flatMap((one) => addresses.map((address) => ({ address, port: one })));
     const reach = reachSchema.parse(
-      await a.send(
+      await a.host.probe(
         {
-          kind: "reach",
           container: from.container.id,
           network: shared.from.network,
           peer: far,
@@ -275,7 +254,7 @@ async function tryTrip({ a, b, path, ports, isTcpOnly }: TripRequest, signal: Ab
         signal,
       ),
     );
-    const received: Received = receivedSchema.parse(await b.send({ kind: "heard", ticket }, signal));
+    const received: Received = receivedSchema.parse(await b.host.stopListening({ ticket }, signal));
     return { trip: { reach, heard: received } };
   } catch (error) {
     signal.throwIfAborted();

@@ -1,7 +1,7 @@
 import type { CheckReport } from "../../policy/mod.ts";
 import type { CauseCode } from "../causes.ts";
 import type { Finding } from "../model.ts";
-import type { DescribedContainer, HostDescription, Reach, Received } from "./queries.ts";
+import type { DescribedContainer, HostDescription, Reach, Received } from "./responses.ts";
 
 /** A container with its host. Both hosts were asked at the same time. */
 export interface End extends Omit<HostDescription, "container"> {

@@ -1,15 +1,14 @@
 import type { Socket } from "node:net";
-import * as z from "zod";
 import { withSignal } from "../../base/async.ts";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import { splice } from "../../base/splice.ts";
 import type { Swarm } from "../../swarm/mod.ts";
-import { callNode, type NodeRequest } from "../requests.ts";
+import { type ConnectBackRequest, EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import { connectInside, type LocalDeps } from "./local.ts";
 import type { ForwardTarget } from "./locate.ts";
 
 export interface ForwardDeps extends LocalDeps {
-  readonly swarm: Pick<Swarm, "info" | "queryNode" | "nodeSockets">;
+  readonly swarm: Pick<Swarm, "info" | "nodeClient" | "nodeSockets">;
 }
 
 const arrivalTimeoutMs = 5000;
@@ -26,8 +25,9 @@ export async function connectTo(
   if (nodeId === manager) return await connectInside(deps, { container, port }, signal);
   using expected = swarm.nodeSockets.expect(nodeId);
   try {
-    const request = { kind: "forward.connect", container, port, manager, ticket: expected.ticket } as const;
-    await callNode(swarm, { nodeId, request, result: z.unknown() }, signal);
+    await swarm
+      .nodeClient(EdgeCalls, nodeId)
+      .connectBack({ container, port, manager, ticket: expected.ticket }, signal);
     return await withSignal(expected.socket, AbortSignal.any([signal, clock.timeout(arrivalTimeoutMs)]));
   } catch (cause) {
     // The promise never rejects.
@@ -39,11 +39,7 @@ export async function connectTo(
 }
 
 /** The node's part: joins the container's port with a new connection to the manager. */
-export async function connectBack(
-  deps: ForwardDeps,
-  request: Extract<NodeRequest, { kind: "forward.connect" }>,
-  signal: AbortSignal,
-): Promise<void> {
+export async function connectBack(deps: ForwardDeps, request: ConnectBackRequest, signal: AbortSignal): Promise<void> {
   const inside = await connectInside(deps, request, signal);
   try {
     splice(inside, await deps.swarm.nodeSockets.connect(request.manager, request.ticket, signal));

@@ -1,15 +1,17 @@
 import * as z from "zod";
 import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
+import { allVisible } from "../../base/foreign-text.ts";
 import type { ContainerList } from "../../engine/mod.ts";
-import { type Swarm, supportsEdge } from "../../swarm/mod.ts";
+import { hasCapability, type Swarm } from "../../swarm/mod.ts";
+import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { callNode, hostnameOf } from "../requests.ts";
+import { hostnameOf } from "../hostname.ts";
 import { findContainer, isIdOf, notRunning } from "./local.ts";
 
 export interface LocateDeps {
   readonly containers: Pick<ContainerList, "list">;
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "control" | "queryNode">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "control" | "nodeClient">;
   readonly hostname: string;
 }
 
@@ -107,8 +109,8 @@ async function findOn(
   const location = { nodeId: node.id, hostname: hostnameOf(node) };
   if (node.id === deps.swarm.info().nodeId) return { ...findHere(deps, term), ...location };
   if (node.status?.state === NodeStatus_State.DOWN) throw new EngineError("unavailable", "it is down");
-  if (!supportsEdge(node))
+  if (!hasCapability(node, "edge"))
     throw new EngineError("unsupported", "it runs dockerd or an earlier release of Weft, which cannot forward");
-  const request = { kind: "forward.find", term } as const;
-  return { ...(await callNode(deps.swarm, { nodeId: node.id, request, result: foundSchema }, signal)), ...location };
+  const found = await deps.swarm.nodeClient(EdgeCalls, node.id).findContainer({ term }, signal);
+  return { ...allVisible(foundSchema.parse(found)), ...location };
 }

@@ -1,22 +1,22 @@
 import * as z from "zod";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { familyOf, type IpAddress, tryParseIp } from "../../base/ip.ts";
-import { isHostName, maxGateways, type Peer, type Swarm, supportsEdge, wireGuardKeyField } from "../../swarm/mod.ts";
+import { hasCapability, isHostName, maxGateways, type Peer, type Swarm, wireGuardKeyField } from "../../swarm/mod.ts";
 import { isPrivate, isSpecial } from "../../underlay/mod.ts";
+import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeRole, NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { ipField } from "../../wire/json/fields.ts";
-import { callNode, hostnameOf } from "../requests.ts";
+import { hostnameOf } from "../hostname.ts";
 import type { PeerRequest } from "./model.ts";
 
-type SwarmNodes = Pick<Swarm, "info" | "nodes" | "findNode" | "queryNode">;
+type SwarmNodes = Pick<Swarm, "info" | "nodes" | "findNode" | "nodeClient">;
 
 /** Each gateway takes an address on each of the peer's networks, so by default there is only one spare. */
 const defaultGateways = 2;
 
 /** A node that can be a gateway reports its public key and the addresses of its interfaces. */
 const offerSchema = z.object({ publicKey: wireGuardKeyField, addresses: z.array(ipField).max(100) });
-export type GatewayOffer = z.infer<typeof offerSchema>;
 
 /** The nodes that the user has named, or else the best ones: public before private, and managers before workers. */
 export async function chooseGateways(
@@ -70,9 +70,9 @@ async function gatewayOn(
   const { node } = wanted;
   try {
     if (node.status?.state === NodeStatus_State.DOWN) throw new Error("it is down");
-    if (!supportsEdge(node)) throw new Error("it runs dockerd or an earlier release of Weft");
-    const call = { nodeId: node.id, request: { kind: "peer.offer" }, result: offerSchema } as const;
-    const { publicKey, addresses } = await callNode(swarm, call, signal);
+    if (!hasCapability(node, "edge")) throw new Error("it runs dockerd or an earlier release of Weft");
+    const offer = await swarm.nodeClient(EdgeCalls, node.id).offerGateway({}, signal);
+    const { publicKey, addresses } = offerSchema.parse(offer);
     const host = wanted.host ?? bestAddress(node, addresses);
     if (host === undefined) throw new Error("its address is not known; name it with --via NODE=ADDRESS");
     return { nodeId: node.id, host, publicKey };

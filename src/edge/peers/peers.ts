@@ -1,12 +1,14 @@
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
+import { allVisible } from "../../base/foreign-text.ts";
 import { familyOf, formatCidr, formatHostPort, networkOf, tryParseCidr } from "../../base/ip.ts";
 import { type Network, type Networks, peerZone } from "../../network/mod.ts";
 import { layoutOf, type Peer, peerId, peerKind, peerNetworkOf, type Resource, type Swarm } from "../../swarm/mod.ts";
 import { isPublicKey } from "../../underlay/mod.ts";
+import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import { callNode, hostnameOf } from "../requests.ts";
+import { hostnameOf } from "../hostname.ts";
 import { chooseGateways, isPrivateHost } from "./choose-gateways.ts";
 import type { Gateway } from "./gateway.ts";
 import {
@@ -20,7 +22,7 @@ import {
 } from "./model.ts";
 
 export interface PeersDeps {
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "findNode" | "queryNode" | "control" | "resources">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "findNode" | "nodeClient" | "control" | "resources">;
   readonly findNetwork: Networks["find"];
   readonly hostname: string;
   readonly clock: Clock;
@@ -118,14 +120,15 @@ export class Peers {
     const { swarm, clock } = this.#deps;
     const nodes = await swarm.nodes();
     const deadline = clock.now() + startTimeoutMs;
-    const request = { kind: "peer.state", id: peerId(peer), goal } as const;
+    const request = { id: peerId(peer), goal };
     const stateOn = async (node: Node | undefined) => {
       if (node === undefined) throw new Error("it is not in the swarm any more");
       if (node.status?.state === NodeStatus_State.DOWN) throw new Error("it is down");
       for (;;) {
         const sentAt = clock.now();
         try {
-          const tunnel = await callNode(swarm, { nodeId: node.id, request, result: tunnelStateSchema }, signal);
+          const response = await swarm.nodeClient(EdgeCalls, node.id).getPeerState(request, signal);
+          const tunnel = allVisible(tunnelStateSchema.parse(response));
           const isPending = goal === "open" && (tunnel.state === "starting" || tunnel.state === "absent");
           if (!isPending || clock.now() > deadline) return tunnel;
         } catch (error) {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
+import { nodeServices } from "../../swarm/calls/services.ts";
 import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
 import { Leader } from "../../wire/gen/leader_pb.ts";
 import { Managers } from "../../wire/gen/managers_pb.ts";
@@ -37,7 +38,7 @@ describe("authorize()", () => {
   it("every method by every caller", () => {
     const table: string[] = [];
     const ofSwarmkit = [CA, NodeCA, Dispatcher, ResourceAllocator, LogBroker, Logs, Health];
-    for (const service of [...ofSwarmkit, Heartbeats, Questions, Volumes, Managers, Leader]) {
+    for (const service of [...ofSwarmkit, Heartbeats, Questions, Volumes, Managers, Leader, ...nodeServices]) {
       for (const method of service.methods) {
         const may = Object.entries(callers).filter(([, who]) => {
           try {
@@ -80,6 +81,7 @@ describe("authorize()", () => {
       "Managers.Enlist: manager",
       "Managers.TellEpoch: manager removed-manager demoted-manager",
       ...Leader.methods.map(({ name }) => `Leader.${name}: manager`),
+      ...nodeServices.flatMap((service) => service.methods.map(({ name }) => `${service.name}.${name}: manager`)),
     ]);
   });
 

@@ -1,10 +1,17 @@
-import type { DescMethod } from "@bufbuild/protobuf";
+import { type DescMethod, type DescService, getOption } from "@bufbuild/protobuf";
 import { Code, ConnectError, createContextKey, type Interceptor } from "@connectrpc/connect";
 import * as z from "zod";
 import { getOwn } from "../../base/records.ts";
 import { type Identity, type Role, unitOf } from "../../swarm/ca/model.ts";
+import { nodeServices } from "../../swarm/calls/services.ts";
+import { Callers, callers } from "../../wire/gen/callers_pb.ts";
+import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
 import { Leader } from "../../wire/gen/leader_pb.ts";
+import { Managers } from "../../wire/gen/managers_pb.ts";
+import { Questions } from "../../wire/gen/questions_pb.ts";
 import type { Cluster } from "../../wire/gen/swarm_objects_pb.ts";
+import { Underlay } from "../../wire/gen/underlay_pb.ts";
+import { Volumes } from "../../wire/gen/volumes_pb.ts";
 import { messageOf, orUndefined } from "../../wire/json/fields.ts";
 
 /** The caller, from the verified client certificate; `identity` is undefined without one. */
@@ -51,15 +58,8 @@ const allowed = new Map<string, typeof anyone | readonly Role[]>([
   ["docker.swarmkit.v1.LogBroker/ListenSubscriptions", nodes],
   ["docker.swarmkit.v1.LogBroker/PublishLogs", nodes],
   ["docker.swarmkit.v1.Health/Check", managers],
-  ["weft.Heartbeats/Exchange", nodes],
-  ...Leader.methods.map(({ name }) => [`${Leader.typeName}/${name}`, managers] as const),
-  ["weft.Managers/Ask", managers],
-  ["weft.Managers/Enlist", managers],
-  ["weft.Managers/TellEpoch", managers],
-  ["weft.Questions/Listen", nodes],
-  ["weft.Questions/Answer", nodes],
-  ["weft.Underlay/Enter", nodes],
-  ["weft.Volumes/Report", nodes],
+  ...Leader.methods.map((method) => [pathOf(method), managers] as const),
+  ...[Heartbeats, Managers, Questions, Underlay, Volumes, ...nodeServices].flatMap(declaredCallers),
 ]);
 
 /**
@@ -102,7 +102,19 @@ export function hasLostRights({ identity }: Caller, { cluster, isDemoted }: Call
   return getOwn(cluster.blacklistedCertificates, nodeId) !== undefined || (role === "manager" && isDemoted(nodeId));
 }
 
-export const pathOf = (method: DescMethod): string => `${method.parent.typeName}/${method.name}`;
+export function pathOf(method: DescMethod): string {
+  return `${method.parent.typeName}/${method.name}`;
+}
+
+/** Weft's methods say who may call them, with the option `callers`. */
+function declaredCallers({ methods }: DescService): readonly (readonly [string, readonly Role[]])[] {
+  return methods.flatMap((method) => {
+    const declared = getOption(method, callers);
+    return declared === Callers.CALLERS_UNSPECIFIED
+      ? []
+      : [[pathOf(method), declared === Callers.NODES ? nodes : managers]];
+  });
+}
 
 export function authorizing(records: () => CallerRecords): Interceptor {
   return (next) => (request) => {

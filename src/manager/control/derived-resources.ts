@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
+import { hasCapability } from "../../swarm/capabilities.ts";
 import { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "../../swarm/resources/derived.ts";
 import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, encodedResourceOf, resourceId } from "../../swarm/resources/kind.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
-import { affinityLabelOf, egressOf, supportsEdge } from "../../swarm/state/edge-labels.ts";
+import { affinityLabelOf, egressOf } from "../../swarm/state/edge-labels.ts";
 import type { ObjectChange, ObjectStore, View } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
@@ -118,7 +119,7 @@ function entryOf(node: Node, keys: readonly string[]): NodeEntry {
     address: node.status?.addr ?? "",
     isDown: node.status?.state === NodeStatus_State.DOWN,
     isDrained: node.spec?.availability === NodeSpec_Availability.DRAIN,
-    supportsEdge: supportsEdge(node),
+    supportsEdge: hasCapability(node, "edge"),
     labels: Object.fromEntries(labels),
   };
 }

@@ -18,7 +18,8 @@ describe("a manager's way to the leader", () => {
     const closed: string[] = [];
     const connection = (name: string) => {
       const transport = createRouterTransport(() => {});
-      return { kind: "elsewhere", transport, close: () => void closed.push(name) } as const;
+      const nodes = { to: () => assert.fail("no calls here"), accept: async () => {} };
+      return { kind: "elsewhere", transport, nodes, close: () => void closed.push(name) } as const;
     };
     return { lead: new LeaderRouter<never>(clock), timers, closed, connection };
   };

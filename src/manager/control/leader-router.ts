@@ -12,6 +12,7 @@ import { Condition } from "../../base/condition.ts";
 import { getOwn, setOwn } from "../../base/records.ts";
 import { fromLeader, isReset, notProcessed } from "../../swarm/rpc-errors.ts";
 import { callerHeader, callerKey, encodeCaller } from "./authorization.ts";
+import type { NodeAccess } from "./node-channels.ts";
 
 /** How long a call waits for a leader. A new one is elected within seconds, and nodes try again by themselves. */
 const timeoutMs = 4000;
@@ -21,7 +22,12 @@ const ownHeaders = "weft-";
 
 export type Leader<Local> =
   | { readonly kind: "here"; readonly local: Local }
-  | { readonly kind: "elsewhere"; readonly transport: Transport; readonly close: () => void }
+  | {
+      readonly kind: "elsewhere";
+      readonly transport: Transport;
+      readonly nodes: NodeAccess;
+      readonly close: () => void;
+    }
   | { readonly kind: "nobody" };
 
 /** Where calls that only the leader answers go: to this process or to another manager. */

@@ -5,6 +5,7 @@ import { Code, type ConnectError } from "@connectrpc/connect";
 import { systemClock } from "../../base/clock.ts";
 import { seededRandom } from "../../base/random.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
+import { encodeTrafficLine, trafficId } from "../../swarm/calls/legacy-traffic.ts";
 import { ObjectStore } from "../../swarm/state/objects.ts";
 import type { ServiceLogLine, ServiceLogOptions } from "../../swarm/swarm.ts";
 import {
@@ -15,9 +16,11 @@ import {
 } from "../../wire/gen/swarm_logbroker_pb.ts";
 import { NodeSchema, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { LegacyNodes } from "./legacy-nodes.ts";
 import { NodeLogBroker } from "./log-broker.ts";
 import { encodeLogOptions } from "./log-lines.ts";
-import { encodeTraffic, trafficId } from "./traffic-subscription.ts";
+import { NodeChannels } from "./node-channels.ts";
+import { swarmTraffic } from "./swarm-traffic.ts";
 
 const everything: ServiceLogOptions = { stdout: true, stderr: true, follow: false, tail: undefined, since: undefined };
 const selector = { serviceIds: ["s"], taskIds: [] };
@@ -42,7 +45,7 @@ async function setUp(nodes: readonly string[]) {
     const stop = new AbortController();
     const requested: SubscriptionMessage[] = [];
     const done = (async () => {
-      for await (const message of broker.listen(nodeId, nodeId !== "docker", stop.signal)) requested.push(message);
+      for await (const message of broker.listen(nodeId, stop.signal)) requested.push(message);
     })();
     return { requested, done, stop: () => stop.abort(new Error("gone")) };
   };
@@ -250,31 +253,38 @@ describe("encodeLogOptions()", () => {
     broker[Symbol.dispose]();
   });
 
-  it("asks every Weft node for its traffic while somebody reads it, and no dockerd", async () => {
+  it("asks every node of release 0.2.0 for its traffic while somebody reads it, and no dockerd", async () => {
     const { broker, listen } = await setUp([]);
     const stop = new AbortController();
     const agents = [listen("a"), listen("docker")] as const;
-    const reader = broker.traffic(stop.signal)[Symbol.asyncIterator]();
+    using nodes = new NodeChannels(() => stop.signal);
+    const legacy = new LegacyNodes({ nodes, logs: broker, clock: systemClock, random: seededRandom(2) });
+    const connect = (nodeId: string) => Array.fromAsync(legacy.listen(nodeId, new AbortController().signal));
+    void connect("a");
+    const reader = swarmTraffic(nodes, stop.signal);
     const first = reader.next();
+    await sleepMs(1);
+    void connect("b");
     await sleepMs(1);
     const late = listen("b");
     await sleepMs(1);
     assert.equal(agents[1].requested.length, 0);
     const [{ id = "" } = {}] = late.requested;
-    assert.deepEqual([agents[0].requested[0]?.id, late.requested[0]?.selector?.serviceIds], [id, [trafficId]]);
+    for (const { requested } of [agents[0], late]) assert.deepEqual(requested[0]?.selector?.serviceIds, [trafficId]);
 
     const rows = [{ owner: "web", network: "net", received: 5, sent: 0 }];
     const report = (nodeId: string, data: Uint8Array) =>
       create(PublishLogsMessageSchema, { subscriptionId: id, messages: [{ context: { nodeId }, data }] });
     const odd = new TextEncoder().encode('[["web","net",-5]]');
-    await broker.publish("b", sending(report("b", odd), report("b", encodeTraffic(rows))));
+    await assert.rejects(broker.publish("a", sending(report("a", encodeTrafficLine(rows)))), /not found/);
+    await broker.publish("b", sending(report("b", odd), report("b", encodeTrafficLine(rows))));
     assert.deepEqual((await first).value, { nodeId: "b", rows });
 
     stop.abort();
     assert.equal((await reader.next()).done, true);
     await sleepMs(1);
     assert.equal(agents[0].requested.at(-1)?.close, true);
-    await assert.rejects(broker.publish("a", sending(report("a", encodeTraffic(rows)))), /not found/);
+    await assert.rejects(broker.publish("b", sending(report("b", encodeTrafficLine(rows)))), /not found/);
     for (const agent of [...agents, late]) agent.stop();
   });
 });

@@ -1,3 +1,4 @@
+import { addAbortListener } from "node:events";
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { AsyncQueue } from "../../base/async.ts";
@@ -5,17 +6,18 @@ import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
-import type { LogSelector, NodeTraffic, ServiceLogLine, ServiceLogOptions } from "../../swarm/swarm.ts";
+import type { LogSelector, ServiceLogLine, ServiceLogOptions } from "../../swarm/swarm.ts";
+import type { TrafficReport } from "../../wire/gen/node_traffic_pb.ts";
 import {
   LogSelectorSchema,
   type PublishLogsMessage,
   type SubscriptionMessage,
   SubscriptionMessageSchema,
 } from "../../wire/gen/swarm_logbroker_pb.ts";
+import { LegacyTrafficSubscription } from "./legacy-traffic-subscription.ts";
 import { encodeLogOptions } from "./log-lines.ts";
 import { LogSubscription } from "./log-subscription.ts";
 import { LogTail } from "./log-tail.ts";
-import { TrafficSubscription } from "./traffic-subscription.ts";
 
 /** Logs of tasks from all nodes. Each subscription has one reader. */
 export interface LogBroker {
@@ -24,8 +26,6 @@ export interface LogBroker {
    * cannot answer delays nothing: each of its tasks gets a line that says so.
    */
   subscribe(selector: LogSelector, options: ServiceLogOptions, signal: AbortSignal): AsyncIterable<ServiceLogLine>;
-  /** The traffic that all Weft nodes report, until the signal aborts. */
-  traffic(signal: AbortSignal): AsyncIterable<NodeTraffic>;
 }
 
 interface LogBrokerOptions {
@@ -40,9 +40,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
   readonly #subscriptions = new Map<string, LogSubscription>();
   /** The queues of each node, one for each of its listening streams. */
   readonly #listeners = new Map<string, Set<AsyncQueue<SubscriptionMessage>>>();
-  readonly #traffic = new Map<string, TrafficSubscription>();
-  /** Listening nodes that can report their traffic. */
-  readonly #measuring = new Set<string>();
+  readonly #traffic = new Map<string, LegacyTrafficSubscription>();
   readonly #watching: Disposable;
 
   constructor(options: LogBrokerOptions) {
@@ -99,25 +97,24 @@ export class NodeLogBroker implements LogBroker, Disposable {
     return subscription;
   }
 
-  async *traffic(signal: AbortSignal): AsyncGenerator<NodeTraffic> {
-    const subscription = new TrafficSubscription(newSwarmId(this.#options.random));
-    this.#traffic.set(subscription.id, subscription);
+  /** The traffic of a node whose release has no call for it. */
+  async *traffic(nodeId: string, signal: AbortSignal): AsyncGenerator<TrafficReport> {
+    const subscription = new LegacyTrafficSubscription(newSwarmId(this.#options.random), nodeId);
+    const { id } = subscription;
+    using _ending = addAbortListener(signal, () => subscription.close());
+    this.#traffic.set(id, subscription);
     try {
-      for (const nodeId of this.#measuring) this.#send(nodeId, subscription.request(nodeId));
-      yield* subscription.read(signal);
+      this.#send(nodeId, subscription.message);
+      yield* subscription.reports;
     } finally {
-      this.#traffic.delete(subscription.id);
+      this.#traffic.delete(id);
       subscription.close();
-      const end = create(SubscriptionMessageSchema, { id: subscription.id, close: true });
-      for (const nodeId of subscription.requested) this.#send(nodeId, end);
+      this.#send(nodeId, create(SubscriptionMessageSchema, { id, close: true }));
     }
   }
 
-  /**
-   * The subscriptions for a node: current and future ones. Stays open as long as its session (T19).
-   * @param isOurs whether the node can report its traffic
-   */
-  async *listen(nodeId: string, isOurs: boolean, signal: AbortSignal): AsyncGenerator<SubscriptionMessage> {
+  /** The subscriptions for a node: current and future ones. Stays open as long as its session (T19). */
+  async *listen(nodeId: string, signal: AbortSignal): AsyncGenerator<SubscriptionMessage> {
     const queue = new AsyncQueue<SubscriptionMessage>();
     const close = () => queue.close();
     signal.addEventListener("abort", close, { once: true });
@@ -128,10 +125,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
       for (const subscription of this.#subscriptions.values()) {
         if (subscription.concerns(nodeId)) queue.push(subscription.request(nodeId));
       }
-      if (isOurs) {
-        this.#measuring.add(nodeId);
-        for (const subscription of this.#traffic.values()) queue.push(subscription.request(nodeId));
-      }
+      for (const traffic of this.#traffic.values()) if (traffic.nodeId === nodeId) queue.push(traffic.message);
       if (!signal.aborted) yield* queue;
     } finally {
       signal.removeEventListener("abort", close);
@@ -145,7 +139,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
    * @throws {ConnectError} NotFound for an ended subscription, PermissionDenied for another node's lines.
    */
   async publish(nodeId: string, messages: AsyncIterable<PublishLogsMessage>): Promise<void> {
-    let subscription: LogSubscription | TrafficSubscription | undefined;
+    let subscription: LogSubscription | LegacyTrafficSubscription | undefined;
     let isComplete = false;
     try {
       for await (const { subscriptionId, messages: lines, close } of messages) {
@@ -171,7 +165,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
     for (const queues of this.#listeners.values()) for (const queue of queues) queue.close();
   }
 
-  #begin(subscriptionId: string, nodeId: string): LogSubscription | TrafficSubscription {
+  #begin(subscriptionId: string, nodeId: string): LogSubscription | LegacyTrafficSubscription {
     const subscription = this.#subscriptions.get(subscriptionId) ?? this.#traffic.get(subscriptionId);
     if (subscription === undefined) throw overNow(subscriptionId);
     subscription.publishing(nodeId);
@@ -194,7 +188,6 @@ export class NodeLogBroker implements LogBroker, Disposable {
     // A node may open a new stream before the old one is known to be closed.
     if (queues === undefined || queues.size > 0) return;
     this.#listeners.delete(nodeId);
-    this.#measuring.delete(nodeId);
     for (const subscription of this.#subscriptions.values()) {
       if (subscription.requested.has(nodeId)) subscription.unavailable(nodeId, "disconnected unexpectedly");
     }

@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import { create } from "@bufbuild/protobuf";
 import {
   Code,
@@ -11,8 +12,8 @@ import { KeyedMutex } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { type Random, shuffled } from "../../base/random.ts";
-import { managerServerName, type NodeCredentials } from "../../swarm/ca/model.ts";
-import { dialManager, namingOurselves } from "../../swarm/connection.ts";
+import type { NodeCredentials } from "../../swarm/ca/model.ts";
+import { dialManager, namingOurselves, trustOf } from "../../swarm/connection.ts";
 import { hostOf } from "../../swarm/host-of.ts";
 import type { ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
@@ -32,6 +33,7 @@ import type { CertificatesOptions } from "./certificates.ts";
 import { Demotions } from "./demotions.ts";
 import { type Leader, LeaderRouter, notLeading } from "./leader-router.ts";
 import { type Leadership, type LeaderTerm, soleLeadership } from "./leadership.ts";
+import { acceptCalls, nodesThrough, registerNodeServices } from "./node-relay.ts";
 import { ManagerServer, type ServerOptions } from "./server.ts";
 import { type LeaderDependencies, registerServices } from "./services.ts";
 import { Term } from "./term.ts";
@@ -126,6 +128,11 @@ export class Manager implements AsyncDisposable {
     return term;
   }
 
+  /** The `host:port` at which this node reaches its own manager. */
+  get localAddress(): string {
+    return this.#server?.localAddress ?? this.peer.addr;
+  }
+
   get isLeading(): boolean {
     return this.#lead.here !== undefined;
   }
@@ -133,6 +140,15 @@ export class Manager implements AsyncDisposable {
   /** Leads to the manager that makes changes; see `Lead.find`. */
   get lead(): Pick<LeaderRouter<Term>, "find" | "untilHere"> {
     return this.#lead;
+  }
+
+  /** Takes a node's connection for calls; see `acceptCalls`. */
+  acceptCalls(socket: Socket, nodeId: string | undefined): void {
+    const { clock, log } = this.#options;
+    acceptCalls({ socket, nodeId }, { lead: this.#lead, clock }, this.#closed.signal).catch((error: unknown) => {
+      log.debug("cannot take a node's connection for calls", { error });
+      socket.destroy();
+    });
   }
 
   /** How this manager sees another one, or itself; undefined for workers. */
@@ -201,6 +217,7 @@ export class Manager implements AsyncDisposable {
         ...(onManagerSocket === undefined ? {} : { onManagerSocket }),
         routes: (router) => {
           registerServices(router, { objects, lead: this.#lead });
+          registerNodeServices(router, this.#lead);
           routes?.(router, this.#lead);
         },
       },
@@ -229,11 +246,15 @@ export class Manager implements AsyncDisposable {
 
   /** Connects to another manager, which leads. */
   #connect({ nodeId }: LeaderTerm): Extract<Leader<Term>, { kind: "elsewhere" }> {
-    const { rootPem } = this.#credentials;
     const address = this.#leadership.alive.get(nodeId) ?? this.objects.get("node", nodeId)?.managerStatus?.addr ?? "";
-    const trust = { kind: "root", rootPem, serverName: managerServerName, own: this.#credentials } as const;
     this.#options.log.info("another manager leads the swarm", { node: nodeId, address });
-    return { kind: "elsewhere", ...dialManager(address, trust) };
+    const connection = dialManager(address, trustOf(this.#credentials));
+    const nodes = nodesThrough({ address, own: this.#credentials });
+    const close = () => {
+      connection.close();
+      nodes.close();
+    };
+    return { kind: "elsewhere", transport: connection.transport, nodes, close };
   }
 
   async #begin(): Promise<void> {

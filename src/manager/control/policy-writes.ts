@@ -1,19 +1,15 @@
 // Changes of policy labels alone. They replace no task, run no job again, and leave the rollback as it is.
+
 import { isDeepStrictEqual } from "node:util";
 import { create, equals } from "@bufbuild/protobuf";
 import { ConnectError } from "@connectrpc/connect";
 import { EngineError } from "../../base/errors.ts";
 import { checkNetworkPolicy, type Labels, policyLabelsIn, withPolicyLabels } from "../../network/mod.ts";
+import { hasCapability } from "../../swarm/capabilities.ts";
 import { networkRulesKind } from "../../swarm/resources/policy.ts";
 import { decodeNetwork } from "../../swarm/state/network-codec.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
-import {
-  policyProblemOf,
-  servicesOn,
-  supportsPolicyUpdates,
-  withPolicyOf,
-  workloadIn,
-} from "../../swarm/state/policy.ts";
+import { policyProblemOf, servicesOn, withPolicyOf, workloadIn } from "../../swarm/state/policy.ts";
 import { withSortedLists } from "../../swarm/state/sorted-spec.ts";
 import { isLive } from "../../swarm/state/tasks.ts";
 import type { PolicyUpdate } from "../../swarm/swarm.ts";
@@ -89,7 +85,7 @@ function updateNetwork(draft: Draft, update: PolicyUpdate): void {
   for (const { nodeId } of draft.tasksOf("network", id).filter(isLive)) {
     const node = draft.get("node", nodeId);
     if (node === undefined) continue;
-    const problem = supportsPolicyUpdates(node)
+    const problem = hasCapability(node, "policy-updates")
       ? policyProblemOf(node)
       : "it runs dockerd or an earlier release of Weft";
     if (problem === undefined) continue;

@@ -16,6 +16,7 @@ import { formatHostPort } from "../../base/ip.ts";
 import { acceptSmallSegments } from "../../kernel/mod.ts";
 import { identityOf, isIssuedBy, parseBundle } from "../../swarm/ca/chain.ts";
 import type { Identity, NodeCredentials } from "../../swarm/ca/model.ts";
+import { hasRequestStream } from "../../swarm/calls/channel.ts";
 import { type GrpcHandler, grpcHandler } from "../../wire/http/grpc.ts";
 import { authorize, authorizing, type Caller, type CallerRecords, callerKey, hasLostRights } from "./authorization.ts";
 import { UnauthenticatedConnections } from "./unauthenticated-connections.ts";
@@ -50,14 +51,16 @@ export interface ServerOptions {
 }
 
 /**
- * Protocols on this port besides HTTP/2: between members of etcd, for a member's clients, for WireGuard's datagrams, and
- * for `weft forward`. Each needs the same rights as the method beside it.
+ * Protocols on this port besides HTTP/2: between members of etcd, for a member's clients, for WireGuard's datagrams, for
+ * `weft forward`, and for calls to a node, from itself or relayed by a manager. Each needs the same rights as the method beside it.
  */
 const protocolRights = {
   "weft-peer": "/weft.Managers/Ask",
   "weft-store": "/weft.Managers/Ask",
   "weft-tunnel": "/weft.Underlay/Enter",
-  "weft-forward": "/weft.Questions/Answer",
+  "weft-forward": "/weft.Heartbeats/Exchange",
+  "weft-calls": "/weft.Heartbeats/Exchange",
+  "weft-calls-relay": "/weft.Managers/Ask",
 } as const;
 export type ManagerProtocol = keyof typeof protocolRights;
 const managerProtocols = Object.keys(protocolRights) as readonly ManagerProtocol[];
@@ -208,6 +211,12 @@ export class ManagerServer implements AsyncDisposable {
     for (const socket of this.#passed.keys()) if (isForeign(socket)) socket.destroy();
   }
 
+  /** The `host:port` at which this host reaches the server. */
+  get localAddress(): string {
+    const { address, port } = this.#server.address() as AddressInfo;
+    return formatHostPort(address === "0.0.0.0" || address === "::" ? "127.0.0.1" : address, port);
+  }
+
   /** Lets a server that listens on all IPv4 addresses take IPv6 connections too, or ends that. */
   setIpv6(isWanted: boolean): void {
     const { address, port } = this.#server.address() as AddressInfo;
@@ -266,7 +275,7 @@ export class ManagerServer implements AsyncDisposable {
 function streamedMethods(routes: ServerOptions["routes"]): ReadonlySet<string> {
   const router = createConnectRouter();
   routes(router);
-  const streamed = router.handlers.filter(({ method }) => /^(client|bidi)_streaming$/.test(method.methodKind));
+  const streamed = router.handlers.filter(({ method }) => hasRequestStream(method));
   return new Set(streamed.map(({ requestPath }) => requestPath));
 }
 
@@ -284,7 +293,7 @@ function handlerFor(options: ServerOptions, callers: Callers, readMaxBytes: numb
     readMaxBytes,
     interceptors: [authorizing(options.records)],
     contextValues: (request) => {
-      const socket = (request as Http2ServerRequest).stream.session?.socket;
+      const socket = request.stream.session?.socket;
       const values = createContextValues();
       if (socket !== undefined) values.set(callerKey, callers.on(socket as TLSSocket));
       return values;

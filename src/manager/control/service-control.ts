@@ -47,6 +47,7 @@ interface ServicesOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logs: LogBroker;
+  readonly traffic: (signal: AbortSignal) => AsyncIterable<NodeTraffic>;
   readonly rebalance: (serviceIds: readonly string[], dryRun: boolean) => RebalanceReport;
   /** This host's networks, to explain why a service cannot use one. */
   readonly networks: () => Pick<NodeNetworks, "list">;
@@ -118,7 +119,7 @@ export class Services implements ServiceChanges, NodeStreams {
   }
 
   traffic(signal: AbortSignal): AsyncIterable<NodeTraffic> {
-    return this.#options.logs.traffic(signal);
+    return this.#options.traffic(signal);
   }
 
   async createSecret(spec: SecretSpec): Promise<Secret> {

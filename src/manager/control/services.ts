@@ -2,15 +2,9 @@ import { isIP } from "node:net";
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError, type ConnectRouter, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
 import type { Identity } from "../../swarm/ca/model.ts";
+import { routesHeader, sharedHeader } from "../../swarm/capabilities.ts";
 import { withFormerRoutes } from "../../swarm/former-routes.ts";
-import {
-  advertisedHeader,
-  agentHeader,
-  leavingHeader,
-  returningHeader,
-  routesHeader,
-  sharedHeader,
-} from "../../swarm/headers.ts";
+import { advertisedHeader, agentHeader, leavingHeader, returningHeader } from "../../swarm/headers.ts";
 import { etcdHeader, managerProblemHeader } from "../../swarm/state/manager-support.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { unlockKeyOf } from "../../swarm/state/unlock-key.ts";
@@ -38,8 +32,8 @@ import type { Attachments } from "./attachments.ts";
 import { callerKey } from "./authorization.ts";
 import type { Certificates } from "./certificates.ts";
 import type { LeaderRouter } from "./leader-router.ts";
+import type { LegacyNodes } from "./legacy-nodes.ts";
 import type { NodeLogBroker } from "./log-broker.ts";
-import type { NodeQueries } from "./node-queries.ts";
 import type { UnderlayRegistry } from "./underlay.ts";
 
 /** The parts of the leader that answer nodes. */
@@ -48,7 +42,7 @@ export interface LeaderDependencies {
   readonly dispatcher: Dispatcher;
   readonly attachments: Attachments;
   readonly logs: NodeLogBroker;
-  readonly queries: NodeQueries;
+  readonly legacyNodes: LegacyNodes;
   readonly underlay: UnderlayRegistry;
   readonly volumes: VolumeTracker;
 }
@@ -160,8 +154,7 @@ function logServices({ logs, dispatcher }: LeaderDependencies): Partial<ServiceI
   return {
     listenSubscriptions: (_request, context) => {
       const { nodeId } = callerOf(context);
-      const isOurs = context.requestHeader.has(agentHeader);
-      return logs.listen(nodeId, isOurs, AbortSignal.any([context.signal, dispatcher.sessionEnd(nodeId)]));
+      return logs.listen(nodeId, AbortSignal.any([context.signal, dispatcher.sessionEnd(nodeId)]));
     },
     publishLogs: async (messages, context) => {
       await logs.publish(callerOf(context).nodeId, messages);
@@ -170,14 +163,14 @@ function logServices({ logs, dispatcher }: LeaderDependencies): Partial<ServiceI
   };
 }
 
-function queryServices({ queries, dispatcher }: LeaderDependencies): Partial<ServiceImpl<typeof Questions>> {
+function queryServices({ legacyNodes, dispatcher }: LeaderDependencies): Partial<ServiceImpl<typeof Questions>> {
   return {
     listen: (_request, context) => {
       const { nodeId } = callerOf(context);
-      return queries.listen(nodeId, AbortSignal.any([context.signal, dispatcher.sessionEnd(nodeId)]));
+      return legacyNodes.listen(nodeId, AbortSignal.any([context.signal, dispatcher.sessionEnd(nodeId)]));
     },
     answer: (request, context) => {
-      queries.resolve(callerOf(context).nodeId, request);
+      legacyNodes.resolve(callerOf(context).nodeId, request);
       return {};
     },
   };

@@ -63,7 +63,8 @@ export async function openServices(): Promise<void> {
     clock: systemClock,
     random: seededRandom(5),
     networks: () => ({ list: async () => ["bridge", "host", "none", "own"].map(local) }),
-    logs: { subscribe: () => assert.fail("no logs here"), traffic: () => assert.fail("no traffic here") },
+    logs: { subscribe: () => assert.fail("no logs here") },
+    traffic: () => assert.fail("no traffic here"),
     rebalance: (serviceIds) => ({ moves: [], skipped: serviceIds.map((service) => ({ service, why: "asked" })) }),
   });
   await objects.write((draft) => {

@@ -316,6 +316,7 @@ export class Dispatcher implements Disposable {
       networkBootstrapKeys: [...keys],
       RootCA: cluster.rootCa?.caCert ?? new Uint8Array(),
       weftManagers: isOurs,
+      weftCalls: isOurs,
       ...(isOurs && underlay !== undefined && { weftUnderlay: underlay.directory }),
       weftUnreachable: isOurs ? this.#unreachable.filter((address) => address !== own) : [],
       weftDown: isOurs ? [...this.#down] : [],

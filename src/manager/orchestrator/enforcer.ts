@@ -1,8 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { hasCapability } from "../../swarm/capabilities.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
-import { egressOf, supportsEdge } from "../../swarm/state/edge-labels.ts";
+import { egressOf } from "../../swarm/state/edge-labels.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
@@ -57,7 +59,7 @@ export function planUnprotected(view: View, nodeId: string, nowMs: number): read
     if (problem !== undefined && taskNeedsPolicy(view, { ...task, serviceAnnotations })) {
       return rejected(`assigned node cannot enforce network policy: ${problem}`);
     }
-    const leaks = !supportsEdge(node) && egressOf(serviceAnnotations.labels) !== undefined;
+    const leaks = !hasCapability(node, "edge") && egressOf(serviceAnnotations.labels) !== undefined;
     return leaks ? rejected(`assigned node does not support ${serviceLabels.egress}`) : [];
   });
 }

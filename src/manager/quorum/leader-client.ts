@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { fromRpc, isNotProcessed, isReset, translatingRpc } from "../../swarm/rpc-errors.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import type { LeaderRouter } from "../control/leader-router.ts";
+import type { NodeAccess } from "../control/node-channels.ts";
 import { connectToLeader, type LeaderStub } from "./leader-transport.ts";
 
 /** How long a change made elsewhere may take to arrive here. Reads must show what their user has just changed. */
@@ -34,7 +35,7 @@ function unanswered(cause: unknown): ConnectError {
 export interface LeaderCall<Result> {
   /** Called if this manager leads. */
   readonly local: () => Result;
-  readonly remote: (leader: LeaderStub) => Result;
+  readonly remote: (leader: LeaderStub, nodes: NodeAccess) => Result;
 }
 
 export interface LeaderClientOptions {
@@ -63,7 +64,7 @@ export class LeaderClient {
     for (;;) {
       const leader = await this.findLeader(signal);
       try {
-        return await (leader.kind === "here" ? local() : remote(this.#connect(leader.transport, signal)));
+        return await (leader.kind === "here" ? local() : remote(this.#connect(leader.transport, signal), leader.nodes));
       } catch (error) {
         if (!isNotProcessed(error))
           throw leader.kind === "elsewhere" && isUnanswered(error) ? unanswered(error) : error;
@@ -77,7 +78,7 @@ export class LeaderClient {
   async *stream<T>({ local, remote }: LeaderCall<AsyncIterable<T>>, signal: AbortSignal): AsyncGenerator<T> {
     try {
       const leader = await this.findLeader(signal);
-      yield* leader.kind === "here" ? local() : remote(this.#connect(leader.transport, signal));
+      yield* leader.kind === "here" ? local() : remote(this.#connect(leader.transport, signal), leader.nodes);
     } catch (error) {
       throw fromRpc(error);
     }

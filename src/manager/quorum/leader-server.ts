@@ -1,9 +1,9 @@
 // The serving side of the service `Leader`.
 import { create, type DescMethod, type Message, type MessageInitShape } from "@bufbuild/protobuf";
-import { Code, ConnectError, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
+import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import { EngineError } from "../../base/errors.ts";
-import { isNotProcessed } from "../../swarm/rpc-errors.ts";
-import { Leader, RefusalSchema } from "../../wire/gen/leader_pb.ts";
+import { encodeRefusal, isNotProcessed } from "../../swarm/rpc-errors.ts";
+import { Leader } from "../../wire/gen/leader_pb.ts";
 import type { LegacyRequest, LegacyResponseSchema } from "../../wire/gen/managers_pb.ts";
 import { type LeaderRouter, notLeading } from "../control/leader-router.ts";
 import { indexHeader } from "./leader-transport.ts";
@@ -26,9 +26,7 @@ export function leaderService(options: LeaderServerOptions): Partial<ServiceImpl
         yield* handle(options.handlers(), { method, request }, context);
       } catch (error) {
         if (isNotProcessed(error)) throw notLeading();
-        if (!(error instanceof EngineError)) throw error;
-        const refusal = { desc: RefusalSchema, value: { code: error.code } };
-        throw new ConnectError(error.message, Code.FailedPrecondition, undefined, [refusal]);
+        throw error instanceof EngineError ? encodeRefusal(error) : error;
       }
     }
     async function unary(request: Message, context: HandlerContext) {

@@ -1,3 +1,4 @@
+import { decodeTrafficRows } from "../../swarm/calls/traffic.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import type {
   NodeStreams,
@@ -6,9 +7,8 @@ import type {
   ServiceChanges,
   ServiceControl,
   ServiceLogLine,
-  TrafficRow,
 } from "../../swarm/swarm.ts";
-import type { NodeTraffic_Row, RebalanceReport as RebalanceMessage } from "../../wire/gen/leader_pb.ts";
+import type { RebalanceReport as RebalanceMessage } from "../../wire/gen/leader_pb.ts";
 import { CopiedRecords } from "../control/service-records.ts";
 import type { LeaderClient } from "./leader-client.ts";
 import { fieldsOf, type LeaderStub, noResult } from "./leader-transport.ts";
@@ -76,10 +76,10 @@ export class LeaderServices extends CopiedRecords implements ServiceControl {
     return this.#client.stream({ local: () => this.#local.serviceLogs(...request), remote }, signal);
   }
 
-  /** Nodes send their traffic to the leader as well. */
+  /** The leader collects the traffic of all nodes. */
   traffic(signal: AbortSignal): AsyncIterable<NodeTraffic> {
     async function* remote(leader: LeaderStub): AsyncGenerator<NodeTraffic> {
-      for await (const { nodeId, rows } of leader.traffic({})) yield { nodeId, rows: rows.map(decodeTrafficRow) };
+      for await (const { nodeId, rows } of leader.traffic({})) yield { nodeId, rows: decodeTrafficRows(rows) };
     }
     return this.#client.stream({ local: () => this.#local.traffic(signal), remote }, signal);
   }
@@ -106,8 +106,4 @@ function decodeRebalance({ moves, skipped }: RebalanceMessage): RebalanceReport 
     })),
     skipped: skipped.map(fieldsOf),
   };
-}
-
-function decodeTrafficRow({ flows, ...row }: NodeTraffic_Row): TrafficRow {
-  return { ...fieldsOf(row), ...(flows.length === 0 ? {} : { talks: flows.map(fieldsOf) }) };
 }

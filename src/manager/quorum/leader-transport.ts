@@ -2,9 +2,9 @@
 import { create, type DescMethod, type Message } from "@bufbuild/protobuf";
 import { type Client, Code, ConnectError, createClient, makeAnyClient, type Transport } from "@connectrpc/connect";
 import { EngineError, toErrorCode } from "../../base/errors.ts";
-import { fromLeader } from "../../swarm/rpc-errors.ts";
+import { decodeRefusal, fromLeader } from "../../swarm/rpc-errors.ts";
 import type { View } from "../../swarm/state/objects.ts";
-import { Leader, RefusalSchema } from "../../wire/gen/leader_pb.ts";
+import { Leader } from "../../wire/gen/leader_pb.ts";
 import { Managers } from "../../wire/gen/managers_pb.ts";
 import { decodeLegacyResponse, encodeLegacyRequest } from "./legacy-calls.ts";
 
@@ -47,9 +47,7 @@ async function* call(connection: LeaderConnection, sent: Call, signal: AbortSign
       yield* callLegacy(connection, sent, signal);
     }
   } catch (error) {
-    const [refusal] = error instanceof ConnectError ? error.findDetails(RefusalSchema) : [];
-    if (refusal === undefined) throw fromLeader(error);
-    throw new EngineError(toErrorCode(refusal.code), ConnectError.from(error).rawMessage);
+    throw decodeRefusal(error) ?? fromLeader(error);
   }
 }
 

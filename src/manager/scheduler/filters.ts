@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { egressOf, supportsEdge } from "../../swarm/state/edge-labels.ts";
+import { hasCapability } from "../../swarm/capabilities.ts";
+import { egressOf } from "../../swarm/state/edge-labels.ts";
 import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
 import { hasFullDisk } from "../../swarm/state/full-disk.ts";
 import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
@@ -200,7 +201,10 @@ function encryption(task: Task): Filter | undefined {
 /** Other nodes would let the task's connections leave with their own address. */
 function egress(task: Task): Filter | undefined {
   if (egressOf(task.serviceAnnotations?.labels ?? {}) === undefined) return undefined;
-  return { fits: ({ node }) => supportsEdge(node), explain: (n) => `weft.egress is not supported on ${counted(n)}` };
+  return {
+    fits: ({ node }) => hasCapability(node, "edge"),
+    explain: (n) => `weft.egress is not supported on ${counted(n)}`,
+  };
 }
 
 function networkPolicy(task: Task): Filter {

@@ -7,9 +7,10 @@ import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Wakeup } from "../../base/wakeup.ts";
+import { assignmentCapabilities } from "../../swarm/capabilities.ts";
 import type { ManagerConnection } from "../../swarm/connection.ts";
 import { withoutFormerRoutes } from "../../swarm/former-routes.ts";
-import { advertisedHeader, leavingHeader, returningHeader, routesHeader, sharedHeader } from "../../swarm/headers.ts";
+import { advertisedHeader, leavingHeader, returningHeader } from "../../swarm/headers.ts";
 import { hostOf } from "../../swarm/host-of.ts";
 import type { HostProbe } from "../../swarm/host-probe.ts";
 import { ManagerWatch } from "../../swarm/manager-watch.ts";
@@ -28,8 +29,8 @@ import {
   type TaskStatus,
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
-import { type QueryHandler, serveQueries } from "../queries/serve-queries.ts";
 import type { TaskEngine, TaskLogs } from "../tasks/mod.ts";
+import type { CallServer } from "./call-server.ts";
 import { HeartbeatSender } from "./heartbeat-sender.ts";
 import { ResponseTimeout } from "./response-timeout.ts";
 import { reportVolumes } from "./volume-reports.ts";
@@ -63,8 +64,8 @@ export interface AgentOptions {
   readonly listener: AgentListener;
   /** The output of tasks on this node. */
   readonly logs: Pick<TaskLogs, "serve">;
-  /** Answers a manager's requests about this node. Without it the node does not listen for them. */
-  readonly handleQuery?: QueryHandler;
+  /** Without it managers cannot call this node. */
+  readonly calls?: Pick<CallServer, "serve">;
   /** Without it the node reports no volumes. */
   readonly engine?: () => Promise<Pick<TaskEngine, "volumes">>;
   /** Checks whether a manager's host is lost, and reports it. Undefined if nobody needs to know. */
@@ -277,9 +278,10 @@ export class Agent {
             this.#watch?.markAlive(hostOf(peer.address), periodMs);
           };
           loops.push(worker.heartbeats(onHeartbeat, until), worker.assignments(until), worker.logSubscriptions(until));
-          const { handleQuery, engine, log } = this.#options;
+          const { calls, engine, log } = this.#options;
           if (engine !== undefined) loops.push(reportVolumes(connection.transport, { engine, clock, log }, until));
-          if (handleQuery !== undefined) loops.push(serveQueries(connection.transport, { handleQuery, log }, until));
+          const session = { manager: peer, transport: connection.transport, takesCalls: message.weftCalls };
+          if (calls !== undefined) loops.push(calls.serve(session, until));
           loops.push(
             this.#reportStatuses(connection.transport, message.sessionId, until),
             this.#watchDescription(description, until),
@@ -362,7 +364,7 @@ class SessionLoops {
   async assignments(signal: AbortSignal): Promise<void> {
     const client = createClient(Dispatcher, this.#transport);
     let applied = "";
-    const headers = { [routesHeader]: "1", [sharedHeader]: "1" };
+    const headers = assignmentCapabilities;
     for await (const message of client.assignments({ sessionId: this.#sessionId }, { signal, headers })) {
       // Only a new session can fill a gap, because its first message is complete (T21).
       const isComplete = message.type === AssignmentsMessage_Type.COMPLETE;

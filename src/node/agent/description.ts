@@ -5,6 +5,7 @@ import { logDrivers } from "../../engine/mod.ts";
 import { builtInDrivers } from "../../network/mod.ts";
 import { issuerOf } from "../../swarm/ca/chain.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
+import { ownCapabilities } from "../../swarm/capabilities.ts";
 import { encryptionLabel, encryptionProblemLabel } from "../../swarm/state/encryption.ts";
 import { encodeRoutedSubnets } from "../../swarm/state/routed-subnets.ts";
 import {
@@ -71,8 +72,7 @@ export function describeNode(
     },
     engine: { engineVersion: facts.engineVersion, labels, plugins },
     weftManagerFault: problems.manager,
-    weftEdge: true,
-    weftPolicyUpdates: true,
+    ...ownCapabilities,
     weftPolicyProblem: problems.policy ?? "",
     weftRoutedSubnets: encodeRoutedSubnets(facts.routedSubnets ?? []),
     tlsInfo: {

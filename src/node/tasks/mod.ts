@@ -9,4 +9,4 @@ export type { TaskEngine } from "./engine.ts";
 export { mountJson } from "./mount-json.ts";
 export { forgetTasks, isServiceTask, openServiceTasks, type ServiceTasks } from "./service-tasks.ts";
 export { TaskLogs } from "./task-logs.ts";
-export { measureTraffic } from "./traffic.ts";
+export { measureTraffic, trafficHandlers } from "./traffic.ts";

@@ -8,7 +8,7 @@ import { hasCode, messageOf } from "../../base/errors.ts";
 import { formatNanoTime } from "../../base/go-time.ts";
 import type { Log } from "../../base/log.ts";
 import type { ContainerRecord, LogLine, LogOptions, TaskContainers, TaskIdentity } from "../../engine/mod.ts";
-import { encodeTraffic, trafficId } from "../../manager/mod.ts";
+import { encodeTrafficLine, trafficId } from "../../swarm/calls/legacy-traffic.ts";
 import {
   type LogBroker,
   type LogMessage,
@@ -91,14 +91,14 @@ export class TaskLogs {
   }
 }
 
-/** This host's traffic, in the form of a service's log. */
+/** This host's traffic, in the form of a service's log, for managers of releases up to 0.2.0. */
 async function* trafficLines(
   usage: TaskContainers["usage"],
   { nodeId, clock }: Pick<TaskLogsOptions, "nodeId" | "clock">,
   signal: AbortSignal,
 ): AsyncGenerator<LogMessage> {
   for await (const rows of measureTraffic(usage, clock, signal)) {
-    yield create(LogMessageSchema, { context: { nodeId, serviceId: trafficId }, data: encodeTraffic(rows) });
+    yield create(LogMessageSchema, { context: { nodeId, serviceId: trafficId }, data: encodeTrafficLine(rows) });
   }
 }
 

@@ -1,9 +1,21 @@
 import type { Clock } from "../../base/clock.ts";
 import type { ContainerTraffic, ContainerUsage } from "../../engine/mod.ts";
+import type { NodeHandlers } from "../../swarm/calls/channel.ts";
+import { encodeTrafficRows } from "../../swarm/calls/traffic.ts";
 import type { TrafficRow } from "../../swarm/swarm.ts";
+import type { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
+import type { TaskEngine } from "./engine.ts";
 import { FlowSampler, ownerOf, withFlows } from "./flow-sampler.ts";
 
 export const trafficPeriodMs = 2000;
+
+export function trafficHandlers({ containers }: TaskEngine, clock: Clock): NodeHandlers<typeof TrafficCalls> {
+  return {
+    async *watchTraffic(_request, signal) {
+      for await (const rows of measureTraffic(containers.usage, clock, signal)) yield { rows: encodeTrafficRows(rows) };
+    },
+  };
+}
 
 /** This host's traffic, every two seconds. Reads nothing while nobody requests the next one. */
 export async function* measureTraffic(

@@ -2,17 +2,16 @@ import { messageOf } from "../../base/errors.ts";
 import { allVisible } from "../../base/foreign-text.ts";
 import { checkWireGuard, type Kernel } from "../../kernel/mod.ts";
 import type { Administration } from "../../manager/mod.ts";
+import { type NodeService, nodeClient, provide } from "../../swarm/calls/channel.ts";
 import type { NodeTunnels, SwarmInfo, UnderlayControl } from "../../swarm/swarm.ts";
 import { checkTunnelSupport, type HostTunnels, hostTunnelsMessage } from "../../underlay/mod.ts";
+import { TunnelCalls } from "../../wire/gen/node_tunnels_pb.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import type { QueryHandler } from "../queries/serve-queries.ts";
+import { orNull } from "../../wire/json/fields.ts";
 
-const query = JSON.stringify({ kind: "underlay" });
-
-/** Adds the managers' request about this host's tunnels to those that a node answers. */
-export function withTunnelQueries(here: () => HostTunnels | undefined, other: QueryHandler): QueryHandler {
-  return async (text, signal) => (text === query ? JSON.stringify(here() ?? null) : await other(text, signal));
+export function tunnelService(here: () => HostTunnels | undefined): NodeService {
+  return provide(TunnelCalls, { getTunnels: () => ({ tunnels: here() }) });
 }
 
 /** The tunnels, as users switch and see them. */
@@ -28,8 +27,9 @@ export function underlayControl(parts: {
     const node = { nodeId: id, name: description?.hostname ?? id };
     if (status?.state === NodeStatus_State.DOWN) return { ...node, tunnels: null, unknown: "it is down" };
     try {
-      const response: unknown = JSON.parse(await administration.queryNode(id, query));
-      const tunnels = allVisible(hostTunnelsMessage.nullable().parse(response));
+      const client = nodeClient(TunnelCalls, administration.channelTo(id));
+      const response = await client.getTunnels({}, new AbortController().signal);
+      const tunnels = allVisible(orNull(hostTunnelsMessage).parse(response.tunnels));
       return { ...node, tunnels, unknown: tunnels === null ? "it has not opened its tunnels yet" : "" };
     } catch (error) {
       return { ...node, tunnels: null, unknown: allVisible(messageOf(error)) };

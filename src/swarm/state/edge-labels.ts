@@ -5,6 +5,7 @@ import { nearestName } from "../../base/nearest-name.ts";
 import { addressGatewayName } from "../../network/mod.ts";
 import { isSpecial } from "../../underlay/mod.ts";
 import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { hasCapability } from "../capabilities.ts";
 import { serviceLabels, stackLabel } from "../service-labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
@@ -56,15 +57,10 @@ export function affinityLabelOf(labels: Labels): string | undefined {
   return /^label:(.*)$/s.exec(labels[serviceLabels.affinity] ?? "")?.[1];
 }
 
-/** False for dockerd, and for releases of Weft without floating addresses, egress gateways and multicast. */
-export function supportsEdge({ description }: Node): boolean {
-  return description?.weftEdge === true;
-}
-
 /** Says which nodes cannot take part, followed by the consequence; undefined if all can. */
 export function unsupportedNodesWarning(nodes: readonly Node[], consequence: string): string | undefined {
   const names = nodes.flatMap((node) =>
-    node.description === undefined || supportsEdge(node) ? [] : node.description.hostname,
+    node.description === undefined || hasCapability(node, "edge") ? [] : node.description.hostname,
   );
   if (names.length === 0) return undefined;
   const subject = names.length === 1 ? `node ${names[0]} runs` : `nodes ${names.slice(0, 10).join(", ")} run`;

@@ -25,11 +25,6 @@ export function policyProblemOf({ description }: Node): string | undefined {
   return problem === "" ? undefined : problem;
 }
 
-/** Whether the node follows locks of stacks, and changes of the rules of networks. */
-export function supportsPolicyUpdates({ description }: Node): boolean {
-  return description?.weftPolicyUpdates === true;
-}
-
 function attachmentsOf(spec: ServiceSpec | undefined) {
   const configs = spec?.task?.networks ?? [];
   return configs.length > 0 ? configs : (spec?.networks ?? []);

@@ -6,6 +6,7 @@
 
 import type { GenFile, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import { file_callers } from "./callers_pb.ts";
 import type { HeartbeatRequestSchema, HeartbeatResponseSchema } from "./swarm_dispatcher_pb.ts";
 import { file_swarm_dispatcher } from "./swarm_dispatcher_pb.ts";
 
@@ -13,7 +14,7 @@ import { file_swarm_dispatcher } from "./swarm_dispatcher_pb.ts";
  * Describes the file heartbeats.proto.
  */
 export const file_heartbeats: GenFile = /*@__PURE__*/
-  fileDesc("ChBoZWFydGJlYXRzLnByb3RvEgR3ZWZ0MmkKCkhlYXJ0YmVhdHMSWwoIRXhjaGFuZ2USJC5kb2NrZXIuc3dhcm1raXQudjEuSGVhcnRiZWF0UmVxdWVzdBolLmRvY2tlci5zd2FybWtpdC52MS5IZWFydGJlYXRSZXNwb25zZSgBMAFiBnByb3RvMw", [file_swarm_dispatcher]);
+  fileDesc("ChBoZWFydGJlYXRzLnByb3RvEgR3ZWZ0Mm8KCkhlYXJ0YmVhdHMSYQoIRXhjaGFuZ2USJC5kb2NrZXIuc3dhcm1raXQudjEuSGVhcnRiZWF0UmVxdWVzdBolLmRvY2tlci5zd2FybWtpdC52MS5IZWFydGJlYXRSZXNwb25zZSIEgLUYAigBMAFiBnByb3RvMw", [file_callers, file_swarm_dispatcher]);
 
 /**
  * @generated from service weft.Heartbeats

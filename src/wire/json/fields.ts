@@ -20,6 +20,11 @@ export function orUndefined<Value>(schema: z.ZodType<Value>): z.ZodType<Value | 
   return schema.optional();
 }
 
+/** A field that is null in the model when the message leaves it out. */
+export function orNull<Schema extends z.ZodType>(schema: Schema) {
+  return schema.nullable().default(null);
+}
+
 export const ipField = z.string().refine((text): text is IpAddress => tryParseIp(text) !== undefined);
 export const portField = z.int().min(0).max(65535);
 export const countField = z.int().min(0);

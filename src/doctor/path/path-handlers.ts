@@ -1,3 +1,4 @@
+import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { IpAddress } from "../../base/ip.ts";
@@ -5,21 +6,44 @@ import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { Netns } from "../../kernel/mod.ts";
 import type { NetworkInspector, Networks, Sandbox } from "../../network/mod.ts";
+import type { NodeHandlers } from "../../swarm/mod.ts";
+import type {
+  DescribeRequest,
+  DoctorCalls,
+  ListenRequest,
+  ProbeHostRequest,
+  ProbeRequest,
+  StopListeningRequest,
+} from "../../wire/gen/node_doctor_pb.ts";
+import { ipField, portField } from "../../wire/json/fields.ts";
 import { type Listener, listenForProbes, sendProbes, smallProbeBytes, tryConnection } from "../probes.ts";
 import { type DescribeOptions, describeHost, endpointOf } from "./describe.ts";
 import { countFrames } from "./frame-counter.ts";
 import { readConnectionsTo } from "./listeners.ts";
-import { type Query, querySchema, type Reach, type Received } from "./queries.ts";
 import { type Refusals, readRefusals, since } from "./refusals.ts";
+import type { HostDescription, Reach, Received } from "./responses.ts";
 
-export interface QueryHandlerOptions extends DescribeOptions {
+export interface PathHandlersOptions extends DescribeOptions {
   readonly networks: Pick<Networks, "sandbox" | "encryption" | "list">;
   readonly examiner: NetworkInspector;
   readonly random: Random;
   readonly log: Log;
 }
 
-type QueryOf<K extends Query["kind"]> = Extract<Query, { kind: K }>;
+// Addresses and tickets go into rules of nftables, and a manager has them from another node.
+const ticketField = z.string().regex(/^\w{1,64}$/);
+const sides = { container: z.string(), network: z.string(), peer: ipField.optional() };
+const listenRequest = z.object({ ...sides, from: ipField.optional() });
+const probeHostRequest = z.object({ address: ipField, port: portField, ticket: ticketField });
+const probeRequest = z.object({
+  ...sides,
+  address: ipField,
+  ticket: ticketField,
+  probePort: portField,
+  name: z.string().max(1000),
+  targets: z.array(z.object({ address: ipField, port: portField })).max(20),
+  isTcpOnly: z.boolean(),
+});
 
 /** A listener ends after this time, because the doctor that requested it may not ask again. */
 const listenForMs = 15_000;
@@ -37,59 +61,36 @@ interface Ear {
 }
 
 /**
- * Answers queries about containers on this host. Everything that it sets up for an examination is removed, even if the
+ * Handles the doctor's calls about containers on this host. All that it sets up for an examination is removed, even if the
  * other host does not ask again.
  */
-export class QueryHandler implements AsyncDisposable {
-  readonly #options: QueryHandlerOptions;
+export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisposable {
+  readonly #options: PathHandlersOptions;
   readonly #ears = new Map<string, Ear>();
 
-  constructor(options: QueryHandlerOptions) {
+  constructor(options: PathHandlersOptions) {
     this.#options = options;
   }
 
-  /**
-   * @param text JSON from another host.
-   * @throws {EngineError} for a query that this release does not know.
-   */
-  async handle(text: string, signal: AbortSignal): Promise<string> {
-    const parsed = querySchema.safeParse(JSON.parse(text));
-    if (!parsed.success)
-      throw new EngineError("unsupported", "this node's version of Weft does not support this check");
-    return JSON.stringify(await this.reply(parsed.data, signal));
-  }
-
-  async reply(query: Query, signal: AbortSignal): Promise<object> {
-    switch (query.kind) {
-      case "look":
-        return await describeHost(this.#options, query.term);
-      case "listen":
-        return await this.#listen(query, signal);
-      case "reach":
-        return await this.#reach(query, signal);
-      case "heard":
-        return await this.#received(query.ticket);
-      case "open":
-        return await this.#open();
-      case "try":
-        return await this.#try(query, signal);
-    }
+  describe({ term }: DescribeRequest): Promise<HostDescription> {
+    return describeHost(this.#options, term);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#ears.keys()].map((ticket) => this.#forget(ticket)));
   }
 
-  async #listen(query: QueryOf<"listen">, signal: AbortSignal) {
-    const { sandbox, endpoint, pid } = this.#find(query);
+  async listen(request: ListenRequest, signal: AbortSignal) {
+    const checked = listenRequest.parse(request);
+    const { sandbox, endpoint, pid } = this.#find(checked);
     const ticket = newHexId(this.#options.random).slice(0, 16);
-    const inner = query.from === undefined ? undefined : ([query.from, endpoint.address] as const);
-    const frames = await this.#countFrames(ticket, { ...query, inner }, signal);
+    const inner = checked.from === undefined ? undefined : ([checked.from, endpoint.address] as const);
+    const frames = await this.#countFrames(ticket, { ...checked, inner }, signal);
     const ear = { pid, frames, refusedBefore: await readRefusals(pid) };
     return await this.#receive(ticket, { path: sandbox.netnsPath }, endpoint.address, ear);
   }
 
-  async #open() {
+  async listenOnHost() {
     const address = this.#options.dataPath()?.address;
     if (address === undefined) throw new EngineError("unavailable", "this node is not in a swarm");
     const ear = { pid: undefined, frames: undefined, refusedBefore: { damaged: 0, undecrypted: 0 } };
@@ -111,23 +112,21 @@ export class QueryHandler implements AsyncDisposable {
     }
   }
 
-  async #try(
-    { address, port, ticket }: QueryOf<"try">,
-    signal: AbortSignal,
-  ): Promise<{ readonly isAnswered: boolean }> {
+  async probeHost(request: ProbeHostRequest, signal: AbortSignal): Promise<{ readonly isAnswered: boolean }> {
     const { kernel, clock } = this.#options;
-    const probe = { ns: "host", address, port, ticket, sizes: [smallProbeBytes] } as const;
+    const probe = { ns: "host", ...probeHostRequest.parse(request), sizes: [smallProbeBytes] } as const;
     return { isAnswered: (await sendProbes(kernel, probe, clock, signal)).length > 0 };
   }
 
-  async #reach(query: QueryOf<"reach">, signal: AbortSignal): Promise<Reach> {
+  async probe(request: ProbeRequest, signal: AbortSignal): Promise<Reach> {
+    const checked = probeRequest.parse(request);
     const { kernel, examiner, clock, networks } = this.#options;
-    const { address, ticket, probePort: port, name, targets, peer } = query;
-    const { sandbox, endpoint, pid } = this.#find(query);
+    const { address, ticket, probePort: port, name, targets, peer } = checked;
+    const { sandbox, endpoint, pid } = this.#find(checked);
     const ns = { path: sandbox.netnsPath };
-    const sizes = query.isTcpOnly ? [] : [smallProbeBytes, endpoint.mtuBytes];
+    const sizes = checked.isTcpOnly ? [] : [smallProbeBytes, endpoint.mtuBytes];
     const inner = [address, endpoint.address] as const;
-    const frames = await this.#countFrames(`${ticket}-out`, { ...query, inner }, signal);
+    const frames = await this.#countFrames(`${ticket}-out`, { ...checked, inner }, signal);
     const refusedBefore = await readRefusals(pid);
     try {
       const [resolved, answered, connections] = await Promise.all([
@@ -135,11 +134,11 @@ export class QueryHandler implements AsyncDisposable {
         sizes.length === 0 ? [] : sendProbes(kernel, { ns, address, port, ticket, sizes }, clock, signal),
         Promise.all(targets.map(async (to) => ({ ...to, outcome: await tryConnection(kernel, ns, to) }))),
       ]);
-      const path = peer === null ? undefined : examiner.pathTo(query.network, address);
+      const path = peer === undefined ? undefined : examiner.pathTo(checked.network, address);
       const { networks: sealed } = await networks.encryption();
-      const seal = sealed.find(({ id }) => id === query.network)?.peers.find(({ vtep }) => vtep === peer);
+      const seal = sealed.find(({ id }) => id === checked.network)?.peers.find(({ vtep }) => vtep === peer);
       return {
-        ...(resolved === undefined ? {} : { resolved }),
+        lookup: resolved === undefined ? undefined : { isAnswered: resolved !== null, addresses: resolved ?? [] },
         way: path === undefined ? null : { mac: path.mac ?? null, host: path.vtep ?? null },
         sealFault: seal === undefined || seal.isEncrypted ? null : (seal.reason ?? "not encrypted"),
         sent: sizes,
@@ -181,7 +180,7 @@ export class QueryHandler implements AsyncDisposable {
     return until.aborted ? [] : undefined;
   }
 
-  async #received(ticket: string): Promise<Received> {
+  async stopListening({ ticket }: StopListeningRequest): Promise<Received> {
     const ear = this.#ears.get(ticket);
     if (ear === undefined) throw new EngineError("not-found", "nobody listens for these probes any more");
     const frames = (await ear.frames?.read()) ?? null;
@@ -207,12 +206,14 @@ export class QueryHandler implements AsyncDisposable {
       peer,
       network,
       inner,
-    }: Pick<QueryOf<"listen">, "peer" | "network"> & { readonly inner: readonly [IpAddress, IpAddress] | undefined },
+    }: Pick<z.infer<typeof listenRequest>, "peer" | "network"> & {
+      readonly inner: readonly [IpAddress, IpAddress] | undefined;
+    },
     signal: AbortSignal,
   ) {
     const { kernel, networks, dataPath } = this.#options;
     const portHostOrder = dataPath()?.portHostOrder;
-    if (peer === null || portHostOrder === undefined) return undefined;
+    if (peer === undefined || portHostOrder === undefined) return undefined;
     const isEncrypted = (await networks.encryption()).networks.some(({ id }) => id === network);
     return await countFrames(kernel, { ticket, peer, portHostOrder, isSealed: isEncrypted, inner }, signal);
   }

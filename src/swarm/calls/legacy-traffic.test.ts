@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeTraffic, encodeTraffic } from "./traffic-subscription.ts";
+import { decodeTrafficLine, encodeTrafficLine } from "./legacy-traffic.ts";
+import { decodeTrafficRows } from "./traffic.ts";
 
-const read = (text: string) => decodeTraffic(Buffer.from(text));
+function read(text: string) {
+  const report = decodeTrafficLine(Buffer.from(text));
+  return report && decodeTrafficRows(report.rows);
+}
 
 test("nodes and managers of different releases understand each other's traffic", () => {
   // This is what release 0.1.0 (b2e9cb2) sends.
@@ -19,12 +23,13 @@ test("nodes and managers of different releases understand each other's traffic",
     sent: 8,
   };
   assert.deepEqual(rows[1], { owner: "db", network: "net", received: 1, sent: 2, talks: [connection] });
-  assert.equal(Buffer.from(encodeTraffic(rows)).toString(), reported);
+  assert.equal(Buffer.from(encodeTrafficLine(rows)).toString(), reported);
   assert.equal(read('[["web","net",1,2,[],"more"]]')?.length, 1, "a later release may say more");
 });
 
 test("traffic that no agent sends is ignored", () => {
-  for (const text of ["", "{}", '[["web","net",-1,0]]', '[["web"]]']) assert.equal(read(text), undefined);
+  for (const text of ["", "{}", '[["web"]]']) assert.equal(read(text), undefined);
+  assert.deepEqual(read('[["web","net",-1,0]]'), []);
   const odd = [["10.0.1.5", 99_999, true, 0, 0, 0, 0, 0], "talk"];
   assert.deepEqual(read(JSON.stringify([["web", "net", 1, 2, odd]])), [
     { owner: "web", network: "net", received: 1, sent: 2 },

@@ -1,52 +1,10 @@
 import * as z from "zod";
 import { hostTunnelsMessage } from "../../underlay/mod.ts";
-import { ipField as ip, portField as port } from "../../wire/json/fields.ts";
+import { ipField as ip, orNull, portField as port } from "../../wire/json/fields.ts";
 
-/**
- * This file has the queries that the doctor asks the nodes of two containers, and their answers. Answers come from
- * other hosts, so they are checked. Later releases may add fields and kinds; a node refuses a kind that it does not
- * know.
- */
+// These schemas check the responses to `DoctorCalls`, which come from other hosts.
+
 const shortText = z.string().max(1000);
-
-export const querySchema = z.discriminatedUnion("kind", [
-  /** Requests a description of the host, and of a container if it is there. */
-  z.object({ kind: z.literal("look"), term: shortText }),
-  /**
-   * Asks the host to listen for probes from another container. It does so until `heard` asks for the result, but only
-   * for some seconds.
-   */
-  z.object({
-    kind: z.literal("listen"),
-    container: shortText,
-    network: shortText,
-    peer: ip.nullable(),
-    /** The address of the other container. */
-    from: ip.optional(),
-  }),
-  /** Asks the host to send probes from a container to an address. */
-  z.object({
-    kind: z.literal("reach"),
-    container: shortText,
-    network: shortText,
-    /** The address of the other container, the port and ticket of its listener, and the address of its host. */
-    address: ip,
-    ticket: shortText,
-    probePort: port,
-    peer: ip.nullable(),
-    name: shortText,
-    /** The addresses and TCP ports to connect to. */
-    targets: z.array(z.object({ address: ip, port })).max(20),
-    /** Leaves out the UDP probes, which network policy would refuse. Earlier releases send them in any case. */
-    isTcpOnly: z.boolean().optional(),
-  }),
-  z.object({ kind: z.literal("heard"), ticket: shortText }),
-  /** Asks the host to listen for probes at its own end of tunnels, on any port, until `heard` asks for the result. */
-  z.object({ kind: z.literal("open") }),
-  /** Asks the host to send such probes, and whether they are answered. */
-  z.object({ kind: z.literal("try"), address: ip, port, ticket: shortText }),
-]);
-export type Query = z.infer<typeof querySchema>;
 
 /**
  * The containers of one node on a network, as gossip has delivered them: their number, and a digest of which they are.
@@ -58,8 +16,8 @@ export const descriptionSchema = z.object({
   /** The host's name in gossip. */
   member: shortText.default(""),
   /** null if the container is not on this host. */
-  container: z
-    .object({
+  container: orNull(
+    z.object({
       id: shortText,
       name: shortText,
       isRunning: z.boolean(),
@@ -80,7 +38,7 @@ export const descriptionSchema = z.object({
           isClosed: z.boolean().default(false),
           /** The records that gossip has delivered, by node. Only overlays have some. */
           told: z.array(digestSchema).max(10_000).default([]),
-          service: z.object({ name: shortText, virtualIp: ip.nullable() }).nullable(),
+          service: orNull(z.object({ name: shortText, virtualIp: orNull(ip) })),
         }),
       ),
       /** The TCP sockets that listen. */
@@ -93,10 +51,10 @@ export const descriptionSchema = z.object({
       exposed: z.array(port).max(1000),
       /** Names with fewer dots than `ndots` are first searched in each domain of `search`. */
       resolver: z.object({ ndots: z.int(), search: z.array(shortText) }).default({ ndots: 0, search: [] }),
-    })
-    .nullable(),
+    }),
+  ),
   /** The address at which this host's tunnels end. */
-  dataPath: ip.nullable(),
+  dataPath: orNull(ip),
   /** The UDP port of tunnels; 0 if there is none, or if release 0.1.0 does not send it. */
   dataPort: port.default(0),
   /** The host's clock, in milliseconds since 1970; 0 if release 0.1.0 does not send it. */
@@ -114,7 +72,6 @@ export type HostDescription = z.infer<typeof descriptionSchema>;
 export type DescribedContainer = NonNullable<HostDescription["container"]>;
 
 export const listeningSchema = z.object({ ticket: shortText, port });
-export const triedSchema = z.object({ isAnswered: z.boolean() });
 
 /** The numbers of packets between the two hosts that this host's rules have seen. */
 const framesSchema = z.object({
@@ -135,17 +92,17 @@ const refusedSchema = z
   .default({ damaged: 0, undecrypted: 0 });
 
 export const reachSchema = z.object({
-  /** null if the resolver does not answer; undefined if it was not asked. */
-  resolved: z.array(ip).nullable().optional(),
+  /** The response of the container's resolver for the other's name; undefined if it was not asked. */
+  lookup: z.object({ isAnswered: z.boolean(), addresses: z.array(ip) }).optional(),
   /** For overlays: what the kernel knows about the way to the other container. */
-  way: z.object({ mac: shortText.nullable(), host: ip.nullable() }).nullable(),
+  way: orNull(z.object({ mac: orNull(shortText), host: orNull(ip) })),
   /** For encrypted networks: the reason why nothing is sent to the other host. */
-  sealFault: shortText.nullable(),
+  sealFault: orNull(shortText),
   /** The sizes of the probes that were sent and answered, in bytes of the whole packet. */
   sent: z.array(z.int()),
   answered: z.array(z.int()),
   connections: z.array(z.object({ address: ip, port, outcome: z.enum(["open", "refused", "silent"]) })),
-  frames: framesSchema.nullable(),
+  frames: orNull(framesSchema),
   refused: refusedSchema,
   /**
    * The addresses and ports to which the container has so many connections that no source port is left for another one.
@@ -156,7 +113,7 @@ export type Reach = z.infer<typeof reachSchema>;
 
 export const receivedSchema = z.object({
   sizes: z.array(z.int()),
-  frames: framesSchema.nullable(),
+  frames: orNull(framesSchema),
   refused: refusedSchema,
 });
 export type Received = z.infer<typeof receivedSchema>;

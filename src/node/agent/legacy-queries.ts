@@ -1,23 +1,22 @@
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
+import type { Channel } from "../../swarm/calls/channel.ts";
+import { respondToQuery } from "../../swarm/calls/legacy-queries.ts";
 import { Questions } from "../../wire/gen/questions_pb.ts";
-
-/** Answers one query. It only reads, and its answer holds no secret. */
-export type QueryHandler = (text: string, signal: AbortSignal) => Promise<string>;
 
 const queryTimeoutMs = 10_000;
 
-/** Answers a manager's queries until the session ends. Other engines' managers have none. */
-export async function serveQueries(
+/** Serves calls in the form of releases up to 0.2.0, until the session ends. Managers that run dockerd make none. */
+export async function serveLegacyQueries(
   transport: Transport,
-  { handleQuery, log }: { readonly handleQuery: QueryHandler; readonly log: Log },
+  { channel, log }: { readonly channel: Channel; readonly log: Log },
   signal: AbortSignal,
 ): Promise<void> {
   const client = createClient(Questions, transport);
   const reply = async (id: string, query: string) => {
     const until = AbortSignal.any([signal, AbortSignal.timeout(queryTimeoutMs)]);
-    const result = await handleQuery(query, until).then(
+    const result = await respondToQuery(query, channel, until).then(
       (text) => ({ text, error: "" }),
       (error: unknown) => ({ text: "", error: messageOf(error) || "unknown error" }),
     );

@@ -1,0 +1,36 @@
+import { addAbortListener } from "node:events";
+import { AsyncQueue } from "../../base/async.ts";
+import { nodeClient } from "../../swarm/calls/channel.ts";
+import { decodeTrafficRows } from "../../swarm/calls/traffic.ts";
+import type { NodeTraffic } from "../../swarm/swarm.ts";
+import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
+import type { NodeChannels } from "./node-channels.ts";
+
+/** The most reports kept for a reader. A slower reader misses some, because traffic is about now. */
+const maxHeld = 1000;
+
+/** The traffic of all Weft nodes, also of those that connect later, until the signal aborts or the term ends. */
+export async function* swarmTraffic(nodes: NodeChannels, signal: AbortSignal): AsyncGenerator<NodeTraffic> {
+  const reports = new AsyncQueue<NodeTraffic>();
+  const calls = new Map<string, AbortController>();
+  const read = async (nodeId: string, until: AbortSignal) => {
+    for await (const { rows } of nodeClient(TrafficCalls, nodes.to(nodeId)).watchTraffic({}, until)) {
+      if (reports.length < maxHeld) reports.push({ nodeId, rows: decodeTrafficRows(rows) });
+    }
+  };
+  const watch = (nodeId: string) => {
+    const call = new AbortController();
+    calls.get(nodeId)?.abort();
+    calls.set(nodeId, call);
+    // A node that fails shows no traffic until it has a new channel.
+    read(nodeId, call.signal).catch(() => {});
+  };
+  using _ending = addAbortListener(AbortSignal.any([signal, nodes.closed]), () => reports.close());
+  using _listening = nodes.changes.listen(watch);
+  try {
+    for (const nodeId of nodes.nodeIds()) watch(nodeId);
+    yield* reports;
+  } finally {
+    for (const call of calls.values()) call.abort();
+  }
+}

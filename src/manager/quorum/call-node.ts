@@ -1,0 +1,43 @@
+import type { Message } from "@bufbuild/protobuf";
+import { Code, ConnectError } from "@connectrpc/connect";
+import { withSignal } from "../../base/async.ts";
+import { EngineError } from "../../base/errors.ts";
+import { type Call, onlyResponse } from "../../swarm/calls/channel.ts";
+import { hasLegacyForm, queryChannel } from "../../swarm/calls/legacy-queries.ts";
+import { fromLeader } from "../../swarm/rpc-errors.ts";
+import type { NodeAccess } from "../control/node-channels.ts";
+import type { LeaderClient } from "./leader-client.ts";
+import type { LeaderStub } from "./leader-transport.ts";
+
+interface Route {
+  readonly nodeId: string;
+  readonly leaderClient: LeaderClient;
+  /** @throws unless this manager leads. */
+  readonly ownNodes: () => NodeAccess;
+}
+
+/** Calls a node from any manager. A unary call that has reached no leader waits for the next one. */
+export async function* callNode(
+  { nodeId, leaderClient, ownNodes }: Route,
+  call: Call,
+  signal: AbortSignal,
+): AsyncGenerator<Message> {
+  const local = () => ownNodes().to(nodeId)(call, signal);
+  async function* remote(leader: LeaderStub, nodes: NodeAccess): AsyncGenerator<Message> {
+    try {
+      yield* nodes.to(nodeId)(call, signal);
+    } catch (error) {
+      if (!(error instanceof ConnectError && error.code === Code.Unimplemented)) throw fromLeader(error);
+      if (!hasLegacyForm(call.method)) {
+        throw new EngineError("unsupported", "the leading manager's version of Weft does not support this request");
+      }
+      yield* queryChannel(async (query) => (await leader.queryNode({ id: nodeId, query })).value)(call, signal);
+    }
+  }
+  if (call.method.methodKind !== "unary") return yield* leaderClient.stream({ local, remote }, signal);
+  const response = leaderClient.change({
+    local: () => onlyResponse(local()),
+    remote: (leader, nodes) => onlyResponse(remote(leader, nodes)),
+  });
+  yield await withSignal(response, signal);
+}

@@ -1,0 +1,17 @@
+import type { DescService } from "@bufbuild/protobuf";
+import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
+import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
+import { FlowCalls } from "../../wire/gen/node_flows_pb.ts";
+import { PolicyCalls } from "../../wire/gen/node_policy_pb.ts";
+import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
+import { TunnelCalls } from "../../wire/gen/node_tunnels_pb.ts";
+
+/** The services that nodes provide, and that the leader passes on for other managers. */
+export const nodeServices: readonly DescService[] = [
+  DoctorCalls,
+  EdgeCalls,
+  FlowCalls,
+  PolicyCalls,
+  TrafficCalls,
+  TunnelCalls,
+];

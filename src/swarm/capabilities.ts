@@ -1,0 +1,38 @@
+// Capabilities say what a node's release can do. Managers check them before they rely on a node. A new method needs
+// none, because the call fails with `unsupported`.
+
+import type { Node } from "../wire/gen/swarm_objects_pb.ts";
+import type { NodeDescription } from "../wire/gen/swarm_types_pb.ts";
+
+const capabilities = [
+  /** Floating addresses, egress gateways, multicast, `weft forward` and `weft peer`. */
+  "edge",
+  /** Locks of stacks, and changes of the rules of networks. */
+  "policy-updates",
+] as const;
+export type Capability = (typeof capabilities)[number];
+
+/** Releases without the list have a field for each capability. */
+const legacyFields: Partial<Record<Capability, keyof NodeDescription>> = {
+  edge: "weftEdge",
+  "policy-updates": "weftPolicyUpdates",
+};
+
+/** The fields of this node's description that state its capabilities. */
+export const ownCapabilities = { weftCapabilities: [...capabilities], weftEdge: true, weftPolicyUpdates: true };
+
+/** False for dockerd. */
+export function hasCapability({ description }: Node, capability: Capability): boolean {
+  const field = legacyFields[capability];
+  if (field !== undefined && description?.[field] === true) return true;
+  return description?.weftCapabilities.includes(capability) === true;
+}
+
+// Two capabilities decide which assignments a node gets. They are headers of that call, because they must be those of
+// the process that reads it.
+
+/** The agent takes `WeftRoute`. Earlier releases take configs and secrets in its place. */
+export const routesHeader = "weft-routes";
+/** The agent takes the assignments for every node: settings of services, and attachable networks. */
+export const sharedHeader = "weft-shared";
+export const assignmentCapabilities = { [routesHeader]: "1", [sharedHeader]: "1" };
