@@ -127,7 +127,7 @@ export class Execs implements ContainerExecs {
     const prefix = `${container.execDirectory}/${id.slice(0, 16)}-`;
     const io = new ProcessIo({
       inputPath: `${prefix}stdin`,
-      outputs: pipeOutputs(prefix),
+      outputs: pipeOutputs(prefix, this.#options.clock),
       tty: spec.tty,
       openStdin: spec.attachStdin && !options.detach,
       clock: this.#options.clock,

@@ -1,6 +1,8 @@
 import { closeSync, constants, openSync, rmSync } from "node:fs";
-import { Socket } from "node:net";
+import { Socket, type SocketConstructorOpts } from "node:net";
 import { makeNode } from "../../kernel/files/mod.ts";
+
+const toRead = constants.O_RDONLY | constants.O_NONBLOCK;
 
 /** Makes a named pipe at `path`, and replaces an old one. */
 export function placeFifo(path: string): void {
@@ -10,8 +12,21 @@ export function placeFifo(path: string): void {
 
 /** Opens our end of a process's output. The stream ends when the process and its shim have closed their ends. */
 export function openReader(path: string): Socket {
-  const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  return wrap(fd, { readable: true, writable: false });
+  return wrap(openSync(path, toRead), { readable: true, writable: false });
+}
+
+/** The same without `data` events: each read goes into `buffer`. The socket owns the descriptor. */
+export function openReaderInto(
+  path: string,
+  buffer: Uint8Array,
+  onRead: (length: number) => void,
+): { readonly socket: Socket; readonly fd: number } {
+  const fd = openSync(path, toRead);
+  const callback = (length: number) => {
+    onRead(length);
+    return true;
+  };
+  return { socket: wrap(fd, { readable: true, writable: false, onread: { buffer, callback } }), fd };
 }
 
 /**
@@ -23,9 +38,9 @@ export function openWriter(path: string): Socket {
   return wrap(fd, { readable: false, writable: true });
 }
 
-function wrap(fd: number, direction: { readonly readable: boolean; readonly writable: boolean }): Socket {
+function wrap(fd: number, options: SocketConstructorOpts): Socket {
   try {
-    return new Socket({ fd, ...direction });
+    return new Socket({ fd, ...options });
   } catch (error) {
     closeSync(fd);
     throw error;

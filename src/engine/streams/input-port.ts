@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
+import { countSpentBytes } from "../../base/spent-buffers.ts";
 
 /**
  * The standard input of a process. Several clients can write to it, even before the process runs. It can only be closed
@@ -26,6 +27,7 @@ export class InputPort {
   writer(closesInput: boolean): Writable {
     return new Writable({
       write: (chunk: Buffer, _encoding, done) => {
+        countSpentBytes(chunk.length);
         this.#write(chunk).then(() => done(), done);
       },
       final: (done) => {

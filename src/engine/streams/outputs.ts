@@ -1,7 +1,9 @@
 import { closeSync, openSync, rmSync } from "node:fs";
+import type { Clock } from "../../base/clock.ts";
 import type { FileWatch } from "../../kernel/spool/mod.ts";
 import type { LogStream } from "../logs/entry.ts";
 import type { Offsets } from "../logs/position.ts";
+import { FifoSource } from "./fifo-source.ts";
 import { openReader, placeFifo } from "./fifos.ts";
 import type { OutputSource } from "./output-hub.ts";
 import { SpoolSource } from "./spool.ts";
@@ -19,12 +21,12 @@ export interface Outputs {
  * Output through pipes, for execs. The process waits when they are full, and their content is lost when nobody has them
  * open any more.
  */
-export function pipeOutputs(prefix: string): Outputs {
+export function pipeOutputs(prefix: string, clock: Clock): Outputs {
   const pathOf = (stream: LogStream) => `${prefix}${stream}`;
   return {
     pathOf,
     place: (stream) => placeFifo(pathOf(stream)),
-    open: (stream) => openReader(pathOf(stream)),
+    open: (stream) => new FifoSource(pathOf(stream), clock),
   };
 }
 

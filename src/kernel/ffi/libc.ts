@@ -309,6 +309,13 @@ export function punchHole(fd: number, offsetBytes: number, lengthBytes: number):
   return call("fallocate", fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offsetBytes, lengthBytes) === 0;
 }
 
+const F_SETPIPE_SZ = 1031;
+
+/** Sets how much a pipe holds. It keeps its size if the kernel refuses. */
+export function resizePipe(fd: number, sizeBytes: number): void {
+  call("fcntl", fd, F_SETPIPE_SZ, sizeBytes);
+}
+
 const F_SETLEASE = 1024;
 const F_RDLCK = 0;
 const F_UNLCK = 2;
