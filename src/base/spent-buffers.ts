@@ -1,4 +1,4 @@
-const collectedBytes = 4 << 20;
+const collectedBytes = 3 << 20;
 let uncollectedBytes = 0;
 
 /**

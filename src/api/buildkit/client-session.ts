@@ -161,8 +161,11 @@ async function optional<T>(call: Promise<T>): Promise<T | undefined> {
   }
 }
 
-/** The number of bytes that the client may send before weftd has read the first of them. */
-const windowBytes = 4 << 20;
+/**
+ * The number of bytes that the client may send before weftd has read the first of them. With more, waiting chunks would
+ * outlive the collections of base/spent-buffers.ts.
+ */
+const windowBytes = 2 << 20;
 
 const pathOfFiles = `/${FileSync.typeName}/${FileSync.method.diffCopy.name}`;
 

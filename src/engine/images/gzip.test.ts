@@ -17,11 +17,12 @@ function packed(bytes: Buffer, chunkBytes: number): Promise<Buffer> {
 
 test("the program gzip reads the result, which does not depend on the chunks", async () => {
   // The text repeats across the ends of blocks, and the random bytes grow when they are compressed.
-  const all = Buffer.concat([Buffer.alloc(3 << 20, randomBytes(5000)), randomBytes(600_000)]);
+  const texts = Array.from({ length: 14 }, () => Buffer.alloc(700_000, randomBytes(5000)));
+  const all = Buffer.concat([...texts, randomBytes(600_000)]);
   for (const sizeBytes of [0, 1, 512 << 10, (512 << 10) + 1, all.length]) {
     const bytes = all.subarray(0, sizeBytes);
     const result = await packed(bytes, 1 << 20);
-    assert.ok(execFileSync("gzip", ["-dc"], { input: result, maxBuffer: 1 << 23 }).equals(bytes), `${sizeBytes} bytes`);
+    assert.ok(execFileSync("gzip", ["-dc"], { input: result, maxBuffer: 1 << 24 }).equals(bytes), `${sizeBytes} bytes`);
     assert.ok(result.equals(await packed(bytes, 9973)), `${sizeBytes} bytes in small chunks`);
   }
 });

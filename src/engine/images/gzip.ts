@@ -10,6 +10,7 @@ const blockBytes = 512 << 10;
 const windowBytes = 32 << 10;
 /** Half of Node's pool is left to other work. */
 const maxThreads = Math.min(availableParallelism(), 8);
+const maxPending = 2 * maxThreads;
 const threads = new Slots(() => maxThreads);
 
 /** RFC 1952 s2.3: the magic number, deflate, no flags, no time, no extra flags, an unknown system. */
@@ -26,15 +27,16 @@ export async function* gzip(source: AsyncIterable<Uint8Array>, signal: AbortSign
   const pending: Promise<Uint8Array>[] = [];
   let [checksum, sizeBytes] = [0, 0];
   let dictionary: Uint8Array | undefined;
-  for await (const block of blocksOf(source)) {
+  // Besides the pending blocks, one is being filled, and one is the dictionary of the oldest.
+  for await (const block of blocksOf(source, maxPending + 2)) {
     const packed = compress(block, dictionary, signal);
     // It is awaited in its turn, unless the reader stops before.
     packed.catch(() => {});
     pending.push(packed);
-    dictionary = Buffer.from(block.subarray(-windowBytes));
+    dictionary = block.subarray(-windowBytes);
     checksum = crc32(block, checksum);
     sizeBytes += block.length;
-    for (const oldest of pending.splice(0, pending.length - 2 * maxThreads)) yield await oldest;
+    for (const oldest of pending.splice(0, pending.length - maxPending)) yield await oldest;
   }
   for (const packed of pending) yield await packed;
   const trailer = Buffer.alloc(8);
@@ -43,26 +45,38 @@ export async function* gzip(source: AsyncIterable<Uint8Array>, signal: AbortSign
   yield Buffer.concat([lastBlock, trailer]);
 }
 
-function compress(block: Uint8Array, dictionary: Uint8Array | undefined, signal: AbortSignal): Promise<Uint8Array> {
+async function compress(
+  block: Uint8Array,
+  dictionary: Uint8Array | undefined,
+  signal: AbortSignal,
+): Promise<Uint8Array> {
   // With space for all of the output, a block goes to a thread only once.
-  const options = { level, finishFlush: constants.Z_SYNC_FLUSH, chunkSize: blockBytes + 1024 };
-  return threads.run(() => promisify(deflateRaw)(block, { ...options, ...(dictionary && { dictionary }) }), signal);
+  const chunkSize = blockBytes + 1024;
+  const options = { level, finishFlush: constants.Z_SYNC_FLUSH, chunkSize, ...(dictionary && { dictionary }) };
+  const output = await threads.run(() => promisify(deflateRaw)(block, options), signal);
+  const packed = Buffer.from(output);
+  // zlib's object would keep its buffer until V8 looks through the whole heap, which it would then do every few blocks.
+  if (output.buffer.byteLength === chunkSize) output.buffer.transfer(0);
+  return packed;
 }
 
-/** Cuts the bytes into blocks of the same size, apart from the last. */
-async function* blocksOf(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let held: Uint8Array[] = [];
+/** Cuts the bytes into blocks of the same size, apart from the last. A block's memory is used again after `count` blocks. */
+async function* blocksOf(source: AsyncIterable<Uint8Array>, count: number): AsyncGenerator<Uint8Array> {
+  const buffers: Buffer[] = [];
+  let block: Buffer = Buffer.allocUnsafe(blockBytes);
   let length = 0;
   for await (const chunk of source) {
     for (let at = 0; at < chunk.length; ) {
       const part = chunk.subarray(at, at + blockBytes - length);
-      held.push(part);
+      block.set(part, length);
       at += part.length;
       length += part.length;
       if (length < blockBytes) break;
-      yield held.length === 1 ? part : Buffer.concat(held);
-      [held, length] = [[], 0];
+      yield block;
+      buffers.push(block);
+      block = (buffers.length === count ? buffers.shift() : undefined) ?? Buffer.allocUnsafe(blockBytes);
+      length = 0;
     }
   }
-  if (length > 0) yield Buffer.concat(held);
+  if (length > 0) yield block.subarray(0, length);
 }
