@@ -17,6 +17,7 @@ import {
   waitUntilReady,
 } from "../host/mod.ts";
 import { openKernel } from "../kernel/mod.ts";
+import { closeDashboards } from "./dashboard.ts";
 import { killAllOf, removeNamespace } from "./leftovers.ts";
 import { environmentLines, hostState, type Lab, type LabHost, labHost, maxHosts, namespacePath } from "./model.ts";
 import { openSwitch } from "./switch.ts";
@@ -102,6 +103,7 @@ export async function labDown(lab: Lab, print: Print): Promise<void> {
   const hosts = await labHosts(lab);
   for (const host of hosts) print(`${host.hostname}: stopping`);
   await runAll("cannot take the lab down", [
+    () => closeDashboards(lab),
     () => Promise.all(hosts.map((host) => stopHost(host))).then(() => {}),
     async () => {
       for (const host of hosts) await killAllOf(host);

@@ -22,4 +22,6 @@ test("the demo locks a stack down from its traffic, and no request fails", { tim
   assert.match(output, /shop_web +shop_db +5432\/tcp +1 +refused by weft.allow.to/);
   assert.match(output, /shop_web +stolen-data.example.net +lookup +\d+ +refused/);
   assert.match(output, /has sent [1-9]\d+ requests, and 0 have failed/);
+  await command([...weft, "lab", "down"]);
+  assert.equal((await command(["pgrep", "-af", "weft-lab/wpoldemo"])).stdout, "", "the dashboard ends with the lab");
 });
