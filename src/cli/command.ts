@@ -1,8 +1,9 @@
-import { parseArgs } from "node:util";
+import { type ParseArgsConfig, parseArgs } from "node:util";
 import { messageOf } from "../base/errors.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { getOwn } from "../base/records.ts";
 import type { OptionValue } from "./option-values.ts";
+import { warn } from "./output.ts";
 
 /** One command of `weft`: arguments, help text and action. */
 export interface Command {
@@ -66,16 +67,16 @@ export class UsageError extends Error {
 }
 
 /** @throws {UsageError} that names the wrong or missing word. */
-export function parseArguments(command: Command, args: readonly string[]): ParsedArguments {
+export function parseArguments(command: Command, args: readonly string[], onWarning = warn): ParsedArguments {
   const { takes = [], options = {} } = command;
   if (command.handsOn !== undefined) return given(args, {});
   const types = Object.entries(options).map(([name, { short, value, isRepeated = false }]) => {
     const type = value === undefined ? "boolean" : "string";
     return [name, { type, multiple: isRepeated, ...(short === undefined ? {} : { short }) }] as const;
   });
-  let parsed: { readonly positionals: readonly string[]; readonly values: Readonly<Record<string, unknown>> };
+  let parsed: ReturnType<typeof parseArgs<ParseArgsConfig>>;
   try {
-    parsed = parseArgs({ args: [...args], options: Object.fromEntries(types), allowPositionals: true });
+    parsed = parseArgs({ args: [...args], options: Object.fromEntries(types), allowPositionals: true, tokens: true });
   } catch (error) {
     throw new UsageError(command, optionProblem(messageOf(error), Object.keys(options)));
   }
@@ -91,7 +92,19 @@ export function parseArguments(command: Command, args: readonly string[]): Parse
   if (extra !== undefined) throw new UsageError(command, `unexpected argument "${extra}"`);
   const line = given(words, parsed.values);
   checkCombination(command, line);
+  for (const [name, option] of Object.entries(options)) {
+    const values = (parsed.tokens ?? []).flatMap((one) =>
+      one.kind === "option" && one.name === name ? one.value : [],
+    );
+    if (option.isRepeated !== true && new Set(values).size > 1) onWarning(repetitionWarning(name, option));
+  }
   return line;
+}
+
+/** This is no error, because scripts may override an option by repeating it. The values may be secrets. */
+function repetitionWarning(name: string, { value = "" }: Option): string {
+  const advice = value.includes(",") ? `; for several, write --${name} ${value}` : "";
+  return `--${name} was given more than once, and only its last value counts${advice}`;
 }
 
 function checkCombination(command: Command, { words, has, value }: ParsedArguments): void {

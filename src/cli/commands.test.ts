@@ -118,3 +118,22 @@ test("every command that lists something has --json", () => {
     assert.ok(!isListing || "json" in options, name);
   }
 });
+
+test("an option that takes one value warns if another one is lost", () => {
+  const parse = (line: string, option: string) => {
+    const { command, rest } = findCommand(line.split(" "));
+    const warnings: string[] = [];
+    return [parseArguments(command, rest, (text) => warnings.push(text)).value(option), ...warnings];
+  };
+  assert.deepEqual(parse("http enable --constraint a --constraint=b", "constraint"), [
+    "b",
+    "--constraint was given more than once, and only its last value counts; for several, write --constraint EXPR,...",
+  ]);
+  assert.deepEqual(parse("registry login -u a --username b --password-stdin example.com", "username"), [
+    "b",
+    "--username was given more than once, and only its last value counts",
+  ]);
+  assert.deepEqual(parse("http enable --constraint a --constraint a", "constraint"), ["a"]);
+  assert.deepEqual(parse("peer add alice --network a --network b", "network"), ["a,b"]);
+  assert.deepEqual(parse("flows --json --json", "json"), ["true"]);
+});
