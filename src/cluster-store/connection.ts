@@ -1,4 +1,4 @@
-import { Hub, withSignal } from "../base/async.ts";
+import { Hub } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
@@ -25,11 +25,9 @@ export class Connection {
   readonly #back = new Hub<void>();
   /** Aborts when the store goes away. */
   #here = new AbortController();
-  #isBack = Promise.withResolvers<void>();
 
   constructor(deps: ConnectionDeps) {
     this.#deps = deps;
-    this.#isBack.resolve();
   }
 
   get isAway(): boolean {
@@ -52,7 +50,7 @@ export class Connection {
     const { reason } = this.#here.signal;
     const limit = this.#deps.clock.timeout(limitMs);
     try {
-      await withSignal(this.#isBack.promise, AbortSignal.any([signal, limit]));
+      await this.#back.until(() => !this.isAway, AbortSignal.any([signal, limit]));
     } catch (error) {
       throw signal.aborted ? error : reason;
     }
@@ -74,7 +72,7 @@ export class Connection {
   async keep(act: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        await withSignal(this.#isBack.promise, signal);
+        await this.#back.until(() => !this.isAway, signal);
         await this.use(act, signal);
       } catch (error) {
         if (signal.aborted) return;
@@ -85,7 +83,6 @@ export class Connection {
 
   #lose(here: AbortController, error: unknown): void {
     if (here !== this.#here || here.signal.aborted) return;
-    this.#isBack = Promise.withResolvers<void>();
     this.#deps.log.warn("the cluster store does not answer; networks keep working", { reason: messageOf(error) });
     here.abort(error);
     this.#deps.scope.run("cluster-store-probe", (signal) => this.#probe(signal));
@@ -103,7 +100,6 @@ export class Connection {
         continue;
       }
       this.#here = new AbortController();
-      this.#isBack.resolve();
       log.info("the cluster store answers again", { awayMs: Math.round(clock.now() - since) });
       this.#back.emit();
       return;

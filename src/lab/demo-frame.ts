@@ -1,7 +1,8 @@
 // All demos have this in common: a lab that starts afresh, and at the end a way to go on.
 import { hostname } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
+import { systemClock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
+import { retry } from "../base/retry.ts";
 import { type Print, run } from "../host/mod.ts";
 import { openDashboard } from "./dashboard.ts";
 import { labDown, labEnv, labHosts, labUp } from "./lab.ts";
@@ -87,13 +88,7 @@ function printPages(pages: readonly DemoPage[], print: Print): void {
 
 /** Tries a page for some seconds, because a service may only just have started. Undefined if it can be opened. */
 export async function problemOf(url: string, ...options: readonly string[]): Promise<string | undefined> {
-  for (let tries = 10; ; tries--) {
-    try {
-      await run(["curl", "--silent", "--show-error", "--fail", "--max-time", "5", ...options, url]);
-      return undefined;
-    } catch (error) {
-      if (tries === 0) return messageOf(error);
-      await sleep(500);
-    }
-  }
+  const request = () => run(["curl", "--silent", "--show-error", "--fail", "--max-time", "5", ...options, url]);
+  const retries = { clock: systemClock, backoff: { firstMs: 500, maxMs: 500 }, maxAttempts: 11 };
+  return await retry(request, retries, new AbortController().signal).then(() => undefined, messageOf);
 }

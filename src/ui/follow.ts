@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type InputOf, pathOf, type ResponseOf, type RouteName } from "../api/contract/mod.ts";
 import { hasCode, messageOf } from "../base/errors.ts";
 import { getOwn } from "../base/records.ts";
+import { Wakeup } from "../base/wakeup.ts";
 import {
   containerView,
   type DockerContainer,
@@ -244,28 +245,25 @@ class Poller {
   readonly #signal: AbortSignal;
   /** The ids to read for each kind; undefined: all. */
   #wanted = new Map<Kind, Set<string> | undefined>();
-  #woken = Promise.withResolvers<void>();
+  readonly #wakeup = new Wakeup();
 
   constructor(daemon: Daemon, host: HostView, report: (message: Message) => void, signal: AbortSignal) {
     this.#daemon = daemon;
     this.#host = host;
     this.#report = report;
     this.#signal = signal;
-    signal.addEventListener("abort", () => this.#woken.resolve(), { once: true });
   }
 
   again(kind: Kind, id: string | undefined): void {
     const ids = this.#wanted.has(kind) ? this.#wanted.get(kind) : new Set<string>();
     const isAll = id === undefined || ids === undefined || ids.size >= maximumIds;
     this.#wanted.set(kind, isAll ? undefined : ids.add(id));
-    this.#woken.resolve();
+    this.#wakeup.notify();
   }
 
   async run(): Promise<void> {
     for (;;) {
-      await this.#woken.promise;
-      this.#signal.throwIfAborted();
-      this.#woken = Promise.withResolvers();
+      await this.#wakeup.wait(this.#signal);
       const wanted = this.#wanted;
       this.#wanted = new Map();
       await Promise.all(

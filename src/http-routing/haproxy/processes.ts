@@ -1,5 +1,4 @@
 import { watch } from "node:fs";
-import { withSignal } from "../../base/async.ts";
 import { Condition } from "../../base/condition.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
 import { files } from "./config.ts";
@@ -23,19 +22,15 @@ export class Processes {
     this.#isWatching = true;
     const watcher = watch(this.#folder.path, { persistent: false, signal }, (_event, name) => {
       if (name === `${files.config}.${statusSuffixes.crashed}`) this.#onCrash();
-      if (name === `${files.config}.${statusSuffixes.processes}`) this.#notify();
+      if (name === `${files.config}.${statusSuffixes.processes}`) this.#changed.notify();
     });
     // The directory cannot be watched any more, because the container has ended.
-    watcher.on("error", () => this.#notify());
+    watcher.on("error", () => this.#changed.notify());
   }
 
   /** Resolves when all HAProxy processes but the newest have ended, and with them the requests that they had begun. */
-  async alone(signal: AbortSignal): Promise<void> {
-    for (;;) {
-      const changed = this.#changed.next();
-      if (this.#count() <= 1) return;
-      await withSignal(changed, signal);
-    }
+  alone(signal: AbortSignal): Promise<void> {
+    return this.#changed.until(() => this.#count() <= 1, signal);
   }
 
   /** Why HAProxy refused the configuration of the start with this name; undefined if it did not. */
@@ -55,9 +50,5 @@ export class Processes {
     } catch {
       return "";
     }
-  }
-
-  #notify(): void {
-    this.#changed.notify();
   }
 }

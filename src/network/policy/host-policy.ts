@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { withSignal } from "../../base/async.ts";
+import type { Hub } from "../../base/async.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import { ipv6For } from "../drivers/overlay/mod.ts";
 import type { FlowEvent } from "../flows/model.ts";
@@ -53,7 +53,7 @@ export function policyDigest(workloads: Iterable<ServiceWorkload | undefined>): 
 
 interface Settings {
   all(): Iterable<ServiceSettings>;
-  readonly changes: { listen(listener: () => void): Disposable };
+  readonly changes: Pick<Hub<unknown>, "until">;
 }
 
 export function hostPolicy(components: {
@@ -100,11 +100,8 @@ export function hostPolicy(components: {
     hostAddresses: policy.hostAddresses,
     watchHostAddresses: (listener) => policy.hostsChanged.listen(listener),
     async inForce(digest, signal) {
-      while (policyDigest([...settings.all()].map(({ workload }) => workload)) !== digest) {
-        const changed = Promise.withResolvers<void>();
-        using _listener = settings.changes.listen(changed.resolve);
-        await withSignal(changed.promise, signal);
-      }
+      const isCurrent = () => policyDigest([...settings.all()].map(({ workload }) => workload)) === digest;
+      await settings.changes.until(isCurrent, signal);
       await policy.inForce();
     },
   };

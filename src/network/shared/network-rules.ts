@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { Hub, withSignal } from "../../base/async.ts";
+import { Hub } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -50,11 +50,7 @@ export class NetworkRules {
   /** Resolves when networks have these labels, which are given by id. @throws if one could not be stored. */
   async settle(wanted: Readonly<Record<string, Labels>>, signal: AbortSignal): Promise<void> {
     for (const [id, labels] of Object.entries(wanted)) {
-      while (!isDeepStrictEqual(this.#labels.get(id), labels)) {
-        const changed = Promise.withResolvers<void>();
-        using _listener = this.#changes.listen(changed.resolve);
-        await withSignal(changed.promise, signal);
-      }
+      await this.#changes.until(() => isDeepStrictEqual(this.#labels.get(id), labels), signal);
       await this.#loop.ready(id);
     }
   }
