@@ -1,5 +1,5 @@
 // The source guard: a table of the bridge family that lets a container's port pass only frames with the container's own
-// addresses (reference: network-policy 1). Rules that trust a source address belong behind it.
+// addresses. Rules that trust a source address belong behind it.
 import { createHash } from "node:crypto";
 import { familyOf, type IpAddress, ipFromBytes, ipToBytes, type MacAddress, macToBytes } from "../../base/ip.ts";
 import {

@@ -1,5 +1,5 @@
 /*
- * The table that judges packets (reference: network-policy 2). Its chains are fixed, and all rules are elements.
+ * The table that judges packets. Its chains are fixed, and all rules are elements.
  *
  * Each packet is judged, by the addresses and the port with which its connection began. So answers pass, and removing an
  * element cuts the connections that it allowed. Two kinds of numbers are looked up, into `meta priority`:
