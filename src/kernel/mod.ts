@@ -18,7 +18,6 @@ export * from "./kernel.ts";
 export * from "./model.ts";
 export { moduleRemedy } from "./modules.ts";
 export { mainTable } from "./netlink/route.ts";
-export { hostNamespaceId, namespaceId } from "./netns/identity.ts";
 export type { ForeignChainName, ForeignChains } from "./nftables/foreign.ts";
 export { notifyServiceManager } from "./notify.ts";
 export { type HostKernel, openKernel } from "./open.ts";

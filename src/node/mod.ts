@@ -4,7 +4,6 @@
  */
 
 export { type ImportedMember, storeImportedMember } from "./imported-member.ts";
-export { openPeerTable } from "./peers/peer-table.ts";
 export type { SwarmOptions } from "./swarm-options.ts";
 export { measureTraffic, mountJson, type TaskEngine, trafficHandlers } from "./tasks/mod.ts";
 

@@ -56,14 +56,12 @@ const restoreReport = namedObject("RestoreReport", {
   contents: backupContents,
   warnings: z.array(z.string()).describe("The things that could not be restored, described for a person."),
 });
-export type RestoreReport = JsonOf<typeof restoreReport>;
 
 const volumeRestoreReport = namedObject("VolumeRestoreReport", {
   from: z.string().describe("The host that wrote the backup."),
   createdAt: z.string(),
   node: z.string().nullable().describe("This host's name; null if it is in no swarm."),
 });
-export type VolumeRestoreReport = JsonOf<typeof volumeRestoreReport>;
 
 const keyHeader = z.object({
   "Weft-Backup-Key": z.string().optional().describe("The passphrase or unlock key, in base64."),

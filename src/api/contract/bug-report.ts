@@ -2,7 +2,7 @@ import * as z from "zod";
 import { doctorReport } from "./doctor.ts";
 import { encryptionResponse } from "./encryption.ts";
 import { firewallReport } from "./firewall.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+import { namedObject, type Operations } from "./schema.ts";
 
 const bugReport = namedObject("BugReport", {
   time: z.string(),
@@ -116,7 +116,6 @@ const bugReport = namedObject("BugReport", {
   ),
   log: z.array(z.string()),
 });
-export type BugReport = JsonOf<typeof bugReport>;
 
 export const bugReportOperations = {
   "GET /weft/bugreport": { summary: "Collect facts for the maintainers, without secrets", response: bugReport },

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+import { namedObject, type Operations } from "./schema.ts";
 
 const forwardTarget = namedObject("ForwardTarget", {
   id: z.string(),
@@ -7,7 +7,6 @@ const forwardTarget = namedObject("ForwardTarget", {
   nodeId: z.string(),
   hostname: z.string(),
 });
-export type ForwardTarget = JsonOf<typeof forwardTarget>;
 
 const targetQuery = z.object({ target: z.string().describe("A service or container.") });
 

@@ -43,12 +43,10 @@ const networkReport = namedObject("NetworkReport", {
   nodes: z.array(policyNodeStatus),
   warnings: z.array(z.string()),
 });
-export type NetworkReport = JsonOf<typeof networkReport>;
 
 const lockReport = namedObject("LockReport", {
   unprotected: z.array(z.string()).describe("The services of the stack whose rules are not enforced."),
 });
-export type LockReport = JsonOf<typeof lockReport>;
 
 const checkStep = namedObject("CheckStep", {
   side: z.enum(["clients", "from", "to"]),

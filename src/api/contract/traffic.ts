@@ -20,7 +20,6 @@ const trafficRow = namedObject("TrafficRow", {
   sent: z.number(),
   talks: z.array(trafficFlow).optional(),
 });
-export type TrafficRow = JsonOf<typeof trafficRow>;
 
 const nodeTraffic = namedObject("NodeTraffic", {
   nodeId: z.string(),

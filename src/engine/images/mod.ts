@@ -3,7 +3,7 @@
  * folder knows nothing about containers; callers say who uses an image.
  */
 export { createdMs } from "./age.ts";
-export { decompress, detectCompression, drained } from "./archive.ts";
+export { decompress, detectCompression } from "./archive.ts";
 export type { BuiltImage, BuiltLayer, LayerArchive, OpenLayers } from "./built-layers.ts";
 export { chainIds, decodeConfig, decodeManifest, digestOf, mediaTypes } from "./codec.ts";
 export { diffContainer, readOnlyMounts } from "./container-layer.ts";
@@ -24,11 +24,9 @@ export { linkLabels, linkTo } from "./links.ts";
 export { hostPlatform, type Platform, parsePlatform, platformString, selectPlatform } from "./platform.ts";
 export {
   canonicalString,
-  familiarName,
   familiarString,
   parseReference,
   type Reference,
-  repositoryName,
   withDefaultTag,
 } from "./reference.ts";
 export { authBody, parseRegistryAuth } from "./registry/credentials.ts";

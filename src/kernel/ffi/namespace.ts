@@ -1,4 +1,4 @@
-import { fstatSync, openSync } from "node:fs";
+import { openSync } from "node:fs";
 import { InvariantError } from "../../base/errors.ts";
 import { setNamespace, systemError } from "./libc.ts";
 
@@ -8,11 +8,6 @@ let original: number | undefined;
 export function ownNamespaceFd(): number {
   original ??= openSync("/proc/thread-self/ns/net", "r");
   return original;
-}
-
-/** The inode of a network namespace. It is the same for all descriptors of one namespace. */
-export function namespaceInode(fd: number): number {
-  return fstatSync(fd).ino;
 }
 
 /**

@@ -12,9 +12,6 @@ import { familyOf, type IpAddress, ipFromBytes, ipToBytes } from "../../base/ip.
  *   xfrm_lifetime_cur (32)  u64: 0 bytes   8 packets   16 made at   24 first used at (seconds since 1970)
  */
 export const selectorBytes = 56;
-export const idBytes = 24;
-export const lifetimeBytes = 64;
-export const usedBytes = 32;
 
 export const XFRMA = {
   ALG_CRYPT: 2,
