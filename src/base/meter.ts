@@ -18,7 +18,7 @@ export type Occurrence =
   | { readonly kind: "stall"; readonly stalledMs: number }
   /** A container has requested a name. `rcode` is the code of the answer (RFC 1035 s4.1.1). */
   | { readonly kind: "dns"; readonly source: "internal" | "external"; readonly rcode: number }
-  /** The flow log has recorded connections. `service` is the one whose label has judged them. */
+  /** The flow log has recorded connections. `service` is the one whose label has evaluated them. */
   | {
       readonly kind: "flow";
       readonly service: string;

@@ -4,7 +4,7 @@ import type { Flow } from "./model.ts";
 const skewMs = 5000;
 
 /**
- * Both the caller's rules and the callee's judge a connection, so it can be recorded twice. This leaves one `allowed`
+ * Both the caller's rules and the callee's evaluate a connection, so it can be recorded twice. This leaves one `allowed`
  * row for each pair and port, with the connections that neither side objected to. Other rows stay, because each names
  * a label that lacks an entry. Pure.
  */

@@ -50,8 +50,8 @@ export class HostFlows implements AsyncDisposable {
     const nowMs = clock.wall().getTime();
     const flows = events.map((event) => flowOf(event, nowMs));
     for (const { from, to, side, verdict, connections } of flows) {
-      const judge = side === "to" ? from : to;
-      const service = judge.kind === "service" ? judge.name : "";
+      const owner = side === "to" ? from : to;
+      const service = owner.kind === "service" ? owner.name : "";
       meter.count(
         verdict === "unknown" ? { kind: "flows-dropped" } : { kind: "flow", service, side, verdict, connections },
       );

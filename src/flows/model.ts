@@ -96,7 +96,7 @@ export interface FlowsReport {
   readonly missingNodes: readonly MissingNode[];
 }
 
-/** All that rules are suggested from. `flows` has a row for each side that has judged a connection. */
+/** All that rules are suggested from. `flows` has a row for each side that has evaluated a connection. */
 export interface AuditReport extends FlowsReport {
   /** The open connections and remembered lookups of audited containers, which may be older than the log. */
   readonly current: readonly Flow[];

@@ -18,7 +18,7 @@ export interface Flows {
   /** Includes the flows that the kernel has not reported yet. */
   audit(filter: FlowFilter, signal: AbortSignal): Promise<AuditReport>;
   /**
-   * Publishes new flows, with a row for each side that has judged, until the signal aborts. The first report has no flows, and means that all nodes listen. A
+   * Publishes new flows, with a row for each side that has evaluated, until the signal aborts. The first report has no flows, and means that all nodes listen. A
    * node is reported as missing once for each outage. While `publish` is pending, the nodes hold their flows back.
    */
   follow(filter: FlowFilter, publish: (report: FlowsReport) => Promise<void>, signal: AbortSignal): Promise<void>;

@@ -31,7 +31,7 @@ export interface NetworksOptions {
   /** Returns the node's swarm. It is called each time, because the node can join and leave swarms. */
   readonly swarm: () => SwarmNetworks;
   readonly peerTable: PeerTable;
-  /** Receives the connections that network policy has judged. */
+  /** Receives the connections that network policy has evaluated. */
   readonly onFlows?: (events: readonly FlowEvent[]) => void;
   /** Whether ports are also published on IPv6; found out if not given. */
   readonly hasIpv6?: boolean;

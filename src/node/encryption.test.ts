@@ -97,14 +97,14 @@ describe("a swarm with nodes that cannot encrypt", () => {
 
   it("a Windows node gets no task of an encrypted network and no attachment to it, and the reason is given", async () => {
     const { tokens } = await manager.swarm.inspect();
-    const surroundings = { clock: systemClock, log: silentLog, random: systemRandom };
+    const deps = { clock: systemClock, log: silentLog, random: systemRandom };
     const { credentials, identity } = await enrol(
       { remoteAddresses: [managerAddress], token: tokens.worker, availability: NodeSpec_Availability.ACTIVE },
-      surroundings,
+      deps,
       signal,
     );
     const agent = new Agent({
-      ...surroundings,
+      ...deps,
       remotes: new Remotes([{ nodeId: "", address: managerAddress }]),
       connect: ({ address }) =>
         dialManager(address, {

@@ -52,8 +52,8 @@ export function checkConnection(
     end.kind === "participant" ? identityKeys(end.participant.identity) : [],
   );
   const exists: KeyExists = (key) => ownKeys.includes(key) || known(key);
-  const step = (judge: Participant, on: PolicyNetwork | undefined, side: Side, party: Party) =>
-    stepOf(judge, on, { side, party, target }, exists);
+  const step = (owner: Participant, on: PolicyNetwork | undefined, side: Side, party: Party) =>
+    stepOf(owner, on, { side, party, target }, exists);
   if (from.kind === "outside")
     return reportOf(to.kind === "outside" ? [] : [step(to.participant, undefined, "clients", from)]);
   if (to.kind === "outside") return reportOf([step(from.participant, undefined, "to", to)]);
@@ -79,15 +79,15 @@ function reportOf(steps: readonly CheckStep[]) {
 }
 
 function stepOf(
-  judge: Participant,
+  owner: Participant,
   on: PolicyNetwork | undefined,
   connection: Connection,
   exists: KeyExists,
 ): CheckStep {
   const { side } = connection;
-  const { identity } = judge;
+  const { identity } = owner;
   const label = policyLabels[side];
-  const decision = decide(effectivePolicy(judge, judge.networks, on), connection, exists);
+  const decision = decide(effectivePolicy(owner, owner.networks, on), connection, exists);
   const { verdict } = decision;
   if (decision.verdict === "allowed") {
     const { by } = decision;
@@ -103,7 +103,7 @@ function stepOf(
     .join(", and ");
   const rule = ruleFor(identity, connection);
   if (rule === undefined) return { side, verdict, reason };
-  const present = acceptedPolicy(judge.labels)[side] ?? decision.lists.find(({ isDefault }) => isDefault)?.rules ?? [];
+  const present = acceptedPolicy(owner.labels)[side] ?? decision.lists.find(({ isDefault }) => isDefault)?.rules ?? [];
   const value = `${label}=${formatRules([...present, rule])}`;
   const command =
     identity.kind === "service"

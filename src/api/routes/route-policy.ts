@@ -3,7 +3,7 @@ import { checkConnection } from "../../policy/mod.ts";
 import { isProxyService, workloadOfService } from "../../swarm/mod.ts";
 import type { ApiModules } from "../modules.ts";
 
-/** Judges the connections of HTTP proxies to services, as `weft policy check` does. */
+/** Evaluates the connections of HTTP proxies to services, as `weft policy check` does. */
 export async function routeRefusal({ swarm, networks }: Pick<ApiModules, "swarm" | "networks">): Promise<RouteRefusal> {
   const specs = new Map((await networks.list()).map(({ id, spec }) => [id, spec]));
   const proxies = (await swarm.control().services()).filter(isProxyService);

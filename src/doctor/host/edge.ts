@@ -9,13 +9,13 @@ export const edgeChecks: readonly HostCheck[] = [
     name: "floating addresses",
     seen: ({ edge }) =>
       edge?.addresses.map(({ address, holder }) => `${address} on ${holder ?? "no node"}`).join(", ") || "not used",
-    find: ([, { edge }]) => (edge?.addresses ?? []).flatMap(judgeAddress),
+    find: ([, { edge }]) => (edge?.addresses ?? []).flatMap(addressCauses),
   },
   {
     name: "egress",
     seen: ({ edge }) => `${edge?.blockedEgress.length ?? 0} services on this host lack their gateway`,
     find: ([, { edge }]) => [
-      ...(edge?.blockedEgress ?? []).map(judgeEgress),
+      ...(edge?.blockedEgress ?? []).map(egressCause),
       ...(edge?.failedGateways ?? []).map(({ address, error }) =>
         cause("WEFT804", "error", {
           what: `this node cannot be the gateway for connections that leave from ${address}`,
@@ -58,7 +58,7 @@ export const edgeChecks: readonly HostCheck[] = [
   },
 ];
 
-function judgeAddress({ address, holder, standby, unable }: AddressStatus): readonly Cause[] {
+function addressCauses({ address, holder, standby, unable }: AddressStatus): readonly Cause[] {
   const evidence = unable.map(({ node, reason }) => `${node}: ${reason}`);
   if (holder === null) {
     const remedy = "fix what the lines above name on one node, which then takes the address by itself";
@@ -69,7 +69,7 @@ function judgeAddress({ address, holder, standby, unable }: AddressStatus): read
   return [cause("WEFT802", "warning", { what, evidence, remedy: "fix what the lines above name on another node" })];
 }
 
-function judgeEgress({ service, egress }: BlockedEgress): Cause {
+function egressCause({ service, egress }: BlockedEgress): Cause {
   const gateway = /^service:(.+)/.exec(egress)?.[1];
   const [found, remedy] =
     gateway === undefined

@@ -30,7 +30,7 @@ export const marks = {
   bypass: { where: ["host"], on: "packet", ...bit(0x04000000), purpose: "Set by an administrator's rules, to pass the table `weft`" },
   forged: { where: ["host"], on: "packet", ...bit(0x08000000), purpose: "The source does not belong on the masqueraded bridge that the packet came from" },
   reversed: { where: ["host", "overlay"], on: "connection", ...bit(0x10000000), purpose: "Tracking began with a packet from the server" },
-  judgedEarly: { where: ["host"], on: "connection", ...bit(0x20000000), purpose: "Network policy has reported the first packet before translation" },
+  reportedEarly: { where: ["host"], on: "connection", ...bit(0x20000000), purpose: "Network policy has reported the first packet before translation" },
   sourceRouted: { where: ["host"], on: "connection", ...bit(0x40000000), purpose: "A client of a published port called an address that has routing rules of its own" },
   calledAddress: { where: ["host"], on: "packet", value: 0x01003000, mask: 0x01003000, data: 0x7f, purpose: "Which of those addresses it called, or 0 for a call by the host itself" },
   // compat: dockerd's number, which is also the reqid of IPsec states (reference: network-data-plane 3.4)

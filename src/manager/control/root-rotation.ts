@@ -68,7 +68,7 @@ export class RootRotation implements Disposable {
       if (change.kind === "cluster" && change.after !== undefined) this.#setRoot(change.after);
       if (change.kind !== "node") continue;
       if (change.after === undefined) this.#pending.delete(change.id);
-      else this.#judge(change.after);
+      else this.#checkNode(change.after);
     }
     // A complete rotation ends at once. Otherwise the remaining nodes get the keys in groups.
     if (this.#isComplete()) this.#reconcile();
@@ -85,7 +85,7 @@ export class RootRotation implements Disposable {
     this.#pending.clear();
     this.#fetching.clear();
     this.#notified.clear();
-    for (const node of objects.list("node")) this.#judge(node);
+    for (const node of objects.list("node")) this.#checkNode(node);
     if (rootCa.rootRotation !== undefined) {
       log.info("the root CA is being rotated", {
         to: digestOfRoot(rootCa.rootRotation.caCert),
@@ -96,7 +96,7 @@ export class RootRotation implements Disposable {
     this.#scheduleReconcile(0);
   }
 
-  #judge(node: Node): void {
+  #checkNode(node: Node): void {
     if (this.#wanted === undefined) return;
     const isPending =
       reportedIssuer(node) === undefined ? this.#root?.rootRotation !== undefined : !hasIssuer(node, this.#wanted);

@@ -7,7 +7,7 @@ export type AddressClass = (typeof addressClasses)[number];
 
 export const maxAliases = 8;
 
-/** The time to live that marks the probes of `weft doctor`. A container that uses it is still recorded and judged. */
+/** The time to live that marks the probes of `weft doctor`. A container that uses it is still recorded and filtered. */
 export const probeHopLimit = 171;
 
 /** One end of a connection. `domain` is the name by which a container found an address. */

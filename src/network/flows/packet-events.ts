@@ -101,7 +101,7 @@ export function eventsOf(
     kind: "connection",
     from: client.workload ?? { kind: clientClass === "host" ? "host" : "client", name: client.address },
     protocol,
-    // Who routes directly to a container on the host's bridge is judged by the rules for clients.
+    // Who routes directly to a container on the host's bridge is filtered by the rules for clients.
     side: report.side === "from" && ns === "host" && clientClass !== undefined ? "clients" : report.side,
     verdict,
     connections: report.weight,

@@ -12,7 +12,7 @@ import { chain, flowLogGroup, hex, marks } from "../../kernel/mod.ts";
 export const flowVerdicts = ["allowed", "audited", "refused"] as const;
 export type FlowVerdict = (typeof flowVerdicts)[number];
 
-/** The label that judges: the caller's `weft.allow.to`, or the callee's `weft.allow.from` or `weft.allow.clients`. */
+/** The label that decides: the caller's `weft.allow.to`, or the callee's `weft.allow.from` or `weft.allow.clients`. */
 export const flowSides = ["to", "from", "clients"] as const;
 export type FlowSide = (typeof flowSides)[number];
 

@@ -1,10 +1,10 @@
-// The table of the bridge family. It pins addresses to ports, so that the judging table can trust them.
+// The table of the bridge family. It pins addresses to ports, so that the filter table can trust them.
 import { familyOf, type MacAddress } from "../../base/ip.ts";
 import { baseChain, type Netns, type NftElement, type NftTable, nftLines, nftTables } from "../../kernel/mod.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
 import { guardTable, portElements } from "../firewall/source-guard-table.ts";
 import type { Endpoint } from "../model.ts";
-import { policyTableName } from "./judge-table.ts";
+import { policyTableName } from "./filter-table.ts";
 import { addressesOf } from "./members.ts";
 
 const discovery = "ip6 hoplimit 255 icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept";
@@ -42,7 +42,7 @@ export function bridgeTable(ns: Netns): NftTable {
 }
 
 /**
- * On ingress, a task with rules exchanges packets only with the nodes that judge clients. Other tasks there, and nodes
+ * On ingress, a task with rules exchanges packets only with the nodes that filter clients. Other tasks there, and nodes
  * of other engines, would be ways round its rules.
  */
 export const ingressTable: NftTable = {

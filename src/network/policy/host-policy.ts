@@ -39,7 +39,7 @@ export interface HostPolicy {
   inForce(digest: string, signal: AbortSignal): Promise<void>;
 }
 
-/** Equal on all nodes that judge by the same services. */
+/** Equal on all nodes that filter by the same services. */
 export function policyDigest(workloads: Iterable<ServiceWorkload | undefined>): string {
   const lines = [...workloads].flatMap((workload) => {
     if (workload === undefined) return [];

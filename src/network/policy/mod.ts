@@ -1,5 +1,5 @@
 /**
- * Network policy: what the labels `weft.allow.…` mean, and the kernel's tables that enforce them. Each host judges its
+ * Network policy: what the labels `weft.allow.…` mean, and the kernel's tables that enforce them. Each host filters for its
  * own containers. This file has the pure part, for other modules.
  */
 

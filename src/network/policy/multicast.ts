@@ -1,7 +1,7 @@
 /*
  * Multicast and broadcast under `weft.allow.from`. A bridge copies such a packet for each port, and each copy passes the
- * judging table, which does not see the port. So this table writes the receiver's address into the copy's destination.
- * The judging table decides and reports by that address, and puts the group's back. Where rules may not write
+ * filter table, which does not see the port. So this table writes the receiver's address into the copy's destination.
+ * The filter table decides and reports by that address, and puts the group's back. Where rules may not write
  * headers, this table is left out, and bridge-table.ts drops all such packets to a container that limits its callers.
  */
 import { type Cidr, familyOf, lastAddress } from "../../base/ip.ts";

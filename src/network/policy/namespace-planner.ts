@@ -8,14 +8,14 @@ import type { Network } from "../model.ts";
 import type { Workload } from "../owner.ts";
 import { ingressSandboxId } from "../scope.ts";
 import { bridgeElements, bridgeTable, ingressElements, ingressTable } from "./bridge-table.ts";
+import { filterTable } from "./filter-table.ts";
 import { identityKeys } from "./identity.ts";
-import { judgeTable } from "./judge-table.ts";
 import { acceptedPolicy } from "./labels.ts";
 import { isImplicit, isLimited, type LocalMember, type Members, ownerOf } from "./members.ts";
 import { multicastElements, multicastTable } from "./multicast.ts";
-import { judgeElement } from "./port-lists.ts";
+import { filterElement } from "./port-lists.ts";
 import { type PortProtocol, sides } from "./rules.ts";
-import { Subject, type SubjectRules, type Surroundings } from "./subject.ts";
+import { type RuleContext, Subject, type SubjectRules } from "./subject.ts";
 import { covers, type EffectivePolicy, type RuleList } from "./verdict.ts";
 
 /** A network in the namespace. */
@@ -44,20 +44,20 @@ export interface NamespaceState extends HeaderWrites {
   readonly hosts: () => ReadonlySet<IpAddress>;
   /** The connections that a sandbox had when it got its policy. */
   readonly olderConnections: (sandboxId: string) => readonly OpenConnection[];
-  readonly namesOf: (workloadId: string) => Surroundings["names"];
+  readonly namesOf: (workloadId: string) => RuleContext["names"];
 }
 
 export interface NamespacePlan {
   readonly objects: readonly KernelObject[];
-  /** Whether the namespace has the judging table. */
-  readonly isJudging: boolean;
+  /** Whether the namespace has the filter table. */
+  readonly hasFilterTable: boolean;
   /** The ids of the networks whose members the plan depends on. */
   readonly networkIds: ReadonlySet<string>;
 }
 
 type Parts = Map<string, readonly NftElement[]>;
 
-const noNames: Surroundings["names"] = new Map();
+const noNames: RuleContext["names"] = new Map();
 
 /**
  * Plans the objects of one namespace. It has no effects, but remembers its numbers from one plan to the next, so that
@@ -93,31 +93,31 @@ export class NamespacePlanner {
         policy: state.members.policyOf(member),
       }));
       const guarded = this.#guardElements(state.members, network, locals);
-      const judged = locals.flatMap(({ member, policy }) => (policy === undefined ? [] : [{ member, policy }]));
+      const withPolicy = locals.flatMap(({ member, policy }) => (policy === undefined ? [] : [{ member, policy }]));
       for (const element of guarded) guards.set(`${element.set} ${element.key}`, element);
-      if (guarded.length + judged.length > 0) networkIds.add(network.id);
-      if (judged.length === 0) continue;
-      this.#addNetwork(draft, planned, judged);
+      if (guarded.length + withPolicy.length > 0) networkIds.add(network.id);
+      if (withPolicy.length === 0) continue;
+      this.#addNetwork(draft, planned, withPolicy);
       // Containers cannot reach each other on docker_gwbridge in any case.
       if (isImplicit(network)) continue;
       const subnets = network.pools.map(({ subnet }) => subnet);
       receivers.set(
         network.id,
-        judged.flatMap(({ member }) => multicastElements(member, subnets)),
+        withPolicy.flatMap(({ member }) => multicastElements(member, subnets)),
       );
       filters.push(...bridges.map((link) => ({ kind: "bridge-filter", ns, link }) as const));
     }
     this.#addPublished(draft);
-    const isJudging = draft.subjects.size > 0;
-    if (isJudging) draft.parts.set("hosts", this.#hostElements(state));
+    const hasFilterTable = draft.subjects.size > 0;
+    if (hasFilterTable) draft.parts.set("hosts", this.#hostElements(state));
     [this.#subjects, this.#identityNumbers] = [draft.subjects, draft.identityNumbers];
     const objects = [
       ...filters,
       ...(guards.size > 0 ? this.#table(bridgeTable(ns), new Map([["all", [...guards.values()]]])) : []),
       ...(receivers.size > 0 && state.writesHeaders ? this.#table(multicastTable, receivers) : []),
-      ...(isJudging ? this.#table(judgeTable(ns === "host" ? "host" : "overlay", state), draft.parts) : []),
+      ...(hasFilterTable ? this.#table(filterTable(ns === "host" ? "host" : "overlay", state), draft.parts) : []),
     ];
-    return { objects, isJudging, networkIds };
+    return { objects, hasFilterTable, networkIds };
   }
 
   #table(table: NftTable, parts: Parts): readonly KernelObject[] {
@@ -130,19 +130,19 @@ export class NamespacePlanner {
 
   #planIngress(network: Network, members: Members): NamespacePlan {
     const tasks = localMembers(members, network).filter((member) => isLimited(members.policyOf(member), ...sides));
-    if (tasks.length === 0) return { objects: [], isJudging: false, networkIds: new Set() };
+    if (tasks.length === 0) return { objects: [], hasFilterTable: false, networkIds: new Set() };
     const entries = [...members.on(network.id)].flatMap((member) => {
       if (member.kind === "remote") return member.peer.host?.judgesClients === true ? [member.peer.mac] : [];
       return member.endpoint.sandboxId === ingressSandboxId ? (member.endpoint.mac ?? []) : [];
     });
     const parts = new Map([["all", ingressElements(tasks.map(portOf), entries)]]);
-    return { objects: this.#table(ingressTable, parts), isJudging: false, networkIds: new Set([network.id]) };
+    return { objects: this.#table(ingressTable, parts), hasFilterTable: false, networkIds: new Set([network.id]) };
   }
 
   #guardElements(
     members: Members,
     network: Network,
-    locals: readonly Judged<EffectivePolicy | undefined>[],
+    locals: readonly MemberWithPolicy<EffectivePolicy | undefined>[],
   ): NftElement[] {
     const guardsAll = members.hasEnforcedRules(network);
     return locals.flatMap(({ member, policy }) => {
@@ -155,12 +155,12 @@ export class NamespacePlanner {
     });
   }
 
-  #addNetwork(draft: Draft, { network, bridges }: PlannedNetwork, judged: readonly Judged[]): void {
+  #addNetwork(draft: Draft, { network, bridges }: PlannedNetwork, withPolicy: readonly MemberWithPolicy[]): void {
     const { state, parts } = draft;
     const { byKey, elements } = this.#membersOf(draft, network);
     const subnets = network.pools.map(({ subnet }) => subnet);
     const byAddress = new Map<IpAddress, readonly NftElement[]>();
-    for (const { member, policy } of judged) {
+    for (const { member, policy } of withPolicy) {
       const id = state.members.workloadOf(member.endpoint.owner)?.identity.id ?? member.id;
       const subject = (side: string, lists: Pick<SubjectRules, "inside" | "outside">, names = noNames) =>
         this.#subject(
@@ -186,15 +186,15 @@ export class NamespacePlanner {
       for (const address of member.addresses) {
         const family = familyOf(address);
         byAddress.set(address, [
-          judgeElement(`subjects${family}`, address),
-          judgeElement(`to${family}`, address, to),
-          judgeElement(`from${family}`, address, from),
-          ...(isLimited(policy, "to", "from") ? [judgeElement(`enforced${family}`, address)] : []),
+          filterElement(`subjects${family}`, address),
+          filterElement(`to${family}`, address, to),
+          filterElement(`from${family}`, address, from),
+          ...(isLimited(policy, "to", "from") ? [filterElement(`enforced${family}`, address)] : []),
         ]);
       }
     }
     const filtered =
-      this.#ns === "host" ? bridges.map(quoted).map((name) => judgeElement("filtered", joined(name, name))) : [];
+      this.#ns === "host" ? bridges.map(quoted).map((name) => filterElement("filtered", joined(name, name))) : [];
     parts.set(`network ${network.id}`, [...elements, ...filtered, ...[...byAddress.values()].flat()]);
   }
 
@@ -219,7 +219,7 @@ export class NamespacePlanner {
           identity.id,
           () => this.#identityNumbers.get(identity.id) ?? this.#nextNumber(),
         );
-        elements.push(judgeElement(`identities${familyOf(address)}`, address, found));
+        elements.push(filterElement(`identities${familyOf(address)}`, address, found));
         if (isListed) continue;
       }
       for (const key of identityKeys(identity)) valueFor(byKey, key, () => []).push(found);
@@ -243,8 +243,8 @@ export class NamespacePlanner {
       const subject = this.#subject(draft, name, rules, { members: new Map(), names: noNames, narrow });
       const family = familyOf(hostAddress);
       const element = isUnspecified(hostAddress)
-        ? judgeElement(`clients${family}`, joined(protocol, hostPort), subject)
-        : judgeElement(`clientsAt${family}`, joined(hostAddress, protocol, hostPort), subject);
+        ? filterElement(`clients${family}`, joined(protocol, hostPort), subject)
+        : filterElement(`clientsAt${family}`, joined(hostAddress, protocol, hostPort), subject);
       elements.set(`${element.set} ${element.key}`, element);
     }
     draft.parts.set("published", [...elements.values()]);
@@ -253,8 +253,8 @@ export class NamespacePlanner {
   #hostElements({ networks, hosts }: NamespaceState): readonly NftElement[] {
     const bridges = this.#ns === "host" ? networks.flatMap(({ bridges, isOurs }) => (isOurs ? bridges : [])) : [];
     return [
-      ...[...hosts()].map((address) => judgeElement(`hosts${familyOf(address)}`, address)),
-      ...bridges.map((name) => judgeElement("bridges", quoted(name))),
+      ...[...hosts()].map((address) => filterElement(`hosts${familyOf(address)}`, address)),
+      ...bridges.map((name) => filterElement("bridges", quoted(name))),
     ];
   }
 
@@ -263,7 +263,7 @@ export class NamespacePlanner {
     { state, parts, subjects }: Draft,
     name: string,
     rules: SubjectRules,
-    options: Pick<Surroundings, "members" | "names"> & {
+    options: Pick<RuleContext, "members" | "names"> & {
       readonly narrow?: (lists: readonly RuleList[]) => readonly RuleList[];
     },
   ): number {
@@ -299,7 +299,7 @@ interface Draft {
   readonly identityNumbers: Map<string, number>;
 }
 
-interface Judged<Policy = EffectivePolicy> {
+interface MemberWithPolicy<Policy = EffectivePolicy> {
   readonly member: LocalMember;
   readonly policy: Policy;
 }
@@ -310,7 +310,7 @@ function olderElements(connections: readonly OpenConnection[], { pools }: Networ
     const isInside = pools.some(({ subnet }) => contains(subnet, local.address) && contains(subnet, remote.address));
     if (!isInside || local.port === remote.port) return [];
     const [server, client] = isServer ? [local, remote] : [remote, local];
-    return judgeElement(`older${familyOf(local.address)}`, joined(local.address, server.port, client.port));
+    return filterElement(`older${familyOf(local.address)}`, joined(local.address, server.port, client.port));
   });
   return [...new Map(elements.map((element) => [element.key, element])).values()];
 }

@@ -177,8 +177,8 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   async setMeshPort(key: string, port: (ServicePort & { readonly serviceId: string }) | undefined): Promise<void> {
     const services = this.#meshPorts.set(key, port);
     const hasPolicy = (id: string) => MeshPorts.policyOf(id, this.#members) !== undefined;
-    const isJudging = this.#namespaces.get(hostKey)?.plan?.isJudging === true;
-    if (services.some(hasPolicy) || (isJudging && services.length > 0)) this.#loop.mark([hostKey]);
+    const hasFilterTable = this.#namespaces.get(hostKey)?.plan?.hasFilterTable === true;
+    if (services.some(hasPolicy) || (hasFilterTable && services.length > 0)) this.#loop.mark([hostKey]);
     if (port !== undefined && hasPolicy(port.serviceId)) await this.#loop.ready(hostKey);
   }
 
@@ -254,8 +254,8 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     return host === undefined ? [] : this.#stateOf(hostKey, host).published;
   }
 
-  /** Whether the sandbox's calls are judged. */
-  isJudged(sandboxId: string): boolean {
+  /** Whether the sandbox's calls are filtered. */
+  isFiltered(sandboxId: string): boolean {
     return this.#subjectOf(sandboxId) !== undefined;
   }
 
@@ -354,14 +354,14 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     if (namespace === undefined) return [];
     const isConcerned =
       namespace.plan?.networkIds.has(network.id) === true ||
-      (namespace.plan?.isJudging === true && !namespace.seen.has(network.id)) ||
+      (namespace.plan?.hasFilterTable === true && !namespace.seen.has(network.id)) ||
       (member.kind === "local" && this.#members.policyOf(member) !== undefined) ||
       this.#members.hasEnforcedRules(network);
     if (isConcerned) return [key];
     // A stack's own service hides others of its name, on whichever network it is.
     const owner = ownerOf(member);
     const mayHide = owner?.kind === "container" && owner.identity.service !== undefined;
-    if (mayHide) this.#markWhere(({ plan }) => plan?.isJudging === true);
+    if (mayHide) this.#markWhere(({ plan }) => plan?.hasFilterTable === true);
     return [];
   }
 
@@ -376,7 +376,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
 
   #noteHosts(): void {
     this.#hosts = undefined;
-    this.#markWhere(({ plan }) => plan?.isJudging === true);
+    this.#markWhere(({ plan }) => plan?.hasFilterTable === true);
     this.hostsChanged.emit();
   }
 
@@ -404,14 +404,14 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
       this.#deps.log.error("cannot enforce network policy", { namespace: key, reason: this.problem });
       return;
     }
-    if (plan.isJudging) {
+    if (plan.hasFilterTable) {
       await this.#loadBridgeModule(signal);
       const directory = flowDirectory(this.#sources, { networks, published: state.published });
       const current = () => namespace.flows?.directory ?? directory;
       namespace.flows = { directory, watch: namespace.flows?.watch ?? this.#reporter.watch(namespace.ns, current) };
     }
     await this.#deps.kernel.reconcile(unitOf(key), plan.objects, signal);
-    if (plan.isJudging) return;
+    if (plan.hasFilterTable) return;
     namespace.flows?.watch[Symbol.dispose]();
     namespace.flows = undefined;
   }

@@ -1,24 +1,24 @@
 import type { NftElement } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
-import { policyTableName } from "./judge-table.ts";
+import { policyTableName } from "./filter-table.ts";
 import { type PortProtocol, type Ports, portProtocols } from "./rules.ts";
 
-/** An element of the judging table. */
-export function judgeElement(set: string, key: string | number, value?: number): NftElement {
+/** An element of the filter table. */
+export function filterElement(set: string, key: string | number, value?: number): NftElement {
   const element = { family: "inet", table: policyTableName, set, key: `${key}` } as const;
   return value === undefined ? element : { ...element, value: `${value}` };
 }
 
 /** The elements that put ports into the list with this number. Undefined stands for all protocols and ports. Pure. */
 export function portListElements(list: number, ports: readonly (Ports | undefined)[]): readonly NftElement[] {
-  if (ports.includes(undefined)) return [judgeElement("anyPort", list)];
+  if (ports.includes(undefined)) return [filterElement("anyPort", list)];
   return [
-    ...(ports.some((one) => one?.protocol === "icmp") ? [judgeElement("icmpLists", list)] : []),
+    ...(ports.some((one) => one?.protocol === "icmp") ? [filterElement("icmpLists", list)] : []),
     ...portProtocols.flatMap((protocol) =>
       disjointRanges(ports, protocol).map(([first, last]) =>
         first === last
-          ? judgeElement("single", joined(list, protocol, first))
-          : judgeElement(`${protocol}Ranges`, joined(list, `${first}-${last}`)),
+          ? filterElement("single", joined(list, protocol, first))
+          : filterElement(`${protocol}Ranges`, joined(list, `${first}-${last}`)),
       ),
     ),
   ];

@@ -7,7 +7,7 @@ import { splitAddresses } from "./address-ranges.ts";
 import { type KeyExists, peerKeys } from "./identity.ts";
 import type { Mode } from "./labels.ts";
 import { indexByName } from "./name-index.ts";
-import { judgeElement, portListElements } from "./port-lists.ts";
+import { filterElement, portListElements } from "./port-lists.ts";
 import { formatRule, type Peer, type Ports } from "./rules.ts";
 import { opensAddress, type RuleList } from "./verdict.ts";
 
@@ -21,7 +21,7 @@ export interface SubjectRules {
 }
 
 /** The peers that the rules of a subject can name at the moment. */
-export interface Surroundings {
+export interface RuleContext {
   /** The members of the network by the keys of their identities: numbers on an overlay, addresses on the host. */
   readonly members: ReadonlyMap<string, readonly (number | IpAddress)[]>;
   readonly exists: KeyExists;
@@ -41,8 +41,8 @@ const allowAll: readonly RuleList[] = [{ owner: "", stack: undefined, rules: [{ 
 const classEdges = [...privateRanges, ...specialRanges].map((cidr) => ({ cidr }));
 
 /**
- * Turns the rules of a subject into elements of the judging table. It keeps what follows from the rules alone, so a
- * change of the surroundings costs only the members and names that there are. Changed rules need a new subject.
+ * Turns the rules of a subject into elements of the filter table. It keeps what follows from the rules alone, so a
+ * change of the context costs only the members and names that there are. Changed rules need a new subject.
  */
 export class Subject {
   readonly number: number;
@@ -75,15 +75,15 @@ export class Subject {
     const domains = this.#outside.filter(({ peer }) => peer.kind === "dns");
     this.#covering = domains.length === 0 ? undefined : indexByName(domains);
     this.#fixed = isOpen
-      ? [judgeElement("anyPort", this.number)]
-      : [...(mode === "audit" ? [judgeElement("audited", this.number)] : []), ...this.#addressElements(subnets)];
+      ? [filterElement("anyPort", this.number)]
+      : [...(mode === "audit" ? [filterElement("audited", this.number)] : []), ...this.#addressElements(subnets)];
   }
 
   /** The subject's elements, in named parts. A part that has not changed is the same object. */
-  parts(surroundings: Surroundings): readonly (readonly [string, readonly NftElement[]])[] {
-    const peers = [...this.#namedPeers(surroundings)].map(([peer, rules]) => {
+  parts(context: RuleContext): readonly (readonly [string, readonly NftElement[]])[] {
+    const peers = [...this.#namedPeers(context)].map(([peer, rules]) => {
       const set = typeof peer === "number" ? "members" : `exact${familyOf(peer)}`;
-      return judgeElement(set, joined(this.number, peer), this.#portList(rules));
+      return filterElement(set, joined(this.number, peer), this.#portList(rules));
     });
     return [
       [`rules ${this.number}`, this.#fixed],
@@ -92,7 +92,7 @@ export class Subject {
     ];
   }
 
-  #namedPeers({ members, exists, names, isHost }: Surroundings): ReadonlyMap<number | IpAddress, PeerRules[]> {
+  #namedPeers({ members, exists, names, isHost }: RuleContext): ReadonlyMap<number | IpAddress, PeerRules[]> {
     const found = new Map<number | IpAddress, PeerRules[]>();
     for (const rules of this.#naming) {
       const named = peerKeys(rules.peer, rules.stack, exists).flatMap((key) => members.get(key) ?? []);
@@ -124,7 +124,7 @@ export class Subject {
       ...listed
         .entries()
         .map(([address, rules]) =>
-          judgeElement(`listed${familyOf(address)}`, joined(this.number, address), this.#portList(rules)),
+          filterElement(`listed${familyOf(address)}`, joined(this.number, address), this.#portList(rules)),
         ),
       ...this.#rangeElements([...others], subnets),
     ];
@@ -157,7 +157,7 @@ export class Subject {
         }
         return merged.flatMap(({ first, last, list }) => {
           const key = joined(this.number, first === last ? first : `${first}-${last}`);
-          return list === undefined ? [] : [judgeElement(`${set}${family}`, key, list)];
+          return list === undefined ? [] : [filterElement(`${set}${family}`, key, list)];
         });
       });
     });

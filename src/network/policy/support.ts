@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { promisify } from "node:util";
 import { canWriteHeaders, type Kernel, moduleRemedy } from "../../kernel/mod.ts";
 import { bridgeTable } from "./bridge-table.ts";
-import { judgeTable } from "./judge-table.ts";
+import { filterTable } from "./filter-table.ts";
 
 /** The module by which bridged packets pass the IP hooks. The kernel never loads it by itself. */
 export interface BridgeModule {
@@ -25,6 +25,6 @@ export function findPolicyProblem(kernel: Pick<Kernel, "tableError">, module: Br
   if (kernel.tableError(bridgeTable("host")) !== undefined) {
     return "the kernel does not filter bridges with nftables (CONFIG_NF_TABLES_BRIDGE)";
   }
-  const error = kernel.tableError(judgeTable("host", { writesHeaders: canWriteHeaders(kernel) }));
+  const error = kernel.tableError(filterTable("host", { writesHeaders: canWriteHeaders(kernel) }));
   return error === undefined ? undefined : `the kernel or nftables refuses the rules: ${error.split("\n")[0]}`;
 }

@@ -41,7 +41,7 @@ export async function settleResolver(
           serviceId: endpoint.request.task?.serviceId,
         })),
       ),
-      upstreams: () => (policy.isJudged(live.id) ? upstreamsUnderPolicy(deps, live) : live.upstreams),
+      upstreams: () => (policy.isFiltered(live.id) ? upstreamsUnderPolicy(deps, live) : live.upstreams),
       filter: {
         mayForward: (name) => policy.mayForward(live.id, name),
         learn: (name, addresses) => policy.learn(live.id, name, addresses),

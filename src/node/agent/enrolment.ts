@@ -39,7 +39,7 @@ export interface Enrolled {
   readonly underlayAt?: string;
 }
 
-interface Surroundings {
+interface EnrolmentDeps {
   readonly clock: Clock;
   readonly log: Log;
   /** Set with a manager's token: what this host can do as a manager, which is found out in the meantime. */
@@ -53,26 +53,26 @@ export async function enrol(
     readonly token: Secret<string>;
     readonly availability: NodeSpec_Availability;
   },
-  surroundings: Surroundings,
+  deps: EnrolmentDeps,
   signal: AbortSignal,
 ): Promise<Enrolled> {
   const digest = rootDigestOf(request.token);
   let failure: unknown;
   for (let attempt = 0; attempt < attempts; attempt++) {
-    if (attempt > 0) await surroundings.clock.sleep(retryMs, signal);
+    if (attempt > 0) await deps.clock.sleep(retryMs, signal);
     const address = request.remoteAddresses[attempt % request.remoteAddresses.length] as string;
     try {
-      const rootPem = await fetchRoot(address, digest, surroundings.clock, signal);
+      const rootPem = await fetchRoot(address, digest, deps.clock, signal);
       using connection = closing(dialManager(address, { kind: "root", rootPem, serverName: caServerName }));
       const { hasUnderlay, ...enrolled } = await obtainCertificate(
         { transport: connection.transport, rootPem, token: request.token.reveal(), availability: request.availability },
-        surroundings,
+        deps,
         signal,
       );
       return { ...enrolled, ...(hasUnderlay && { underlayAt: address }) };
     } catch (error) {
       if (signal.aborted || isFinalRefusal(error)) throw error;
-      surroundings.log.warn("cannot join yet", { manager: address, attempt: attempt + 1, error });
+      deps.log.warn("cannot join yet", { manager: address, attempt: attempt + 1, error });
       failure = error;
     }
   }
@@ -86,10 +86,10 @@ export function isFinalRefusal(error: unknown): boolean {
 /** Renews the certificate of a node. `transport` presents the current one. */
 export function renewCertificate(
   options: { readonly transport: Transport; readonly rootPem: Uint8Array },
-  surroundings: Surroundings,
+  deps: EnrolmentDeps,
   signal: AbortSignal,
 ): Promise<Enrolled> {
-  return obtainCertificate({ ...options, token: "", availability: 0 }, surroundings, signal);
+  return obtainCertificate({ ...options, token: "", availability: 0 }, deps, signal);
 }
 
 async function fetchRoot(address: string, digest: string, clock: Clock, signal: AbortSignal): Promise<Uint8Array> {
@@ -111,7 +111,7 @@ async function obtainCertificate(
     readonly token: string;
     readonly availability: NodeSpec_Availability;
   },
-  { clock, ability }: Surroundings,
+  { clock, ability }: EnrolmentDeps,
   signal: AbortSignal,
 ): Promise<Enrolled & { readonly hasUnderlay: boolean }> {
   const { rootPem, token, availability } = options;

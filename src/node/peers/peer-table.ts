@@ -246,7 +246,7 @@ class GossipPeerTable implements NodePeerTable {
     const gossip = this.#options.gossip();
     if (gossip !== this.#current) this.#records.retainAll();
     this.#current = gossip;
-    this.#retention.setJudging(gossip !== undefined);
+    this.#retention.setWatching(gossip !== undefined);
     if (gossip === undefined) return;
     this.#records.forgetUnwatched();
     for (const networkId of this.#joined) {

@@ -61,7 +61,7 @@ const both = ["names a", "peers a"];
 /** A node whose gossip has just lost `host`. */
 function openWithLostHost() {
   const node = open();
-  node.retention.setJudging(true);
+  node.retention.setWatching(true);
   for (const table of ["names", "peers"]) node.records.apply({ ...entry(table, "a"), kind: "put" }, host);
   for (const table of ["names", "peers"])
     node.records.apply({ ...entry(table, "a"), kind: "delete", isLost: true }, undefined);
@@ -89,7 +89,7 @@ test("without a manager, a silent host loses its names at once and its peers lat
   assert.deepEqual([visible(), abandoned], [[], both]);
 });
 
-test("a record that is repeated is no longer judged, and one whose address is taken goes at once", async () => {
+test("a record that is repeated is no longer watched, and one whose address is taken goes at once", async () => {
   const { world, records, pass, visible, abandoned } = openWithLostHost();
   records.apply({ ...entry("names", "a"), kind: "put" }, host);
   records.apply({ ...entry("peers", "b"), kind: "put" }, parseIp("192.0.2.2"));
@@ -121,7 +121,7 @@ test("inherited records stay without gossip, and go when a sync has their host's
 test("inherited records go when their host is back in gossip and does not repeat them", async () => {
   const { world, retention, pass, visible } = open({ records: [{ ...entry("names", "a"), host }] });
   world.isMember = true;
-  retention.setJudging(true);
+  retention.setWatching(true);
   await pass(1000);
   assert.deepEqual(visible(), ["names a"]);
   for (let second = 0; second < 5; second++) await pass(1000);

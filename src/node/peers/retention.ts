@@ -18,7 +18,7 @@ export class Retention implements Disposable {
   readonly #deps: RetentionDeps;
   readonly #watches = new Map<IpAddress, AbortController>();
   readonly #listeners = new DisposableStack();
-  #isJudging = false;
+  #isWatching = false;
   /**
    * Whether the records are worth a snapshot. An empty one would make the next process believe that there are no
    * others.
@@ -38,9 +38,9 @@ export class Retention implements Disposable {
     this.#listeners.use(records.absences.listen(({ host, isAbsent }) => this.#setWatched(host, isAbsent)));
   }
 
-  /** Hosts are only judged while gossip runs, because nothing else would bring their records back. */
-  setJudging(isJudging: boolean): void {
-    this.#isJudging = isJudging;
+  /** Hosts are only watched while gossip runs, because nothing else would bring their records back. */
+  setWatching(isWatching: boolean): void {
+    this.#isWatching = isWatching;
     for (const host of this.#records.absentHosts()) this.#setWatched(host, true);
   }
 
@@ -53,22 +53,22 @@ export class Retention implements Disposable {
 
   [Symbol.dispose](): void {
     this.#listeners.dispose();
-    this.setJudging(false);
+    this.setWatching(false);
     if (this.#saving !== undefined) this.#save();
   }
 
   #setWatched(host: IpAddress, isAbsent: boolean): void {
     this.#watches.get(host)?.abort(new Error("the host is no longer watched"));
     this.#watches.delete(host);
-    if (!isAbsent || !this.#isJudging) return;
+    if (!isAbsent || !this.#isWatching) return;
     const watch = new AbortController();
     this.#watches.set(host, watch);
-    this.#judge(host, watch.signal).catch((error: unknown) => {
+    this.#watchHost(host, watch.signal).catch((error: unknown) => {
       if (!watch.signal.aborted) throw error;
     });
   }
 
-  async #judge(host: IpAddress, signal: AbortSignal): Promise<void> {
+  async #watchHost(host: IpAddress, signal: AbortSignal): Promise<void> {
     for await (const _hide of watchAbsentHost(host, this.#deps, signal)) this.#records.hideNames(host);
     this.#records.release(host);
   }

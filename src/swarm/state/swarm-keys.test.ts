@@ -10,7 +10,7 @@ const plain = new TextEncoder().encode("planted");
 const context = "swarm/cluster/c";
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
-function surroundings() {
+function setUp() {
   const store = new MemoryStore();
   const options = { store, seal: aesSeal(systemRandom.bytes(32)), random: systemRandom };
   const keys = SwarmKeys.create(options);
@@ -28,7 +28,7 @@ function surroundings() {
 
 describe("SwarmKeys", () => {
   it("open by themselves while nothing locks them", async () => {
-    const { keys, put, load, options } = surroundings();
+    const { keys, put, load, options } = setUp();
     await assert.rejects(SwarmKeys.load(options), /the keys of this manager's swarm are missing from its store/);
     await put(keys.lockedBy(undefined));
     const sealed = keys.seal.seal(plain, context);
@@ -38,7 +38,7 @@ describe("SwarmKeys", () => {
   });
 
   it("lock nobody out before the key has been shown, and everybody afterwards", async () => {
-    const { keys, put, load, options } = surroundings();
+    const { keys, put, load, options } = setUp();
     const unlockKey = newUnlockKey(systemRandom);
     await put(keys.lockedBy(unlockKey));
     assert.ok(keys.isProvisional && (await load()).isProvisional);
@@ -58,7 +58,7 @@ describe("SwarmKeys", () => {
   });
 
   it("take a rotated key at once, and refuse the one before it from when the new one was shown", async () => {
-    const { keys, put, options } = surroundings();
+    const { keys, put, options } = setUp();
     const [first, second] = [newUnlockKey(systemRandom), newUnlockKey(systemRandom)];
     await put(keys.lockedBy(first));
     await put(keys.shown(first));
@@ -70,7 +70,7 @@ describe("SwarmKeys", () => {
   });
 
   it("keep what people know as the way in when keys that nobody saw follow each other", async () => {
-    const { keys, put, load } = surroundings();
+    const { keys, put, load } = setUp();
     await put(keys.lockedBy(newUnlockKey(systemRandom)));
     const again = await load();
     const [, late] = [await put(again.lockedBy(newUnlockKey(systemRandom))), await load()];
@@ -78,7 +78,7 @@ describe("SwarmKeys", () => {
   });
 
   it("seal what comes after a lock with a key that a copy from before it has not", async () => {
-    const { keys, put, load, options } = surroundings();
+    const { keys, put, load, options } = setUp();
     await put(keys.lockedBy(undefined));
     const copy = await load();
     const before = keys.seal.seal(plain, context);
@@ -93,7 +93,7 @@ describe("SwarmKeys", () => {
   });
 
   it("open by themselves again when the lock is taken off", async () => {
-    const { keys, put, load } = surroundings();
+    const { keys, put, load } = setUp();
     const unlockKey = newUnlockKey(systemRandom);
     await put(keys.lockedBy(unlockKey));
     await put(keys.shown(unlockKey));

@@ -1,7 +1,7 @@
 /*
- * The table that judges packets. Its chains are fixed, and all rules are elements.
+ * The table that filters packets. Its chains are fixed, and all rules are elements.
  *
- * Each packet is judged, by the addresses and the port with which its connection began. So answers pass, and removing an
+ * Each packet is filtered by the addresses and the port with which its connection began. So answers pass, and removing an
  * element cuts the connections that it allowed. Two kinds of numbers are looked up, into `meta priority`:
  *
  *   the subject's address                                  -> its number, for one side   (to, from, clients, clientsAt)
@@ -41,8 +41,8 @@ const tuples = ["original", "reply"] as const;
 
 const tables = new Map<string, NftTable>();
 
-/** Without `writesHeaders` it cannot judge multicast by receiver (multicast.ts). */
-export function judgeTable(kind: TableKind, { writesHeaders }: HeaderWrites): NftTable {
+/** Without `writesHeaders` it cannot filter multicast by receiver (multicast.ts). */
+export function filterTable(kind: TableKind, { writesHeaders }: HeaderWrites): NftTable {
   return valueFor(tables, `${kind} ${writesHeaders}`, () => {
     const rules = body(kind, { writesHeaders });
     return {
@@ -116,7 +116,7 @@ function byFamily(statement: (family: IpFamily) => string): readonly string[] {
 }
 
 /**
- * Judges a container's first packet to the host before it is translated. If it is then bridged to a published port, a
+ * Filters a container's first packet to the host before it is translated. If it is then bridged to a published port, a
  * refusal would come from the translated address, and the caller would ignore it.
  */
 function earlyChain(): string {
@@ -125,7 +125,7 @@ function earlyChain(): string {
     "iifname != @bridges accept",
     "fib daddr type != local accept",
     ...byFamily((family) => `ct status & confirmed == 0 jump judgeLocal${family}`),
-    addMark("ct", marks.judgedEarly),
+    addMark("ct", marks.reportedEarly),
   ]);
 }
 
@@ -263,7 +263,7 @@ function sideChain(
   ]);
 }
 
-/** Judges a copy to which multicast.ts has given its receiver's address, and restores the group's. */
+/** Filters a copy to which multicast.ts has given its receiver's address, and restores the group's. */
 function multicastChains(kind: TableKind, family: IpFamily): readonly string[] {
   const { ip } = nftKeywords(family);
   return [
@@ -333,7 +333,7 @@ function hostChains(family: IpFamily): readonly string[] {
       `${everywhere} goto clients${family}`,
     ]),
     chain(`local${family}`, [
-      `ct status & confirmed == 0 ${hasMark("ct", marks.judgedEarly)} accept`,
+      `ct status & confirmed == 0 ${hasMark("ct", marks.reportedEarly)} accept`,
       `goto judgeLocal${family}`,
     ]),
   ];
@@ -341,7 +341,7 @@ function hostChains(family: IpFamily): readonly string[] {
 
 /**
  * Connection tracking takes whoever speaks first for the client of a TCP connection that is older than the table. If
- * the ports say that this was the server, the connection is marked, and judged the other way round. The host tracks
+ * the ports say that this was the server, the connection is marked, and filtered the other way round. The host tracks
  * what it routes in any case.
  */
 function pickUpChain(kind: TableKind): string {
