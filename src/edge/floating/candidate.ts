@@ -7,6 +7,7 @@ import type { LinkInfo, RouteInfo } from "../../kernel/mod.ts";
 import type { Collection } from "../../store/mod.ts";
 import type { FloatingAddress, HostProbe, NodeEntry } from "../../swarm/mod.ts";
 import { Binding, type BindingDeps, type BindingRecord, loopback } from "./binding.ts";
+import { type CandidateState, claimOf, type Held, standby, type Vacant } from "./candidate-state.ts";
 import type { Claims } from "./claims.ts";
 import { type Placement, placementOf, precedesOwnAddresses } from "./desired.ts";
 import { type Claim, type Decision, decide, hasAddress, type KnownClaim, ownAddressProblem } from "./election.ts";
@@ -41,13 +42,6 @@ const recheckMs = 10_000;
 const returnProbeMs = 1000;
 const maxWitnesses = 3;
 
-interface Held {
-  readonly placement: Placement;
-  readonly term: number;
-  /** Set while the operator's program runs. */
-  running: AbortController | undefined;
-}
-
 /** This node's part in holding one floating address. */
 export class Candidate {
   readonly spec: FloatingAddress;
@@ -55,11 +49,8 @@ export class Candidate {
   readonly #binding: Binding;
   readonly #wakeup = new Wakeup();
   #record: BindingRecord | undefined;
-  #held: Held | undefined;
+  #state: CandidateState = standby;
   #failure: { readonly problem: string; readonly until: Instant } | undefined;
-  /** Since when nobody has held the address, and whether a probe has shown that already. */
-  #vacancy: { readonly since: Instant; readonly isConfirmed: boolean; readonly isAlone: boolean } | undefined;
-  #isAnsweredByOthers = false;
   #highestTerm: number;
   #conflicts = 0;
   /** The other nodes' claims by node id, as this holder has last seen them. */
@@ -82,6 +73,10 @@ export class Candidate {
     return this.#claim;
   }
 
+  get #held(): Held | undefined {
+    return this.#state.kind === "held" ? this.#state : undefined;
+  }
+
   wake(): void {
     this.#wakeup.notify();
   }
@@ -96,8 +91,9 @@ export class Candidate {
       const found = placementOf(this.spec, host);
       const placement =
         typeof found !== "string" && found.link.name === link.name ? found : { link, linkAddress: undefined };
-      this.#held = { placement, term: record.term ?? 0, running: undefined };
-      if (record.term === null) this.#announce(this.#held, signal);
+      const held: Held = { kind: "held", placement, term: record.term ?? 0, running: undefined };
+      this.#state = held;
+      if (record.term === null) this.#announce(held, signal);
       else this.#binding.announce(link);
     }
     const isRetiring = record !== undefined && host.links.some((one) => one.name === loopback && this.#isOn(one));
@@ -138,10 +134,7 @@ export class Candidate {
       await this.#release(typeof placement === "string" ? placement : "its interface has changed", signal);
     }
     const decision = this.#decide(placement);
-    if (decision.kind !== "take") {
-      this.#vacancy = undefined;
-      this.#isAnsweredByOthers = false;
-    }
+    if (decision.kind !== "take" && this.#state.kind === "vacant") this.#state = standby;
     if (typeof placement === "string") return recheckMs;
     switch (decision.kind) {
       case "stay":
@@ -200,20 +193,13 @@ export class Candidate {
   }
 
   #publish(placement: Placement | string): Claim {
-    const held = this.#held;
-    const isLeaving = this.#deps.isLeaving();
-    const inability = typeof placement === "string" ? placement : isLeaving ? "it is drained or shuts down" : "";
-    const holding = held?.running !== undefined ? "taking" : isLeaving ? "leaving" : "holding";
-    const conflict = this.#isAnsweredByOthers ? "another machine answers at this address" : "";
-    this.#claim = {
+    this.#claim = claimOf(this.#state, {
       address: this.spec.address,
       nodeId: this.#deps.nodeId(),
-      state: held !== undefined ? holding : inability === "" ? "ready" : "unable",
-      term: held?.term ?? 0,
       conflicts: this.#conflicts,
-      problem: held === undefined ? (inability || conflict).slice(0, 400) : "",
-      ...(held?.placement.linkAddress !== undefined && { linkAddress: held.placement.linkAddress }),
-    };
+      problem: typeof placement === "string" ? placement : undefined,
+      isLeaving: this.#deps.isLeaving(),
+    });
     this.#deps.claims.publish(this.#claim);
     return this.#claim;
   }
@@ -232,7 +218,7 @@ export class Candidate {
     const witnesses = others.slice(0, maxWitnesses).map(([, { address }]) => address);
     const since = clock.now();
     const isAlone = witnesses.length > 0 && !(await anyAnswers(probe, witnesses, signal));
-    this.#vacancy = { since, isConfirmed: true, isAlone };
+    this.#state = { kind: "vacant", since, probe: "passed", isAlone };
     return 0;
   }
 
@@ -251,26 +237,35 @@ export class Candidate {
     signal: AbortSignal,
   ): Promise<number> {
     const { clock, probe } = this.#deps;
-    this.#vacancy ??= { since: clock.now(), isConfirmed: from !== undefined, isAlone: false };
-    const vacancy = this.#vacancy;
+    const vacancy: Vacant =
+      this.#state.kind === "vacant"
+        ? this.#state
+        : { kind: "vacant", since: clock.now(), probe: from === undefined ? "due" : "passed", isAlone: false };
+    this.#state = vacancy;
     const waitMs = vacancy.since + rank * turnMs - clock.now();
     if (waitMs > 0) return waitMs;
-    if (!vacancy.isConfirmed) {
+    if (vacancy.probe !== "passed") {
       // Meanwhile the claims of nodes that have just learnt of the address arrive.
       if (placement.linkAddress === undefined) await clock.sleep(turnMs, signal);
-      else this.#isAnsweredByOthers = await anyAnswers(probe, [this.spec.address], signal);
+      const isAnswered = placement.linkAddress !== undefined && (await anyAnswers(probe, [this.spec.address], signal));
+      this.#state = isAnswered
+        ? { ...vacancy, probe: "answered" }
+        : { ...vacancy, since: clock.now(), probe: "passed" };
       this.#publish(placement);
-      if (this.#isAnsweredByOthers) return turnMs;
-      this.#vacancy = { ...vacancy, since: clock.now(), isConfirmed: true };
-      return 0;
+      return isAnswered ? turnMs : 0;
     }
     await this.#deps.filterInForce();
     const previous = from?.linkAddress;
     if (previous !== undefined) await this.#binding.handOverFrom({ link: placement.link.name, previous }, signal);
     // A node that reaches nobody is probably the one that is cut off, so it gives way when the others are back.
-    const held: Held = { placement, term: vacancy.isAlone ? 0 : this.#highestTerm + 1, running: undefined };
+    const held: Held = {
+      kind: "held",
+      placement,
+      term: vacancy.isAlone ? 0 : this.#highestTerm + 1,
+      running: undefined,
+    };
     this.#highestTerm = Math.max(this.#highestTerm, held.term);
-    this.#held = held;
+    this.#state = held;
     await this.#binding.add(placement.link.name, signal);
     this.#deps.log.info("this node holds a floating address", {
       address: this.spec.address,
@@ -323,7 +318,7 @@ export class Candidate {
   async #release(reason: string, signal: AbortSignal): Promise<void> {
     this.#held?.running?.abort();
     await (this.#claim?.state === "leaving" ? this.#binding.retire(signal) : this.#binding.remove(signal));
-    this.#held = undefined;
+    this.#state = standby;
     this.#save(null);
     this.#deps.log.info("this node has given up a floating address", { address: this.spec.address, reason });
   }
