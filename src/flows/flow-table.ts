@@ -1,5 +1,5 @@
 import { maxAliases } from "../network/mod.ts";
-import { type Flow, many, type Peer } from "./model.ts";
+import { type Flow, type FlowPeer, many } from "./model.ts";
 
 /** The most rows for one sender and verdict, or for the clients of one port. */
 const maxRowsPerGroup = 500;
@@ -101,7 +101,7 @@ function addTo(rows: Map<string, Flow>, flow: Flow): void {
 }
 
 /** A name can lead to several addresses. It only counts as `internet` if all of them do. */
-function mergePeers(earlier: Peer, later: Peer): Peer {
+function mergePeers(earlier: FlowPeer, later: FlowPeer): FlowPeer {
   const { aliases, addressClass = "internet" } = earlier;
   return {
     ...later,

@@ -5,7 +5,7 @@ import type { FlowEnd, FlowEvent } from "../network/mod.ts";
 import { FlowTable } from "./flow-table.ts";
 import { FlowHistory, type FlowHistoryOptions } from "./history.ts";
 import { type Cursor, LiveFeed, type LiveFlows } from "./live-feed.ts";
-import { droppedFlow, type Flow, type FlowFilter, many, matchesFilter, maxNameLength, type Peer } from "./model.ts";
+import { droppedFlow, type Flow, type FlowFilter, type FlowPeer, many, matchesFilter, maxNameLength } from "./model.ts";
 
 const maxCurrentRows = 10_000;
 
@@ -92,7 +92,7 @@ function flowOf(event: FlowEvent, atMs: number): Flow {
   return { from, to: peerOf(event.to), protocol, port, side, verdict, connections, ...times, ...exemption };
 }
 
-function peerOf({ kind, name, stack, service, addressClass, aliases = [], mayHaveName }: FlowEnd): Peer {
+function peerOf({ kind, name, stack, service, addressClass, aliases = [], mayHaveName }: FlowEnd): FlowPeer {
   const cut = (text: string) => text.slice(0, maxNameLength);
   return {
     kind,

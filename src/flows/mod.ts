@@ -4,6 +4,13 @@
  */
 
 export { HostFlows } from "./host-flows.ts";
-export { type AuditReport, type Flow, type FlowFilter, type FlowsReport, maxNameLength, type Peer } from "./model.ts";
+export {
+  type AuditReport,
+  type Flow,
+  type FlowFilter,
+  type FlowPeer,
+  type FlowsReport,
+  maxNameLength,
+} from "./model.ts";
 export { flowHandlers } from "./node-flows.ts";
 export { type Flows, SwarmFlows } from "./swarm-flows.ts";

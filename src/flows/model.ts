@@ -19,7 +19,7 @@ const peerSchema = z.object({
   aliases: z.array(z.string().max(maxNameLength)).max(maxAliases).readonly().optional(),
   mayHaveName: z.boolean().optional(),
 });
-export type Peer = z.infer<typeof peerSchema>;
+export type FlowPeer = z.infer<typeof peerSchema>;
 
 const timeMs = z.int().min(0).max(8.64e15);
 
@@ -52,10 +52,10 @@ export const flowListSchema = z
   .array(z.unknown())
   .transform((items) => items.flatMap((item) => flowSchema.safeParse(item).data ?? []));
 
-export const many: Peer = { kind: "many", name: "*" };
+export const many: FlowPeer = { kind: "many", name: "*" };
 
 /** The record which says that records of `from` were dropped. */
-export function droppedFlow(from: Peer, atMs: number): Flow {
+export function droppedFlow(from: FlowPeer, atMs: number): Flow {
   return {
     from,
     to: many,
@@ -80,7 +80,7 @@ export type FlowFilter = z.infer<typeof flowFilterSchema>;
 
 export function matchesFilter({ from, to, verdict, lastSeenMs }: Flow, filter: FlowFilter): boolean {
   if (lastSeenMs < filter.sinceMs || (filter.onlyRefused && verdict === "allowed")) return false;
-  const isNamed = ({ name, stack }: Peer) => name === filter.name || stack === filter.name;
+  const isNamed = ({ name, stack }: FlowPeer) => name === filter.name || stack === filter.name;
   // Records without any name may be the ones that were asked for.
   return filter.name === "" || isNamed(from) || isNamed(to) || (from.kind === "many" && to.kind === "many");
 }

@@ -1,17 +1,17 @@
 import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
-import type { Flow, Peer } from "./model.ts";
+import type { Flow, FlowPeer } from "./model.ts";
 
 export const startMs = Date.UTC(2026, 0, 1);
 export const everything = { name: "", sinceMs: 0, onlyRefused: false };
 
 /** `shop_web` is the service `web` of the stack `shop`. */
-export function service(name: string): Peer {
+export function service(name: string): FlowPeer {
   const [stack, short] = name.split("_");
   return { kind: "service", name, ...(short !== undefined && { stack, service: short }) };
 }
 
-export function flow(from: string | Peer, to: string | Peer, changes: Partial<Flow> = {}): Flow {
+export function flow(from: string | FlowPeer, to: string | FlowPeer, changes: Partial<Flow> = {}): Flow {
   return {
     from: typeof from === "string" ? service(from) : from,
     to: typeof to === "string" ? service(to) : to,

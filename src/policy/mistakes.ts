@@ -8,12 +8,12 @@ import {
   identityKeys,
   type KeyExists,
   type Labels,
-  type Peer,
   type PolicyNetwork,
   peerFor,
   peerKeys,
   peerWords,
   policyLabels,
+  type RulePeer,
   stackOf,
 } from "../network/mod.ts";
 
@@ -46,11 +46,11 @@ export function mistakeFinder(
     ({ alias }) => alias,
   );
   return (owner, labels) => {
-    const aliased = (peer: Peer) => {
+    const aliased = (peer: RulePeer) => {
       const all = peer.kind === "name" || peer.kind === "dns" ? (byAlias.get(peer.name) ?? []) : [];
       return (all.find(({ identity }) => identity.stack === owner.stack) ?? all[0])?.identity;
     };
-    const namesNothing = (peer: Peer) => {
+    const namesNothing = (peer: RulePeer) => {
       if (peer.kind === "dns") return !peer.isWildcard && aliased(peer) !== undefined;
       const wanted = peerKeys(peer, owner.stack, exists);
       return wanted.length > 0 && !wanted.some(exists);
@@ -85,15 +85,15 @@ interface Candidates {
   readonly words: readonly (typeof peerWords)[number][];
 }
 
-function nearestPeer(typed: Peer, { owner, known, words }: Candidates): Peer | undefined {
+function nearestPeer(typed: RulePeer, { owner, known, words }: Candidates): RulePeer | undefined {
   if (!("name" in typed)) return undefined;
-  const peers = known.flatMap(({ identity }): readonly Peer[] => {
+  const peers = known.flatMap(({ identity }): readonly RulePeer[] => {
     if (typed.kind === "stack") return identity.stack === undefined ? [] : [{ kind: "stack", name: identity.stack }];
     const short = peerFor(owner, identity);
     return fullServiceName(identity) === undefined ? [short] : [short, peerFor({}, identity)];
   });
   // Prefixes are left out: they would make short names look alike, and the mistake may be in them.
-  const bare = (peer: Peer) => formatRule({ peer }).replace(/^\w+:/, "");
-  const byName = new Map([...peers, ...words.map((kind): Peer => ({ kind }))].map((peer) => [bare(peer), peer]));
+  const bare = (peer: RulePeer) => formatRule({ peer }).replace(/^\w+:/, "");
+  const byName = new Map([...peers, ...words.map((kind): RulePeer => ({ kind }))].map((peer) => [bare(peer), peer]));
   return byName.get(nearestName(bare(typed), [...byName.keys()]) ?? "");
 }

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Cidr, contains, lastAddress, tryParseIp } from "../base/ip.ts";
 import { isGeneratedName } from "../engine/mod.ts";
-import type { Flow, Peer } from "../flows/mod.ts";
+import type { Flow, FlowPeer } from "../flows/mod.ts";
 import {
   acceptedPolicy,
   type Connection,
@@ -112,7 +112,7 @@ function rulesForCall(input: SideRules & { readonly flow: Flow }, findings: Find
 }
 
 /** Why no rule for this peer would last, with the remedy; undefined if one would. */
-function gapFor(input: SideFlows, other: Peer, { party, target }: Connection): string | undefined {
+function gapFor(input: SideFlows, other: FlowPeer, { party, target }: Connection): string | undefined {
   const { identity, side } = input;
   const label = `${policyLabels[side]} of ${identity.name}`;
   const call = side === "to" ? `${identity.name} called ${other.name}` : `${other.name} called ${identity.name}`;
@@ -181,15 +181,15 @@ function isExpressible(side: Side, rule: Rule): boolean {
   }
 }
 
-export function isWorkload({ kind }: Peer): boolean {
+export function isWorkload({ kind }: FlowPeer): boolean {
   return kind === "service" || kind === "container";
 }
 
-export function hasRandomName({ kind, name, service }: Peer): boolean {
+export function hasRandomName({ kind, name, service }: FlowPeer): boolean {
   return kind === "container" && service === undefined && isGeneratedName(name);
 }
 
-export function identityOf({ kind, name, stack, service }: Peer): Identity {
+export function identityOf({ kind, name, stack, service }: FlowPeer): Identity {
   return {
     kind: kind === "service" ? "service" : "container",
     id: "",
@@ -200,12 +200,12 @@ export function identityOf({ kind, name, stack, service }: Peer): Identity {
   };
 }
 
-function isOnNetwork({ name }: Peer, { subnets }: SideFlows): boolean {
+function isOnNetwork({ name }: FlowPeer, { subnets }: SideFlows): boolean {
   const address = tryParseIp(name);
   return address !== undefined && subnets.some((subnet) => contains(subnet, address));
 }
 
-function partyOf(peer: Peer, input: SideFlows): Party {
+function partyOf(peer: FlowPeer, input: SideFlows): Party {
   const { kind, name, addressClass, aliases = [] } = peer;
   const address = isWorkload(peer) || kind === "domain" ? undefined : tryParseIp(name);
   if (kind === "host" || input.side === "clients") return { kind: "outside", class: "host", address, names: [] };

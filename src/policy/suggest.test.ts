@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseCidr } from "../base/ip.ts";
-import type { Flow, Peer } from "../flows/mod.ts";
+import type { Flow, FlowPeer } from "../flows/mod.ts";
 import { containerWorkload, type Labels, serviceWorkload, type Workload } from "../network/mod.ts";
 import { suggestLabels } from "./suggest.ts";
 
-const api: Peer = { kind: "service", name: "shop_api", stack: "shop", service: "api" };
-const domain = (name: string): Peer => ({ kind: "domain", name });
+const api: FlowPeer = { kind: "service", name: "shop_api", stack: "shop", service: "api" };
+const domain = (name: string): FlowPeer => ({ kind: "domain", name });
 
 function flow(change: Partial<Flow>): Flow {
   const times = { firstSeenMs: 5, lastSeenMs: 9 };

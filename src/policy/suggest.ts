@@ -1,4 +1,4 @@
-import type { AuditReport, Peer } from "../flows/mod.ts";
+import type { AuditReport, FlowPeer } from "../flows/mod.ts";
 import {
   formatRules,
   fullServiceName,
@@ -42,7 +42,7 @@ export interface Audit extends Omit<AuditReport, "missingNodes">, Pick<SideFlows
 /** The labels that allow all that has passed, and what the present labels allow. What has been refused stays so. Pure. */
 export function suggestLabels(audit: Audit, findings: Findings): Suggestion {
   const passed = [...audit.flows, ...audit.current].filter(({ verdict }) => verdict !== "refused");
-  const nameOfPeer = (peer: Peer) => (isWorkload(peer) ? memberName(identityOf(peer)) : "");
+  const nameOfPeer = (peer: FlowPeer) => (isWorkload(peer) ? memberName(identityOf(peer)) : "");
   const bySide = Map.groupBy(passed, ({ side, from, to }) => `${side} ${nameOfPeer(side === "to" ? from : to)}`);
   const byName = new Map(audit.members.map((member) => [memberName(member.identity), member]));
   const suggested = [...byName].map(([name, member]): SuggestedLabels => {

@@ -37,11 +37,11 @@ export {
   isHostName,
   layoutOf,
   maxGateways,
-  type Peer,
   peerId,
   peerKind,
   peerNetworkOf,
   presentNetworks,
+  type WireGuardPeer,
   wireGuardKeyField,
 } from "./resources/peer.ts";
 export { networkRulesKind, policyLockKind } from "./resources/policy.ts";

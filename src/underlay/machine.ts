@@ -29,7 +29,7 @@ export interface LocalHost {
   readonly joinAddresses: readonly IpAddress[];
 }
 
-export interface Peer {
+export interface TunnelPeer {
   member: Member;
   allowed: PeerWanted["allowed"];
   readonly probeKey: Secret<Uint8Array>;
@@ -59,9 +59,9 @@ export class UnderlayMachine {
   readonly #run: Buffer;
   #around: LocalHost;
   /** The peers, by their numbers. */
-  #peers = new Map<number, Peer>();
+  #peers = new Map<number, TunnelPeer>();
   /** The relays that can be used, by their blocks. */
-  #relays = new Map<number, Peer>();
+  #relays = new Map<number, TunnelPeer>();
 
   constructor(
     own: { readonly privateKey: Secret<Uint8Array>; readonly run: Uint8Array },
@@ -74,7 +74,7 @@ export class UnderlayMachine {
     this.update(around, now);
   }
 
-  get peers(): readonly Readonly<Peer>[] {
+  get peers(): readonly Readonly<TunnelPeer>[] {
     return [...this.#peers.values()];
   }
 
@@ -175,10 +175,10 @@ export class UnderlayMachine {
     return relayedMtu(this.#legMtu(path), path.legMtu ?? usualMtu);
   }
 
-  #peerFor(member: Member, now: Instant): Peer {
+  #peerFor(member: Member, now: Instant): TunnelPeer {
     const { directory, own, joinAddresses } = this.#around;
     const known = this.#peers.get(member.number);
-    const peer: Peer =
+    const peer: TunnelPeer =
       known?.member.key === member.key
         ? known
         : {
@@ -212,7 +212,7 @@ export class UnderlayMachine {
   }
 
   /** Whether packets may take this way. Inside the tunnels only a usable relay is one. */
-  #isUsableEndpoint({ paths }: Peer, endpoint: HostPort | undefined): boolean {
+  #isUsableEndpoint({ paths }: TunnelPeer, endpoint: HostPort | undefined): boolean {
     if (endpoint === undefined) return false;
     const { subnet } = this.#around.directory;
     if (!contains(subnet, endpoint.address))
@@ -221,14 +221,14 @@ export class UnderlayMachine {
   }
 
   /** Relays are not reached through relays, so that no path leads through itself. */
-  #usableRelays(): Map<number, Peer> {
+  #usableRelays(): Map<number, TunnelPeer> {
     const relays = [...this.#peers.values()].filter(({ member, session, paths }) => {
       return member.relay !== 0 && session.isShaken && paths.current !== undefined && paths.current.kind !== "relayed";
     });
     return new Map(relays.map((peer) => [peer.member.relay, peer]));
   }
 
-  #answered(peer: Peer, probe: UnderlayProbe, from: HostPort, now: Instant): boolean {
+  #answered(peer: TunnelPeer, probe: UnderlayProbe, from: HostPort, now: Instant): boolean {
     const { paths } = peer;
     if (!this.#run.equals(probe.run) || !(probe.sentMs <= now && now - probe.sentMs < maxResponseMs)) return false;
     const path = paths.find(from);
@@ -243,21 +243,21 @@ export class UnderlayMachine {
     return !before.isSound || path !== paths.current || path.mtu.bytes !== before.mtuBytes;
   }
 
-  #receivedByRelay({ paths }: Peer, path: Path, probe: UnderlayProbe, now: Instant): void {
+  #receivedByRelay({ paths }: TunnelPeer, path: Path, probe: UnderlayProbe, now: Instant): void {
     const endpoints = probe.endpoints.slice(0, maxEndpoints).flatMap((text) => tryParseHostPort(text) ?? []);
     paths.setEndpoints(endpoints.filter(({ address }) => this.#isWorthTrying(address)));
     path.legMtu = probe.legMtu;
     if (probe.isCall) paths.called(now);
   }
 
-  #encodeRequest(peer: Peer, { path, as }: ProbeRequest, now: Instant): Datagram {
+  #encodeRequest(peer: TunnelPeer, { path, as }: ProbeRequest, now: Instant): Datagram {
     const mtu = typeof as === "number" ? as : 0;
     const probe = { run: this.#run, sentMs: now, to: path.text, mtu, isCall: as === "call", ...this.#forRelay(path) };
     const bytes = encodeProbe(probe, { ...this.#signing(peer), bytes: mtu + wireGuardBytes });
     return { bytes, to: path.to, ...(as === "knock" && { hops: natProbeTtl }) };
   }
 
-  #signing({ probeKey: key }: Peer) {
+  #signing({ probeKey: key }: TunnelPeer) {
     return { sender: this.#around.own.number, key };
   }
 

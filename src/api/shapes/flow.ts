@@ -1,8 +1,8 @@
-import type { Flow, Peer } from "../../flows/mod.ts";
+import type { Flow, FlowPeer } from "../../flows/mod.ts";
 import { displayName } from "../../network/mod.ts";
 
 /** A flow with the names that rules use. */
 export function flowJson(flow: Flow): Flow {
-  const named = (peer: Peer) => (peer.kind === "container" ? { ...peer, name: displayName(peer.name) } : peer);
+  const named = (peer: FlowPeer) => (peer.kind === "container" ? { ...peer, name: displayName(peer.name) } : peer);
   return { ...flow, from: named(flow.from), to: named(flow.to) };
 }

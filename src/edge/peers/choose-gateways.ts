@@ -1,7 +1,14 @@
 import * as z from "zod";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { familyOf, type IpAddress, tryParseIp } from "../../base/ip.ts";
-import { hasCapability, isHostName, maxGateways, type Peer, type Swarm, wireGuardKeyField } from "../../swarm/mod.ts";
+import {
+  hasCapability,
+  isHostName,
+  maxGateways,
+  type Swarm,
+  type WireGuardPeer,
+  wireGuardKeyField,
+} from "../../swarm/mod.ts";
 import { isPrivate, isSpecial } from "../../underlay/mod.ts";
 import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
@@ -23,7 +30,7 @@ export async function chooseGateways(
   swarm: SwarmNodes,
   via: PeerRequest["via"],
   signal: AbortSignal,
-): Promise<Peer["gateways"]> {
+): Promise<WireGuardPeer["gateways"]> {
   if (via.length > 0) return await namedGateways(swarm, via, signal);
   const own = swarm.info().nodeId;
   const rank = ({ id, role }: Node) => (id === own ? 0 : role === NodeRole.MANAGER ? 1 : 2);
@@ -66,7 +73,7 @@ async function gatewayOn(
   swarm: SwarmNodes,
   wanted: { readonly node: Node; readonly host?: string | undefined },
   signal: AbortSignal,
-): Promise<Peer["gateways"][number]> {
+): Promise<WireGuardPeer["gateways"][number]> {
   const { node } = wanted;
   try {
     if (node.status?.state === NodeStatus_State.DOWN) throw new Error("it is down");

@@ -10,7 +10,7 @@ import {
 } from "../../base/ip.ts";
 import { baseChain, type KernelObject, marks, type Netns, nftLines, nftTables } from "../../kernel/mod.ts";
 import { bareSandbox, gatewayBridgeName, peerSandboxName, type SandboxRequest } from "../../network/mod.ts";
-import { type GatewayLayout, type Peer, peerId, presentNetworks, type Resource } from "../../swarm/mod.ts";
+import { type GatewayLayout, peerId, presentNetworks, type Resource, type WireGuardPeer } from "../../swarm/mod.ts";
 
 /**
  * A peer cannot learn the MTU towards an alias, because ICMP errors quote the real address. Segments of this size fit a
@@ -22,7 +22,7 @@ const aliasMss = 1000;
  * A peer is a container without a process: it has an address and a name on each of its networks, which is how policy
  * and the flow log know it. Its WireGuard port is published like a container's. Pure.
  */
-export function sandboxRequestOf({ name, value: peer }: Resource<Peer>): SandboxRequest {
+export function sandboxRequestOf({ name, value: peer }: Resource<WireGuardPeer>): SandboxRequest {
   const { port } = peer;
   const networks = presentNetworks(peer);
   // Without this, a sandbox on internal networks would have nowhere to publish its port.

@@ -5,7 +5,7 @@ import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import { checkWireGuard, requireHeaderWrites } from "../../kernel/mod.ts";
 import type { Networks } from "../../network/mod.ts";
-import { type Peer, peerId, peerKind, presentNetworks, type Resource, type Swarm } from "../../swarm/mod.ts";
+import { peerId, peerKind, presentNetworks, type Resource, type Swarm, type WireGuardPeer } from "../../swarm/mod.ts";
 import { ensureGatewayKey, type GatewayKey, type GatewayKeyDeps } from "./gateway-key.ts";
 import { absent, type TunnelState } from "./model.ts";
 import { openTunnel, removeDevice, removeTunnel, type Tunnel, type TunnelDeps } from "./tunnel.ts";
@@ -23,7 +23,7 @@ export class Gateway implements AsyncDisposable {
   readonly #changed = new Condition();
   readonly #listening: Disposable;
   /** By peer id. */
-  #wanted = new Map<string, Resource<Peer>>();
+  #wanted = new Map<string, Resource<WireGuardPeer>>();
   /** The peers for which something may exist in the kernel, each with its tunnel if that is complete. */
   readonly #tunnels = new Map<string, Tunnel | undefined>();
   readonly #errors = new Map<string, string>();
@@ -54,7 +54,7 @@ export class Gateway implements AsyncDisposable {
    */
   async recover(): Promise<void> {
     this.#readWanted();
-    const hasSandbox = ([id, { value }]: [string, Resource<Peer>]) =>
+    const hasSandbox = ([id, { value }]: [string, Resource<WireGuardPeer>]) =>
       presentNetworks(value).every((network) => this.#deps.endpointsOn(network.id).some(({ key }) => key === id));
     const existing = [...this.#wanted].filter(hasSandbox).map(([id]) => id);
     this.#loop.mark([...existing, ...this.#wanted.keys()]);

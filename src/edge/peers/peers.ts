@@ -3,7 +3,15 @@ import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
 import { allVisible } from "../../base/foreign-text.ts";
 import { familyOf, formatCidr, formatHostPort, networkOf, tryParseCidr } from "../../base/ip.ts";
 import { type Network, type Networks, peerZone } from "../../network/mod.ts";
-import { layoutOf, type Peer, peerId, peerKind, peerNetworkOf, type Resource, type Swarm } from "../../swarm/mod.ts";
+import {
+  layoutOf,
+  peerId,
+  peerKind,
+  peerNetworkOf,
+  type Resource,
+  type Swarm,
+  type WireGuardPeer,
+} from "../../swarm/mod.ts";
 import { isPublicKey } from "../../underlay/mod.ts";
 import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
@@ -80,12 +88,12 @@ export class Peers {
     const { swarm, hostname } = this.#deps;
     const { controlAvailable, nodeId } = swarm.info();
     const peers = controlAvailable ? await swarm.control().resources(peerKind) : swarm.resources.list(peerKind);
-    const ownGateways = async (peer: Peer): Promise<readonly GatewayStatus[]> => {
+    const ownGateways = async (peer: WireGuardPeer): Promise<readonly GatewayStatus[]> => {
       const own = peer.gateways.find((gateway) => gateway.nodeId === nodeId);
       if (own === undefined) return [];
       return [{ ...(await this.#gateway.read(peerId(peer))), hostname, endpoint: formatHostPort(own.host, peer.port) }];
     };
-    const statusOf = async ({ name, value }: Resource<Peer>): Promise<PeerStatus> => ({
+    const statusOf = async ({ name, value }: Resource<WireGuardPeer>): Promise<PeerStatus> => ({
       name,
       networks: value.networks.map(({ name, isRemoved }) => (isRemoved === true ? `${name} (removed)` : name)),
       gateways: await (controlAvailable ? this.#gatewaysOf(value, undefined, signal) : ownGateways(value)),
@@ -93,7 +101,7 @@ export class Peers {
     return (await Promise.all(peers.map(statusOf))).filter(({ gateways }) => gateways.length > 0);
   }
 
-  async #check(request: PeerRequest): Promise<Omit<Peer, "gateways">> {
+  async #check(request: PeerRequest): Promise<Omit<WireGuardPeer, "gateways">> {
     const { name, publicKey, port = 0 } = request;
     if (!namePattern.test(name)) {
       const expected = "at most 40 letters, digits, dashes and underscores";
@@ -116,7 +124,7 @@ export class Peers {
   }
 
   /** Requests the state from each gateway. With a goal, nodes wait for it. */
-  async #gatewaysOf(peer: Peer, goal: "open" | "removed" | undefined, signal: AbortSignal) {
+  async #gatewaysOf(peer: WireGuardPeer, goal: "open" | "removed" | undefined, signal: AbortSignal) {
     const { swarm, clock } = this.#deps;
     const nodes = await swarm.nodes();
     const deadline = clock.now() + startTimeoutMs;
@@ -152,7 +160,7 @@ export class Peers {
   }
 }
 
-function checkNetwork(network: Network): Peer["networks"][number] {
+function checkNetwork(network: Network): WireGuardPeer["networks"][number] {
   const joinable = peerNetworkOf(network);
   if (joinable !== undefined) return joinable;
   const { name, ingress } = network.spec;
@@ -163,7 +171,7 @@ function checkNetwork(network: Network): Peer["networks"][number] {
   );
 }
 
-function profileOf({ name, value: peer }: Resource<Peer>, statuses: readonly GatewayStatus[]): PeerProfile {
+function profileOf({ name, value: peer }: Resource<WireGuardPeer>, statuses: readonly GatewayStatus[]): PeerProfile {
   const layout = layoutOf(peer);
   return {
     name,

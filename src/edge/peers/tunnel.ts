@@ -3,7 +3,7 @@ import { EngineError, runAll } from "../../base/errors.ts";
 import { formatHostPort } from "../../base/ip.ts";
 import { type Kernel, openWireGuard, type WireGuard } from "../../kernel/mod.ts";
 import type { ContainerNetworks, PeerResolvers } from "../../network/mod.ts";
-import { layoutOf, type Peer, peerId, presentNetworks, type Resource } from "../../swarm/mod.ts";
+import { layoutOf, peerId, presentNetworks, type Resource, type WireGuardPeer } from "../../swarm/mod.ts";
 import { aliasOf, sandboxRequestOf, tunnelObjects } from "./desired.ts";
 import type { GatewayKey } from "./gateway-key.ts";
 import { type TunnelState, tunnelMtuBytes } from "./model.ts";
@@ -20,7 +20,7 @@ export interface TunnelDeps {
 /** This node's end of one peer's tunnel. Disposing it leaves the kernel as it is, so the peer's connections go on. */
 export interface Tunnel extends AsyncDisposable {
   /** The record that it was opened for. */
-  readonly peer: Peer;
+  readonly peer: WireGuardPeer;
   /** @throws if the device is gone or has lost its peer. */
   read(): Promise<Pick<TunnelState, "lastContactMs" | "from">>;
 }
@@ -28,7 +28,7 @@ export interface Tunnel extends AsyncDisposable {
 /** Builds the peer's sandbox, device and resolver, or adopts those of the previous process. */
 export async function openTunnel(
   deps: TunnelDeps,
-  options: { readonly peer: Resource<Peer>; readonly nodeId: string; readonly key: GatewayKey },
+  options: { readonly peer: Resource<WireGuardPeer>; readonly nodeId: string; readonly key: GatewayKey },
   signal: AbortSignal,
 ): Promise<Tunnel> {
   const { kernel, clock, runDirectory: directory } = deps;

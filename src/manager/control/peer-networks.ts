@@ -1,6 +1,6 @@
 // Peers outlive their networks, so that a stack can be removed and deployed again without new files for its peers.
 import { overlaps } from "../../base/ip.ts";
-import { type Peer, type PeerNetwork, peerKind, peerNetworkOf } from "../../swarm/resources/peer.ts";
+import { type PeerNetwork, peerKind, peerNetworkOf, type WireGuardPeer } from "../../swarm/resources/peer.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import { decodeNetwork } from "../../swarm/state/network-codec.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
@@ -22,7 +22,7 @@ export function reattachPeers(draft: Draft, created: Network): void {
   });
 }
 
-function updateNetworks(draft: Draft, update: (network: PeerNetwork, peer: Peer) => PeerNetwork): void {
+function updateNetworks(draft: Draft, update: (network: PeerNetwork, peer: WireGuardPeer) => PeerNetwork): void {
   for (const { name, value } of resourcesOf(draft, peerKind)) {
     const networks = value.networks.map((network) => update(network, value));
     if (networks.every((network, index) => network === value.networks[index])) continue;

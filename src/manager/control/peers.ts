@@ -1,5 +1,5 @@
 import { EngineError } from "../../base/errors.ts";
-import { layoutOf, type Peer, peerId, peerKind } from "../../swarm/resources/peer.ts";
+import { layoutOf, peerId, peerKind, type WireGuardPeer } from "../../swarm/resources/peer.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -9,7 +9,10 @@ import { PortConfig_Protocol } from "../../wire/gen/swarm_types_pb.ts";
 const firstPort = 51821;
 
 /** Checks a new peer against the swarm's records, and gives it a port if it has none. */
-export function admitPeer(view: View, request: { readonly name: string; readonly value: Peer }): Peer {
+export function admitPeer(
+  view: View,
+  request: { readonly name: string; readonly value: WireGuardPeer },
+): WireGuardPeer {
   const { name, value } = request;
   const others = resourcesOf(view, peerKind);
   const twin = others.find((other) => other.name === name || other.value.publicKey === value.publicKey);

@@ -3,7 +3,7 @@ import * as z from "zod";
 import type { ServicePort } from "../model.ts";
 import { type Identity, type Owner, type Workload, workloadSchema } from "../owner.ts";
 import { closedLabels, isEnforcedOn, type Labels, policyLabelsIn } from "./labels.ts";
-import { isPlainName, type Peer } from "./rules.ts";
+import { isPlainName, type RulePeer } from "./rules.ts";
 
 /** A service as every node knows it. */
 export interface ServiceWorkload extends Workload {
@@ -140,7 +140,7 @@ export type KeyExists = (key: string) => boolean;
  * The keys of the identities that a peer stands for; none if it stands for addresses.
  * @param stack the stack of the rule's owner. Its own service hides others of that name.
  */
-export function peerKeys(peer: Peer, stack: string | undefined, exists: KeyExists): readonly string[] {
+export function peerKeys(peer: RulePeer, stack: string | undefined, exists: KeyExists): readonly string[] {
   switch (peer.kind) {
     case "name":
     case "service": {
@@ -159,7 +159,7 @@ export function peerKeys(peer: Peer, stack: string | undefined, exists: KeyExist
 }
 
 /** The shortest way to name `other` in the rules of `owner`. */
-export function peerFor(owner: Pick<Identity, "stack">, other: Identity): Peer {
+export function peerFor(owner: Pick<Identity, "stack">, other: Identity): RulePeer {
   const isNeighbour = other.stack !== undefined && other.stack === owner.stack;
   const service = (isNeighbour ? other.service : undefined) ?? fullServiceName(other);
   const name = service ?? other.name;

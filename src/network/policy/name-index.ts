@@ -1,7 +1,9 @@
-import type { Peer } from "./rules.ts";
+import type { RulePeer } from "./rules.ts";
 
 /** Indexes rules by their DNS names. The result finds those that cover a name in lower case, the narrowest first. */
-export function indexByName<T extends { readonly peer: Peer }>(rules: readonly T[]): (name: string) => readonly T[] {
+export function indexByName<T extends { readonly peer: RulePeer }>(
+  rules: readonly T[],
+): (name: string) => readonly T[] {
   const [exact, wildcards] = [false, true].map((isWildcard) =>
     Map.groupBy(rules, ({ peer }) => (peer.kind === "dns" && peer.isWildcard === isWildcard ? peer.name : undefined)),
   );

@@ -2,7 +2,7 @@
 import { getOwn } from "../../base/records.ts";
 import type { Participant } from "./host-policy.ts";
 import { hasPolicy, isPolicyLabel, type Labels, policyLabels, policyLabelsIn } from "./labels.ts";
-import { formatRule, type Peer, type Side, sides } from "./rules.ts";
+import { formatRule, type RulePeer, type Side, sides } from "./rules.ts";
 import { effectivePolicy, type PolicyNetwork } from "./verdict.ts";
 
 export type Protection = "open" | "audited" | "enforced";
@@ -13,7 +13,7 @@ const admitted = { everybody: 0, outsiders: 1, some: 2 } as const;
 function admittedOn(workload: Participant, side: Side, on: PolicyNetwork | undefined): number {
   const policy = effectivePolicy(workload, workload.networks, on);
   if (policy?.mode !== "enforce" || policy[side].length === 0) return admitted.everybody;
-  const has = (kind: Peer["kind"]) =>
+  const has = (kind: RulePeer["kind"]) =>
     policy[side].some(({ rules }) => rules.some(({ peer, ports }) => peer.kind === kind && ports === undefined));
   if (has("any")) return admitted.everybody;
   return side === "clients" && has("internet") && has("private") ? admitted.outsiders : admitted.some;

@@ -14,7 +14,7 @@ export type Ports =
   | { readonly protocol: "icmp" };
 
 /** The other end of a connection, as a rule names it. */
-export type Peer =
+export type RulePeer =
   /** `name` is a service or a container; `service` and `container` are only that. */
   | { readonly kind: "name" | "service" | "container" | "stack"; readonly name: string }
   | { readonly kind: "label"; readonly key: string; readonly value: string }
@@ -24,7 +24,7 @@ export type Peer =
   | { readonly kind: "any" | "internet" | "private" | "host" };
 
 export interface Rule {
-  readonly peer: Peer;
+  readonly peer: RulePeer;
   /** Undefined for all protocols and ports. */
   readonly ports?: Ports;
 }
@@ -38,7 +38,7 @@ const namePattern = /^[a-zA-Z0-9][\w.-]*$/;
 const dnsPattern = /^([a-z0-9_][a-z0-9_-]{0,62}\.)*[a-z][a-z0-9-]{0,62}$/;
 
 /** The kinds of peers that have no meaning on a side, with the advice for the user. */
-const misplaced: Readonly<Record<Side, { readonly kinds: readonly Peer["kind"][]; readonly advice: string }>> = {
+const misplaced: Readonly<Record<Side, { readonly kinds: readonly RulePeer["kind"][]; readonly advice: string }>> = {
   from: {
     kinds: ["dns", "internet", "private", "host"],
     advice:
@@ -102,7 +102,7 @@ function cidrIn(text: string): Cidr | undefined {
   return address === undefined ? tryParseCidr(text) : { address, prefix: bitsOf(familyOf(address)) };
 }
 
-function parsePeer(text: string): Peer {
+function parsePeer(text: string): RulePeer {
   const cidr = cidrIn(text);
   if (cidr !== undefined) {
     const network = networkOf(cidr);
@@ -119,7 +119,7 @@ function parsePeer(text: string): Peer {
   return text.includes(".") ? parseDnsName(text) : { kind: "name", name: checkedName(text) };
 }
 
-function parsePrefixed(prefix: (typeof prefixes)[number], text: string): Peer {
+function parsePrefixed(prefix: (typeof prefixes)[number], text: string): RulePeer {
   if (prefix === "peer") return { kind: "container", name: peerSandboxName(checkedName(text)) };
   if (prefix !== "label") return { kind: prefix, name: checkedName(text) };
   const at = text.indexOf("=");
@@ -134,7 +134,7 @@ function checkedName(name: string): string {
   return name;
 }
 
-function parseDnsName(text: string): Peer {
+function parseDnsName(text: string): RulePeer {
   const isWildcard = text.startsWith("*.");
   const name = text
     .slice(isWildcard ? 2 : 0)
@@ -175,7 +175,7 @@ function formatPorts(ports: Ports): string {
   return `${first === last ? first : `${first}-${last}`}${protocol === "tcp" ? "" : `/${protocol}`}`;
 }
 
-function formatPeer(peer: Peer): string {
+function formatPeer(peer: RulePeer): string {
   switch (peer.kind) {
     case "name":
       return peer.name;

@@ -8,7 +8,7 @@ import { type KeyExists, peerKeys } from "./identity.ts";
 import type { Mode } from "./labels.ts";
 import { indexByName } from "./name-index.ts";
 import { filterElement, portListElements } from "./port-lists.ts";
-import { formatRule, type Peer, type Ports } from "./rules.ts";
+import { formatRule, type Ports, type RulePeer } from "./rules.ts";
 import { opensAddress, type RuleList } from "./verdict.ts";
 
 /** The rules of one side of a workload, on one network or for one published port. */
@@ -32,7 +32,7 @@ export interface RuleContext {
 
 /** All rules of a list that name the same peer. */
 interface PeerRules {
-  readonly peer: Peer;
+  readonly peer: RulePeer;
   readonly stack: string | undefined;
   readonly ports: (Ports | undefined)[];
 }

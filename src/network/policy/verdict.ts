@@ -5,7 +5,15 @@ import type { Identity, Workload } from "../owner.ts";
 import type { AddressClass } from "./address-classes.ts";
 import { identityKeys, type KeyExists, peerFor, peerKeys, stackOf } from "./identity.ts";
 import { acceptedPolicy, hasPolicy, type Labels, type Mode } from "./labels.ts";
-import { type Peer, type PortProtocol, type Ports, parseRules, portProtocols, type Rule, type Side } from "./rules.ts";
+import {
+  type PortProtocol,
+  type Ports,
+  parseRules,
+  portProtocols,
+  type Rule,
+  type RulePeer,
+  type Side,
+} from "./rules.ts";
 
 export interface PolicyNetwork {
   readonly name: string;
@@ -105,7 +113,7 @@ export function decide(policy: EffectivePolicy | undefined, connection: Connecti
   if (lists.length === 0) return { side, verdict: "allowed", by: undefined };
   const keys = party.kind === "member" && party.identity !== undefined ? identityKeys(party.identity) : [];
   for (const list of lists) {
-    const isNamed = (peer: Peer) => peerKeys(peer, list.stack, exists).some((key) => keys.includes(key));
+    const isNamed = (peer: RulePeer) => peerKeys(peer, list.stack, exists).some((key) => keys.includes(key));
     const rule = list.rules.find(({ peer, ports }) => covers(ports, target) && (isNamed(peer) || isAt(peer, party)));
     if (rule !== undefined) return { side, verdict: "allowed", by: { list, rule } };
   }
@@ -118,7 +126,7 @@ export function covers(ports: Ports | undefined, target: Target): boolean {
   return !("first" in ports && "port" in target) || (ports.first <= target.port && target.port <= ports.last);
 }
 
-function isAt(peer: Peer, party: Party): boolean {
+function isAt(peer: RulePeer, party: Party): boolean {
   if (peer.kind === "any") return true;
   if (peer.kind === "cidr") return party.address !== undefined && contains(peer.cidr, party.address);
   if (party.kind !== "outside") return false;
@@ -126,7 +134,7 @@ function isAt(peer: Peer, party: Party): boolean {
 }
 
 /** Whether a rule's DNS name covers a name in lower case. */
-export function matchesName(peer: Peer, name: string): boolean {
+export function matchesName(peer: RulePeer, name: string): boolean {
   return peer.kind === "dns" && (peer.isWildcard ? name.endsWith(`.${peer.name}`) : name === peer.name);
 }
 
@@ -134,7 +142,7 @@ export function matchesName(peer: Peer, name: string): boolean {
  * Whether a rule allows an address that was the answer for a name. Anybody can own a name below a wildcard such as
  * `*.amazonaws.com` and point it at a private address or at a node, so only exact names lead there.
  */
-export function opensAddress(peer: Peer, name: string, addressClass: AddressClass): boolean {
+export function opensAddress(peer: RulePeer, name: string, addressClass: AddressClass): boolean {
   if (peer.kind !== "dns" || !matchesName(peer, name)) return false;
   return addressClass === "internet" || (addressClass !== "special" && !peer.isWildcard);
 }
@@ -154,7 +162,7 @@ export function ruleFor(owner: Identity, { party, target }: Omit<Connection, "si
   return target.protocol === "icmp" ? { peer, ports: { protocol: "icmp" } } : { peer };
 }
 
-function peerOf(owner: Identity, party: Party): Peer | undefined {
+function peerOf(owner: Identity, party: Party): RulePeer | undefined {
   if (party.kind === "member" && party.identity !== undefined) return peerFor(owner, party.identity);
   if (party.kind === "outside") {
     const [name] = party.names;

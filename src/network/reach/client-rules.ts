@@ -1,10 +1,13 @@
 import { familyOf, isUnspecified } from "../../base/ip.ts";
 import type { PortBinding } from "../model.ts";
-import { covers, formatRules, type Peer, type PortWithPolicy } from "../policy/mod.ts";
+import { covers, formatRules, type PortWithPolicy, type RulePeer } from "../policy/mod.ts";
 import type { Reach } from "./reach.ts";
 
 /** The clients that network policy admits at a published port; undefined if it refuses none. Pure. */
-export function admittedClients(binding: PortBinding, ports: readonly PortWithPolicy[]): readonly Peer[] | undefined {
+export function admittedClients(
+  binding: PortBinding,
+  ports: readonly PortWithPolicy[],
+): readonly RulePeer[] | undefined {
   const port = ports.findLast(
     ({ protocol, hostPort, hostAddress }) =>
       protocol === binding.protocol &&
@@ -21,7 +24,7 @@ export function admittedClients(binding: PortBinding, ports: readonly PortWithPo
 }
 
 /** Narrows a verdict to the admitted clients. Policy does not limit programs on the host. Pure. */
-export function limitedTo(clients: readonly Peer[] | undefined, reach: Reach): Reach {
+export function limitedTo(clients: readonly RulePeer[] | undefined, reach: Reach): Reach {
   const { who, verdict, why } = reach;
   if (clients === undefined || verdict === "no") return reach;
   if (clients.length === 0) return { who, verdict: "no", why: "network policy admits no client" };

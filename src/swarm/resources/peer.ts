@@ -50,16 +50,16 @@ const peerSchema = z.object({
 });
 
 /** A laptop or phone that reaches some overlays through WireGuard. Its owner's file must stay valid whatever changes here. */
-export type Peer = z.infer<typeof peerSchema>;
+export type WireGuardPeer = z.infer<typeof peerSchema>;
 
-export const peerKind: ResourceKind<Peer> = { name: "peer", noun: "peer", schema: peerSchema };
+export const peerKind: ResourceKind<WireGuardPeer> = { name: "peer", noun: "peer", schema: peerSchema };
 
 /** The id of the peer's sandboxes. It also stands for a container's id in attachments and endpoints. */
-export function peerId({ publicKey }: Pick<Peer, "publicKey">): string {
+export function peerId({ publicKey }: Pick<WireGuardPeer, "publicKey">): string {
   return createHash("sha256").update(`weft peer ${publicKey}`).digest("hex");
 }
 
-export function presentNetworks({ networks }: Pick<Peer, "networks">): readonly PeerNetwork[] {
+export function presentNetworks({ networks }: Pick<WireGuardPeer, "networks">): readonly PeerNetwork[] {
   return networks.filter(({ isRemoved }) => isRemoved !== true);
 }
 
@@ -83,7 +83,7 @@ export interface GatewayLayout {
  * the result, so it must never change. Pure.
  * @throws {EngineError} `invalid` if the range is too small, or overlaps a network.
  */
-export function layoutOf(peer: Pick<Peer, "range" | "networks"> & { readonly gateways: readonly unknown[] }): {
+export function layoutOf(peer: Pick<WireGuardPeer, "range" | "networks"> & { readonly gateways: readonly unknown[] }): {
   readonly address: IpAddress;
   readonly gateways: readonly GatewayLayout[];
 } {
