@@ -2757,6 +2757,9 @@ components:
         fault:
           type: string
           description: Why the route is not served; empty if it is.
+        faultCode:
+          description: "`unknown-entry-point`, or empty for faults without a code. Release 0.2.0 does not send it."
+          type: string
       required:
         - route
         - service
@@ -3375,6 +3378,9 @@ components:
         unknown:
           type: string
           description: Why the node has not reported its tunnels; empty if it has.
+        unknownCode:
+          description: "The same for programs: `down`, `opening`, `failed`, or empty. Release 0.2.0 does not send it."
+          type: string
       required:
         - nodeId
         - name

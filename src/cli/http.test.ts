@@ -109,4 +109,8 @@ test("a restart lists only the routes whose entry point is unknown", () => {
   );
   assert.equal(formatStoppedRoutes({ ...status, routes, isEnabled: false }), "");
   assert.equal(formatStoppedRoutes(status), "");
+  const withCode = (fault: string, faultCode: string) =>
+    formatStoppedRoutes({ ...status, routes: [{ ...route, fault, faultCode }] });
+  assert.match(withCode("in other words", "unknown-entry-point"), /in other words/);
+  assert.equal(withCode(fault, ""), "");
 });

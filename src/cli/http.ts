@@ -279,7 +279,10 @@ function formatPending({ pending = [] }: Status): string {
  */
 export function formatStoppedRoutes(status: Status): string {
   const { isEnabled, routes } = status;
-  const stopped = routes.filter(({ fault: problem }) => problem.includes("weft http enable --entrypoint"));
+  const stopped = routes.filter(({ fault, faultCode }) =>
+    // Release 0.2.0 sends no code.
+    faultCode === undefined ? fault.includes("weft http enable --entrypoint") : faultCode === "unknown-entry-point",
+  );
   if (!isEnabled || stopped.length === 0) return formatPending(status);
   const lines = stopped.map(({ route, service, fault: problem }) => `  ${route} (${service}): ${problem}\n`);
   return `These HTTP routes are not served:\n${lines.join("")}${formatPending(status)}`;

@@ -78,9 +78,13 @@ async function fetchStatus(signal: AbortSignal): Promise<UnderlayStatus> {
   return await callWeft("GET /weft/underlay", {}, signal);
 }
 
-function isSettled({ nodes }: UnderlayStatus): boolean {
+/** Whether all tunnels that work are direct, and no node is still opening its own. Pure. */
+export function isSettled({ nodes }: UnderlayStatus): boolean {
   const working = nodes.flatMap(({ tunnels }) => (tunnels?.fault === "" ? tunnels : []));
-  const isOpening = nodes.some(({ unknown }) => unknown.endsWith(" yet"));
+  const isOpening = nodes.some(({ unknown, unknownCode }) =>
+    // Release 0.2.0 sends no code.
+    unknownCode === undefined ? unknown.endsWith(" yet") : unknownCode === "opening",
+  );
   const directOf = (peers: readonly PeerReport[]) => peers.filter(({ path }) => path === "direct").length;
   return !isOpening && working.every(({ address, peers }) => address !== "" && directOf(peers) >= working.length - 1);
 }

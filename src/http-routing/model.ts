@@ -170,7 +170,11 @@ export interface LabelProblem {
   /** The route that is not served, such as `shop.example.com/api`, or the label if it names no route. */
   readonly route: string;
   readonly reason: string;
+  readonly code?: FaultCode;
 }
+
+/** The problems that programs can tell from others. */
+export type FaultCode = "unknown-entry-point";
 
 /** The routes that were read from the labels of one service. */
 export interface Reading {

@@ -3,7 +3,7 @@ import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { covers } from "./certificates.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
-import { hasTasks, isForPlain, type LabelProblem, type RoutedService, shownEntries } from "./model.ts";
+import { type FaultCode, hasTasks, isForPlain, type LabelProblem, type RoutedService, shownEntries } from "./model.ts";
 import { type Failure, pauseMs } from "./orders/schedule.ts";
 import { readService, type SwarmFacts } from "./service.ts";
 
@@ -20,6 +20,7 @@ export interface RouteReport {
   readonly leadsTo: string;
   /** Why the route is not served; empty if it is. */
   readonly fault: string;
+  readonly faultCode: FaultCode | "";
 }
 
 /** The certificates and failed orders that the report needs. */
@@ -86,9 +87,17 @@ export function reportRoutes(
       const own = isShut ? withoutCertificate : running === 0 ? "no running task" : "";
       const problem =
         missing || (leadsTo === "" ? own || (blocked.find((one) => one.route === route)?.reason ?? "") : "");
-      return { ...row, route, certificate: certificateOf(host, certificates), leadsTo, fault: problem };
+      return { ...row, route, certificate: certificateOf(host, certificates), leadsTo, fault: problem, faultCode: "" };
     });
-    const refused = read.faults.map(({ route, reason }) => ({ ...row, route, certificate: "-", fault: reason }));
+    const refused = read.faults.map(
+      ({ route, reason, code }): RouteReport => ({
+        ...row,
+        route,
+        certificate: "-",
+        fault: reason,
+        faultCode: code ?? "",
+      }),
+    );
     return [...served, ...refused];
   });
   return rows.sort((a, b) => (a.route < b.route ? -1 : a.route > b.route ? 1 : 0));

@@ -115,6 +115,7 @@ export interface NodeTunnels {
   readonly tunnels: HostTunnels | null;
   /** Why the node has not reported them; empty if it has. */
   readonly unknown: string;
+  readonly unknownCode: "" | "down" | "opening" | "failed";
 }
 
 /** The services, tasks, secrets and configs of the swarm, as every manager has them in its copy of the records. */

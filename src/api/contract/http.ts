@@ -10,6 +10,10 @@ const routeReport = namedObject("RouteReport", {
   certificate: z.string().describe("The certificate for HTTPS, such as `automatic, 71 days`, or why there is none."),
   leadsTo: z.string().describe("The address to which requests are redirected; empty if they are served."),
   fault: z.string().describe("Why the route is not served; empty if it is."),
+  faultCode: z
+    .string()
+    .optional()
+    .describe("`unknown-entry-point`, or empty for faults without a code. Release 0.2.0 does not send it."),
 });
 
 const routeEffect = namedObject("RouteEffect", {

@@ -40,6 +40,10 @@ const nodeTunnels = namedObject("NodeTunnels", {
   name: z.string(),
   tunnels: hostTunnels.nullable(),
   unknown: z.string().describe("Why the node has not reported its tunnels; empty if it has."),
+  unknownCode: z
+    .string()
+    .optional()
+    .describe("The same for programs: `down`, `opening`, `failed`, or empty. Release 0.2.0 does not send it."),
 });
 export type NodeTunnels = JsonOf<typeof nodeTunnels>;
 

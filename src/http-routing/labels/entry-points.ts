@@ -46,8 +46,8 @@ export function routerPorts(label: string, text = "", proxies: Listening): Route
   const standard = Object.entries(standardPorts).map(([name, port]) => [name, { port: proxies[port] }] as const);
   const known = new Map<string, EntryPoint>([...standard, ...Object.entries(entryPoints)]);
   const reasons: string[] = [];
-  const ports = text.split(",").map((given) => {
-    const name = given.trim().toLowerCase();
+  const names = text.split(",").map((name) => name.trim().toLowerCase());
+  const ports = names.map((name) => {
     const { port, address } = known.get(name) ?? {};
     reasons.push(
       port === undefined
@@ -58,7 +58,11 @@ export function routerPorts(label: string, text = "", proxies: Listening): Route
   });
   const found = { isForHttp: ports.includes(httpPort), isForHttps: ports.includes(httpsPort) };
   if (found.isForHttp || found.isForHttps) return found;
-  throw new LabelError(label, reasons.join("; "));
+  throw new LabelError(
+    label,
+    reasons.join("; "),
+    names.every((name) => known.has(name)) ? undefined : "unknown-entry-point",
+  );
 }
 
 function portRemedy(name: string): string {

@@ -374,3 +374,20 @@ test("Weft's own labels", () => {
   }
   for (const text of ["", "yes", "header:", "header:a b"]) assert.throws(() => sticky(text), /weft\.http\.sticky/);
 });
+
+test("only an entry point that the proxies do not know has a code", () => {
+  const proxies = { httpPort: 80, httpsPort: 443, entryPoints: { admin: { port: 9000 } } };
+  const codesFor = (entrypoints: string) => {
+    const labels = {
+      "traefik.http.routers.a.rule": "Host(`a.example`)",
+      "traefik.http.routers.a.entrypoints": entrypoints,
+    };
+    return readTraefik(facts(labels), proxies).faults.map(({ code }) => code);
+  };
+  assert.deepEqual(["public", "admin,public", "admin", "web"].map(codesFor), [
+    ["unknown-entry-point"],
+    ["unknown-entry-point"],
+    [undefined],
+    [],
+  ]);
+});

@@ -1,10 +1,9 @@
-import { messageOf } from "../../base/errors.ts";
 import { type Entry, type LabelProblem, type Reading, routesOf } from "../model.ts";
 import { type Listening, routerPorts } from "./entry-points.ts";
 import type { ServiceFacts } from "./target.ts";
 import { type Labels, namesFrom, type Router } from "./traefik-names.ts";
 import { hasTls, readTarget, refuseOthers, serviceOf } from "./traefik-service.ts";
-import { LabelError, parseHost, parsePath } from "./values.ts";
+import { LabelError, parseHost, parsePath, routeProblem } from "./values.ts";
 
 /**
  * Reads routers as release 0.2.0 did, for proxies that it or an earlier one set up: an upgrade must not open a route.
@@ -27,7 +26,7 @@ export function readFormerRouters(facts: ServiceFacts, routers: readonly Router[
       const entry = readRouter(facts, labels, router, match);
       open.push({ rule, entry: { ...entry, ...(needsTls && { needsTls }) }, isForHttps });
     } catch (error) {
-      problems.push({ route: rule || `router ${router}`, reason: messageOf(error) });
+      problems.push(routeProblem(rule || `router ${router}`, error));
       if (mayBeClosed(labels, router)) closed.push({ router, match });
     }
   }

@@ -1,4 +1,3 @@
-import { messageOf } from "../../base/errors.ts";
 import { defaultSettings } from "../haproxy/settings.ts";
 import { isProtected, type Middleware } from "../middlewares.ts";
 import { type Entry, hasTasks, type LabelProblem, type Match, type Reading, withoutTasks } from "../model.ts";
@@ -13,7 +12,7 @@ import { readMiddlewares, type Scope } from "./traefik-middlewares.ts";
 import { type Labels, namesFrom, type Router, SharedNames, traefikLabels } from "./traefik-names.ts";
 import { hasTls, readHealthCheck, readTarget, refuseOthers, serviceOf } from "./traefik-service.ts";
 import { isPassing, readPassing } from "./traefik-tcp.ts";
-import { LabelError, truths } from "./values.ts";
+import { LabelError, routeProblem, truths } from "./values.ts";
 
 /** Whether the labels request a route, or define something that another service's router may name. */
 export function hasTraefik(labels: Readonly<Record<string, string>>): boolean {
@@ -50,7 +49,7 @@ export function readTraefik(
     try {
       entries.push(readPassing(facts, router, proxies));
     } catch (error) {
-      problems.push({ route: labels.get(`tcp.routers.${name}.rule`) ?? `router ${name}`, reason: messageOf(error) });
+      problems.push(routeProblem(labels.get(`tcp.routers.${name}.rule`) ?? `router ${name}`, error));
     }
   }
   return { ...http, entries, faults: problems };
@@ -78,14 +77,12 @@ interface ReadRouter extends Router {
   readonly rule: string;
   readonly reach?: Reach;
   readonly destination?: Destination;
-  readonly problem?: string;
+  readonly problem?: LabelProblem;
 }
 
 function readRouters(routers: readonly Router[], proxies: Listening, scope: Omit<Scope, "labels">): Reading {
   const all = routers.map((router) => readRouter(router, proxies, scope));
-  const problems = all.flatMap(({ name, rule, problem }) =>
-    problem === undefined ? [] : { route: rule || `router ${name}`, reason: problem },
-  );
+  const problems = all.flatMap(({ problem }) => problem ?? []);
   // Without its rule, nothing tells which requests a router was meant to keep from the others.
   const unknown = all.find(
     (one) =>
@@ -141,7 +138,12 @@ function readRouter(router: Router, proxies: Listening, scope: Omit<Scope, "labe
     reach = reachOf(router, rule, proxies);
     return { ...router, rule, reach, destination: destinationOf(name, { ...scope, labels }) };
   } catch (error) {
-    return { ...router, rule, ...(reach !== undefined && { reach }), problem: messageOf(error) };
+    return {
+      ...router,
+      rule,
+      ...(reach !== undefined && { reach }),
+      problem: routeProblem(rule || `router ${name}`, error),
+    };
   }
 }
 

@@ -1,14 +1,25 @@
 import { domainToASCII } from "node:url";
+import { messageOf } from "../../base/errors.ts";
 import { formatCidr, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { getOwn } from "../../base/records.ts";
 import { isSafeToken } from "../haproxy/tokens.ts";
+import type { FaultCode, LabelProblem } from "../model.ts";
 
 /** A label whose value cannot be followed. */
 export class LabelError extends Error {
-  constructor(label: string, reason: string) {
+  readonly code: FaultCode | undefined;
+
+  constructor(label: string, reason: string, code?: FaultCode) {
     super(`${label}: ${reason}`);
+    this.code = code;
   }
+}
+
+/** The problem of a route whose labels could not be read. */
+export function routeProblem(route: string, error: unknown): LabelProblem {
+  const code = error instanceof LabelError ? error.code : undefined;
+  return { route, reason: messageOf(error), ...(code !== undefined && { code }) };
 }
 
 /** @throws if HAProxy would misread the text, which would break the routes of other services. */

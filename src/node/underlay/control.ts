@@ -25,14 +25,16 @@ export function underlayControl(parts: {
   const { administration, here, info, hostname } = parts;
   const queryTunnels = async ({ id, description, status }: Node): Promise<NodeTunnels> => {
     const node = { nodeId: id, name: description?.hostname ?? id };
-    if (status?.state === NodeStatus_State.DOWN) return { ...node, tunnels: null, unknown: "it is down" };
+    if (status?.state === NodeStatus_State.DOWN)
+      return { ...node, tunnels: null, unknown: "it is down", unknownCode: "down" };
     try {
       const client = nodeClient(TunnelCalls, administration.channelTo(id));
       const response = await client.getTunnels({}, new AbortController().signal);
       const tunnels = allVisible(orNull(hostTunnelsMessage).parse(response.tunnels));
-      return { ...node, tunnels, unknown: tunnels === null ? "it has not opened its tunnels yet" : "" };
+      if (tunnels !== null) return { ...node, tunnels, unknown: "", unknownCode: "" };
+      return { ...node, tunnels, unknown: "it has not opened its tunnels yet", unknownCode: "opening" };
     } catch (error) {
-      return { ...node, tunnels: null, unknown: allVisible(messageOf(error)) };
+      return { ...node, tunnels: null, unknown: allVisible(messageOf(error)), unknownCode: "failed" };
     }
   };
   return {
@@ -47,7 +49,8 @@ export function underlayControl(parts: {
     async status() {
       const { cluster, nodeId } = info();
       const tunnels = here();
-      const own = tunnels === undefined ? [] : [{ nodeId, name: hostname, tunnels, unknown: "" }];
+      const own =
+        tunnels === undefined ? [] : [{ nodeId, name: hostname, tunnels, unknown: "", unknownCode: "" } as const];
       if (cluster === undefined) return { isEnabled: tunnels !== undefined, nodes: own };
       if (cluster.weftUnderlay === undefined) return { isEnabled: false, nodes: [] };
       return { isEnabled: true, nodes: await Promise.all((await administration.nodes()).map(queryTunnels)) };
