@@ -10,6 +10,8 @@ import { type FileCoverageData, instrumentModule } from "./istanbul.ts";
 import { coveragePaths } from "./paths.ts";
 
 export interface MeasuredFile {
+  /** The source that was measured. The file may have changed or gone by the time of the report. */
+  readonly text: string;
   /** The positions of statements, functions and branches. */
   readonly positions: FileCoverageData;
   readonly layout: CounterLayout;
@@ -40,7 +42,7 @@ export function instrument(
   const shared = (_all: string, name: string) =>
     `import { openCounters as ${name}_open } from ${JSON.stringify(runtime)};
 const ${name} = ${name}_open(${JSON.stringify(counters.path)}, ${JSON.stringify(layout)});\n`;
-  return { positions, layout, code: code.replace(preamble, shared) };
+  return { text, positions, layout, code: code.replace(preamble, shared) };
 }
 
 /**
@@ -50,7 +52,8 @@ const ${name} = ${name}_open(${JSON.stringify(counters.path)}, ${JSON.stringify(
 export function prepareCoverage(): Readonly<Record<string, string>> {
   const names = globSync("**/*.ts", { cwd: `${home}/src` }).filter((name) => !unmeasured.test(name));
   const sources = new Map(names.sort().map((name) => [name, readFileSync(`${home}/src/${name}`, "utf8")]));
-  const madeOf = [home, readFileSync(`${home}/package-lock.json`, "utf8"), readFileSync(runtime, "utf8"), ...sources];
+  const tools = [`${home}/package-lock.json`, `${home}/tools/bundle.ts`, runtime, import.meta.filename];
+  const madeOf = [home, ...tools.map((path) => readFileSync(path, "utf8")), ...sources];
   const digest = createHash("sha256").update(JSON.stringify(madeOf)).digest("hex");
   if (!existsSync(coveragePaths.digest) || readFileSync(coveragePaths.digest, "utf8") !== digest) {
     rmSync(coveragePaths.directory, { recursive: true, force: true });

@@ -26,8 +26,14 @@ export function instrumentModule(path: string, text: string): { code: string; po
 }
 
 /** Writes `lcov.info` and the pages in `lcov-report`. */
-export function writeReports(dir: string, files: readonly FileCoverageData[]): void {
+export function writeReports(
+  dir: string,
+  files: readonly FileCoverageData[],
+  sourceFinder: (path: string) => string,
+): void {
   const byPath = Object.fromEntries(files.map((file) => [file.path, file]));
   const coverageMap = load("istanbul-lib-coverage").createCoverageMap(byPath);
-  load("istanbul-reports").create("lcov").execute(load("istanbul-lib-report").createContext({ dir, coverageMap }));
+  load("istanbul-reports")
+    .create("lcov")
+    .execute(load("istanbul-lib-report").createContext({ dir, coverageMap, sourceFinder }));
 }

@@ -24,10 +24,15 @@ export function reportCoverage(): string {
   const files: readonly MeasuredFile[] = JSON.parse(readFileSync(coveragePaths.layout, "utf8"));
   const all = new Float64Array(new Uint8Array(readFileSync(coveragePaths.counters)).buffer);
   const coverage = files.map((file) => coverageOf(file, all));
-  writeReports(coveragePaths.report, coverage);
+  const texts = new Map(files.map(({ positions, text }) => [positions.path, text]));
+  const textOf = (path: string) => texts.get(path) ?? "";
+  writeReports(coveragePaths.report, coverage, textOf);
   const modules = moduleTable(coverage);
   writeFileSync(`${coveragePaths.report}/modules.txt`, modules);
-  writeFileSync(`${coveragePaths.report}/never-called.txt`, coverage.flatMap(neverCalled).join(""));
+  writeFileSync(
+    `${coveragePaths.report}/never-called.txt`,
+    coverage.flatMap((file) => neverCalled(file, textOf(file.path))).join(""),
+  );
   return `${modules}\nIn ${relative(home, coveragePaths.report)}: lcov-report/index.html, lcov.info, modules.txt, never-called.txt`;
 }
 
@@ -52,8 +57,8 @@ function shareOf(counts: readonly number[]): string {
 }
 
 /** A line for each function that was never called, with its first line of source. */
-function neverCalled({ path, fnMap, f }: FileCoverageData): readonly string[] {
-  const lines = readFileSync(path, "utf8").split("\n");
+function neverCalled({ path, fnMap, f }: FileCoverageData, text: string): readonly string[] {
+  const lines = text.split("\n");
   const counts = Object.values(f);
   return Object.values(fnMap)
     .filter((_, index) => counts[index] === 0)
