@@ -35,6 +35,9 @@ export async function connectNetwork(
     await saveAgain({ networks, save }, container, { request, before });
     return;
   }
+  if (isMember && network?.scope === "swarm" && container.spec.task === undefined) {
+    throw new EngineError("conflict", `${container.name} is already attached to network ${network.spec.name}`);
+  }
   if (isMember) {
     throw new EngineError(
       "forbidden",
@@ -123,7 +126,8 @@ export async function disconnectNetwork(
   if (network !== undefined) refuseHost(container, network);
   const endpoints = await withoutNetwork(networks, before, network ?? options.network);
   if (network !== undefined && endpoints.length === before.length && !options.force) {
-    throw new EngineError("forbidden", `container ${container.id} is not connected to network ${network.spec.name}`);
+    const words = container.state.kind === "running" ? "network" : "the network";
+    throw new EngineError("internal", `container ${container.id} is not connected to ${words} ${network.spec.name}`);
   }
   // Without this, the network mode would still name the network that was just removed, and bring it back at the next
   // start.

@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { EngineError } from "../../base/errors.ts";
+import { EngineError, type ErrorCode } from "../../base/errors.ts";
 import { mountAt, mountFlags, unmountAt } from "../../kernel/files/mod.ts";
 import type { ContainerRecord } from "../model.ts";
 import { defaultShmBytes } from "../runtime-spec/defaults.ts";
@@ -47,16 +47,18 @@ export function releaseShm(execDirectory: string): void {
 /** The namespace to join with `--ipc container:ID`. @throws {EngineError} in Docker's words. */
 export function joinedIpc(
   record: ContainerRecord,
-  directory: Pick<ContainerDirectory, "find">,
+  directory: Pick<ContainerDirectory, "lookUp">,
 ): { readonly ipc?: string } {
   const { ipcMode } = record.spec.host;
   if (!ipcMode.startsWith(prefix)) return {};
-  const other = directory.find(ipcMode.slice(prefix.length)).record;
-  const refuse = (reason: string) =>
-    new EngineError("conflict", `failed to join IPC namespace: container ${other.id}${reason}`);
-  if (other.state.kind !== "running") throw refuse(" is not running");
+  const term = ipcMode.slice(prefix.length);
+  const other = directory.lookUp(term)?.record;
+  const refuse = (code: ErrorCode, reason: string) => new EngineError(code, `failed to join IPC namespace: ${reason}`);
+  if (other === undefined) throw refuse("invalid", `No such container: ${term}`);
+  if (other.state.kind !== "running") throw refuse("conflict", `container ${other.id} is not running`);
   if (other.spec.host.ipcMode !== "shareable") {
-    throw refuse(": non-shareable IPC (hint: use IpcMode:shareable for the donor container)");
+    const hint = "use IpcMode:shareable for the donor container";
+    throw refuse("invalid", `container ${other.id}: non-shareable IPC (hint: ${hint})`);
   }
   return { ipc: `/proc/${other.state.pid}/ns/ipc` };
 }

@@ -40,7 +40,7 @@ export function checkLinks(spec: ContainerSpec, directory: Pick<ContainerDirecto
 /**
  * Refuses to start a container before the containers that it links to. A linked container that was removed since is
  * ignored, as in Docker.
- * @throws {EngineError} `invalid` in Docker's words.
+ * @throws {EngineError} `internal` in Docker's words.
  */
 export function refuseStoppedLinks(record: ContainerRecord, context: LinkContext): void {
   if (!isOnDefaultBridge(record.spec)) return;
@@ -49,10 +49,10 @@ export function refuseStoppedLinks(record: ContainerRecord, context: LinkContext
     const other = context.directory.linked(term)?.record;
     if (other === undefined || resolved.has(alias)) continue;
     if (other.state.kind === "running") {
-      throw new EngineError("invalid", `container ${other.id} not attached to default bridge network`);
+      throw new EngineError("internal", `container ${other.id} not attached to default bridge network`);
     }
     throw new EngineError(
-      "invalid",
+      "internal",
       `Cannot link to a non running container: /${other.name} AS /${record.name}/${alias}`,
     );
   }

@@ -1,6 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { readFileSync } from "node:fs";
-import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
 import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint, MountSpec, Volume } from "../model.ts";
 import { checkPropagation } from "../runtime-spec/user-mounts.ts";
 import { isWithin } from "../user-paths/locate.ts";
@@ -103,7 +103,7 @@ function inheritedMounts(
 
 /**
  * Creates the volumes and bind sources of a container. `layersOf` gives the unpacked layers of an image.
- * @throws {EngineError} `invalid` in Docker's words.
+ * @throws {EngineError} in Docker's words: `not-found` for an unknown volume driver, otherwise `invalid`.
  */
 export async function resolveMounts(
   wanted: WantedMounts,
@@ -125,7 +125,9 @@ export async function resolveMounts(
     }
     const made = { driver: mount.driver ?? "local", labels: mount.labels ?? {}, options: mount.driverOptions ?? {} };
     const isAnonymous = wanted.anonymous.includes(mount.source);
-    const volume = await makeVolume(volumes, mount.source, isAnonymous, made);
+    const volume = isAnonymous
+      ? await volumes.createAnonymous(mount.source, made)
+      : await volumes.create({ name: mount.source, ...made });
     // compat: a subpath of a volume is not filled.
     if (!mount.noCopy && (mount.subpath ?? "") === "") toFill.push({ volume, destination: mount.target });
     mounts.push({
@@ -135,24 +137,6 @@ export async function resolveMounts(
     });
   }
   return { mounts, toFill };
-}
-
-/**
- * Creates a volume. An unknown driver is not refused with the code `not-found`, because that makes the CLI pull the
- * image.
- */
-async function makeVolume(
-  volumes: HostVolumes,
-  name: string,
-  isAnonymous: boolean,
-  made: Pick<Volume, "driver" | "labels" | "options">,
-): Promise<Volume> {
-  try {
-    return isAnonymous ? await volumes.createAnonymous(name, made) : await volumes.create({ name, ...made });
-  } catch (error) {
-    if (!hasCode(error, "not-found")) throw error;
-    throw new EngineError("invalid", error.message, { cause: error });
-  }
 }
 
 const bareVolume = {

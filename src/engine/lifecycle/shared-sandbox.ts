@@ -20,10 +20,10 @@ export function sandboxOwnerOf(record: ContainerRecord, directory: ContainerDire
   try {
     owner = directory.find(networkMode.slice("container:".length));
   } catch (error) {
-    throw new EngineError("not-found", `joining network namespace of container: ${messageOf(error)}`, { cause: error });
+    throw new EngineError("internal", `joining network namespace of container: ${messageOf(error)}`, { cause: error });
   }
   if (owner.id === record.id) {
-    throw new EngineError("invalid", "joining network namespace of container: cannot join own network namespace");
+    throw new EngineError("internal", "cannot join own network namespace");
   }
   if (owner.isRunning) {
     // If that container itself shares the sandbox of a third one, all three use that.

@@ -51,7 +51,7 @@ export interface StepContext extends HoldContext {
   /** An empty directory where helpers mount files. These mounts are invisible to other processes. */
   readonly scratchDirectory: string;
   /** The other containers, for shared namespaces. */
-  readonly directory: Pick<ContainerDirectory, "find" | "linked">;
+  readonly directory: Pick<ContainerDirectory, "find" | "linked" | "lookUp">;
   readonly onStarting?: ((record: ContainerRecord, signal: AbortSignal) => Promise<void>) | undefined;
   readonly sandboxRequest: (container: LiveContainer) => SandboxRequest;
 }
@@ -244,8 +244,9 @@ export class StepRunner {
     const cgroupDriver = cgroupDriverFor(this.#context.runtime, record.spec.host.cgroupParent);
     const requests = record.spec.host.deviceRequests ?? [];
     // This is done first, so that a missing device is refused before anything else happens.
-    const devices =
-      requests.length === 0 ? [] : devicesFor(requests, readCdiDevices(this.#context.runtime.cdiDirectories));
+    const devices = asSystemError(() =>
+      requests.length === 0 ? [] : devicesFor(requests, readCdiDevices(this.#context.runtime.cdiDirectories)),
+    );
     const spec = buildSpec({
       container: {
         ...record,
@@ -253,12 +254,12 @@ export class StepRunner {
         process: { ...record.process, env: environmentOf(record, this.#context) },
       },
       host: this.#context.host(),
-      user: userOf(record, rootfs),
+      user: asSystemError(() => userOf(record, rootfs)),
       ...this.#namespacesOf(container, outcome.netnsPath),
       initPath: this.#context.initPath(),
       cgroupParent: this.#context.cgroupParent,
       cgroupDriver,
-      devices: record.spec.host.devices.flatMap(lookUpDevices),
+      devices: asSystemError(() => record.spec.host.devices.flatMap(lookUpDevices)),
       blockDeviceOf,
       seccompProfile: this.#context.runtime.seccompProfile,
       apparmorProfile: await this.#context.runtime.apparmorProfile(),
@@ -287,19 +288,10 @@ export class StepRunner {
     const { record } = container;
     const owner = record.sandboxOwner === undefined ? undefined : this.#context.directory.find(record.sandboxOwner);
     const ownersPath = owner === undefined ? undefined : this.#ownersNetns(owner);
-    const { pidMode } = record.spec.host;
-    const pidOwner = pidMode.startsWith("container:") ? this.#context.directory.find(pidMode.slice(10)) : undefined;
-    const pidOwnerState = pidOwner?.record.state;
-    if (pidOwner !== undefined && pidOwnerState?.kind !== "running") {
-      throw new EngineError("conflict", `failed to join PID namespace: container ${pidOwner.id} is not running`);
-    }
     return {
       netnsPath: owner === undefined ? hostAsUndefined(record, netnsPath) : ownersPath,
       filesDirectory: owner?.dataDirectory ?? container.dataDirectory,
-      joined: {
-        ...(pidOwnerState?.kind === "running" ? { pid: `/proc/${pidOwnerState.pid}/ns/pid` } : {}),
-        ...joinedIpc(record, this.#context.directory),
-      },
+      joined: { ...joinedIpc(record, this.#context.directory), ...joinedPid(record, this.#context.directory) },
     };
   }
 
@@ -330,6 +322,26 @@ export function environmentOf(
   context: Pick<StepContext, "networks" | "directory">,
 ): readonly string[] {
   return mergeEnv(linkedEnvironment(record, context), record.process.env);
+}
+
+/** The namespace to join with `--pid container:ID`. compat: the words and the status of the errors. */
+function joinedPid(record: ContainerRecord, directory: StepContext["directory"]): { readonly pid?: string } {
+  const { pidMode } = record.spec.host;
+  if (!pidMode.startsWith("container:")) return {};
+  const term = pidMode.slice("container:".length);
+  const other = directory.lookUp(term)?.record;
+  if (other?.state.kind === "running") return { pid: `/proc/${other.state.pid}/ns/pid` };
+  const reason = other === undefined ? `No such container: ${term}` : `container ${other.id} is not running`;
+  throw new EngineError("internal", `failed to join PID namespace: ${reason}`);
+}
+
+/** compat: a user or device that is missing at the start has the status 500, because the request itself is right. */
+function asSystemError<T>(lookUp: () => T): T {
+  try {
+    return lookUp();
+  } catch (error) {
+    throw error instanceof EngineError ? new EngineError("internal", error.message, { cause: error }) : error;
+  }
 }
 
 function hostAsUndefined(record: ContainerRecord, netnsPath: string | undefined): string | undefined {

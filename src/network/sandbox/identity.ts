@@ -20,7 +20,7 @@ export function macFor(network: Network, addresses: EndpointAddresses, random: R
 
 /**
  * The requested name, or the next free `ethN` (some networks have another prefix). Empty for networks without an interface.
- * @throws {EngineError} `conflict` when another interface has the requested name.
+ * @throws {EngineError} `internal` when another interface has the requested name.
  */
 export function nextInterface(
   network: Network,
@@ -32,8 +32,11 @@ export function nextInterface(
   const isTaken = (name: string) => taken.some((endpoint) => endpoint.interfaceName === name);
   const wanted = wantedInterface(request.driverOptions);
   if (wanted !== undefined) {
-    if (isTaken(wanted))
-      throw new EngineError("conflict", `interface name ${JSON.stringify(wanted)} is in use in the container`);
+    if (isTaken(wanted)) {
+      // compat: dockerd's words and status. It has a random name in the place of `veth`.
+      const reason = `error renaming interface "veth" to ${JSON.stringify(wanted)}: file exists`;
+      throw new EngineError("internal", `failed to add interface veth to sandbox: ${reason}`);
+    }
     return wanted;
   }
   const prefix =

@@ -199,7 +199,7 @@ test("containers and their networks", async (t) => {
       }
       assert.equal(await lab.ok(1, "ps", "-a", "--filter", `network=${id}`, "--format", "{{.Names}}"), "by-id");
       const refused = await lab.docker(1, "network", "disconnect", "stranger", "connected");
-      assert.match(refused.output, /is not connected to network stranger/);
+      assert.match(refused.output, /is not connected to the network stranger/);
       await lab.ok(1, "start", "-a", "by-id");
       await lab.ok(1, "network", "connect", "stranger", "connected");
       await lab.ok(1, "network", "disconnect", name, "connected");

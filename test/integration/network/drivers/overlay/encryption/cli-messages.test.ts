@@ -37,7 +37,7 @@ test("encryption, as a user of Docker meets it", async (t) => {
       await lab.ok(2, "network", "disconnect", "third", "box");
       await lab.ok(2, "start", "box");
       await lab.ok(2, "network", "connect", "second", "box");
-      await refuses(lab, 2, /already exists in network second/, "network", "connect", "second", "box");
+      await refuses(lab, 2, /box is already attached to network second/, "network", "connect", "second", "box");
       await refuses(lab, 2, /network third not found/, "network", "connect", "third", "box");
       const format = "{{range $name, $_ := .NetworkSettings.Networks}}{{$name}} {{end}}";
       assert.equal(await lab.ok(2, "inspect", "-f", format, "box"), "first second");
