@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
-import { chmod, readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { chmod, glob, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
@@ -180,6 +180,21 @@ async function otherRuntime(host: DaemonHost, t: TestContext): Promise<void> {
   await assert.rejects(start("--runtime", "nope"), /unknown or invalid runtime name: nope/);
   const id = (await host.docker("create", "--runtime", "counted", "toolbox", "true")).trim();
   assert.equal(await host.docker("inspect", "-f", "{{.HostConfig.Runtime}}", id), "counted\n");
+
+  await t.test("runc with --debug runs containers as the default runtime", async () => {
+    const runtimes = { debugging: { path: "runc", runtimeArgs: ["--debug"] } };
+    await writeFile(at("daemon.json"), JSON.stringify({ runtimes, "default-runtime": "debugging" }));
+    host.hangUp();
+    await eventually("it is the default runtime", 10_000, async () =>
+      (await host.docker("info", "-f", "{{.DefaultRuntime}}")).startsWith("debugging"),
+    );
+    await host.docker("run", "-d", "--name", "debugged", "toolbox", "sleep", "1000");
+    assert.equal(await host.docker("exec", "debugged", "echo", "hi"), "hi\n");
+    const running = (await host.docker("inspect", "-f", "{{.Id}}", "debugged")).trim();
+    const bundle = (await Array.fromAsync(glob(at(`exec/containerd/*.task/*/${running}`))))[0] ?? assert.fail();
+    assert.match(await readFile(join(bundle, "log.json"), "utf8"), /"level":"debug"/);
+    await host.docker("rm", "-f", "debugged");
+  });
 
   await t.test("a runtime that has gone is refused at the start", async () => {
     await writeFile(at("daemon.json"), "{}");
