@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { ZodError } from "zod";
 import { EngineError } from "../../src/base/errors.ts";
-import { expandTemplate } from "../../src/base/go-template.ts";
 import { decodeCount, decodeEndpoint, encodeCount, encodeEndpoint } from "../../src/cluster-store/records/endpoint.ts";
 import { decodePools, usedPools } from "../../src/cluster-store/records/pools.ts";
 import { buildConfig } from "../../src/daemon/config.ts";
@@ -11,6 +10,8 @@ import { options } from "../../src/daemon/options.ts";
 import { parseDockerfile } from "../../src/engine/dockerfile/parse.ts";
 import { expandWords } from "../../src/engine/dockerfile/variables.ts";
 import { entryFormatter, parseEntry } from "../../src/engine/logs/entry.ts";
+import { expandTag } from "../../src/engine/logs/tag.ts";
+import { exampleSubject } from "../../src/engine/logs/testing.ts";
 import { defaultSettings } from "../../src/http-routing/haproxy/settings.ts";
 import { decodeService, encodeService } from "../../src/http-routing/node-messages.ts";
 import { proxyService } from "../../src/http-routing/proxy-service.ts";
@@ -155,11 +156,15 @@ export const textTargets: readonly Target[] = [
   },
   {
     name: "go-template",
-    samples: ['a {{- .Task.Slot -}} {{/* b */}}{{join "-" (index .Labels `x`) (join "\\n" 1 .Task.Slot)}}'],
-    words: ["{{", "}}", "(join ", "/*", "*/"],
+    samples: [
+      'a {{- .ID -}} {{/* b */}}{{join "-" (index .ContainerLabels `a`) (join (split .Name ".") "\\n") 1 .Name}}',
+      '{{range $k, $v := .ContainerLabels}}{{if eq $k "a" "b"}}{{continue}}{{else if not $v}}{{break}}{{end}}{{$v | js}}{{end}}',
+      '{{define "t"}}{{with $x := or . 3}}{{template "t" (slice $x 1)}}{{end}}{{end}}{{block "b" .Name}}{{template "t" .}}{{end}}',
+      `{{$s := json .}}{{range 9}}{{$s = printf "%-5[1]s %#[2]x %.*[4]e" $s '\\n' 3 1.5}}{{end}}{{pad (title $s) 1 2 | len}}`,
+    ],
+    words: ["{{", "}}", "(print ", "/*", "*/", "{{range 999999}}", "{{end}}", "$s ", "%999999s", " | "],
     refusals: [EngineError],
-    parse: (input) =>
-      expandTemplate(input.toString(), { fields: { Task: { Slot: "1" }, Labels: new Map([["x", "y"]]) } }),
+    parse: (input) => expandTag(input.toString(), { subject: exampleSubject, options: {} }),
   },
   {
     name: "daemon-json",

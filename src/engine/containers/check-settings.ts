@@ -4,7 +4,7 @@ import { checkConfiningLabels, checkPolicySize, hasPolicy, policyLabelsIn, readP
 import type { HealthSpec } from "../health/model.ts";
 import { checkWorkingDirectory } from "../lifecycle/merge.ts";
 import { checkRestartPolicy } from "../lifecycle/restart.ts";
-import { logAttributes } from "../logs/attributes.ts";
+import { checkAttributes } from "../logs/attributes.ts";
 import { parseLogLimits } from "../logs/limits.ts";
 import type { ContainerSpec, HostSpec } from "../model.ts";
 import { parseCapabilities } from "../runtime-spec/capabilities.ts";
@@ -46,21 +46,8 @@ export function checkSettings(spec: ContainerSpec): void {
     if (!path.startsWith("/")) refuse(`invalid mount path: '${path}' mount path must be absolute`);
   }
   parseLogLimits(host.logDriver, host.logOptions);
-  // Called only for its errors in patterns and tags, so that they are reported now and not at the start.
-  logAttributes(host.logOptions, noSubject);
+  checkAttributes(host.logOptions);
 }
-
-const noSubject = {
-  id: "",
-  name: "",
-  imageId: "",
-  imageName: "",
-  labels: {},
-  env: [],
-  command: "",
-  createdAt: "",
-  hostname: "",
-};
 
 function refuse(text: string): never {
   throw new EngineError("invalid", text);

@@ -1,32 +1,19 @@
-import { expandTemplate, type TemplateFunction } from "../../base/go-template.ts";
+import { encodeText, queryEscape, TemplateError } from "../../base/go-template/mod.ts";
 import type { SenderName } from "./drivers/options.ts";
 import type { Destination } from "./drivers/sink.ts";
 import { regularExpression } from "./regular-expression.ts";
-
-/** The facts about a container that a log's attributes can contain. */
-export interface LogSubject {
-  readonly id: string;
-  readonly name: string;
-  readonly imageId: string;
-  readonly imageName: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly env: readonly string[];
-  readonly command: string;
-  readonly createdAt: string;
-  /** The name of the host, not of the container. */
-  readonly hostname: string;
-}
+import { expandTag, type LogSubject } from "./tag.ts";
 
 type Options = Readonly<Record<string, string>>;
 
 /**
  * The attributes that `--log-opt labels`, `labels-regex`, `env`, `env-regex` and `tag` add to every line, for `docker
  * logs --details`; undefined: none.
- * @throws {EngineError} `invalid` for an invalid pattern or tag.
+ * @throws {EngineError} `invalid` for an invalid pattern.
  */
 export function logAttributes(options: Options, subject: LogSubject): Readonly<Record<string, string>> | undefined {
   const attributes = chosenAttributes(options, subject);
-  const tag = expandTag(options["tag"] ?? "", subject);
+  const tag = tagOf(options, subject, "");
   if (tag !== "") attributes["tag"] = tag;
   return Object.keys(attributes).length === 0 ? undefined : attributes;
 }
@@ -36,9 +23,32 @@ export function destinationOf(
   { driver, options }: { readonly driver: SenderName; readonly options: Options },
   subject: LogSubject,
 ): Destination {
-  const { labels: _labels, env: _env, ...facts } = subject;
-  const tag = expandTag(options["tag"] || (driver === "awslogs" ? "{{.FullID}}" : "{{.ID}}"), subject);
+  const { id, name, imageId, imageName, createdAt, hostname, words } = subject;
+  const facts = { id, name, imageId, imageName, createdAt, hostname, command: words.join(" ") };
+  const tag = tagOf(options, subject, driver === "awslogs" ? "{{.FullID}}" : "{{.ID}}");
   return { ...facts, driver, options, tag, attributes: chosenAttributes(options, subject) };
+}
+
+/** @throws {EngineError} `invalid` for patterns and tags that work for no container. */
+export function checkAttributes(options: Options): void {
+  const subject = { id: "", name: "", imageId: "", imageName: "", createdAt: "", hostname: "", logPath: "" };
+  const empty = { ...subject, labels: {}, env: [], configuredEnv: [], words: [] };
+  chosenAttributes(options, empty);
+  try {
+    expandTag(options["tag"] ?? "", { subject: empty, options, missingKey: "error" });
+  } catch (error) {
+    if (!(error instanceof TemplateError && error.dependsOnData)) throw error;
+  }
+}
+
+/** A tag that worked at the start can fail after `docker rename`. Output must still be logged, so the default is used. */
+function tagOf(options: Options, subject: LogSubject, defaultTag: string): string {
+  try {
+    return expandTag(options["tag"] || defaultTag, { subject, options });
+  } catch (error) {
+    if (!(error instanceof TemplateError)) throw error;
+    return expandTag(defaultTag, { subject, options });
+  }
 }
 
 function chosenAttributes(options: Options, subject: LogSubject): Record<string, string> {
@@ -64,46 +74,10 @@ function chosen(
   return Object.fromEntries(Object.entries(from).filter(([name]) => wanted.has(name) || matching?.test(name) === true));
 }
 
-function expandTag(template: string, subject: LogSubject): string {
-  const { id, name, imageId, imageName } = subject;
-  const fields = {
-    ID: id.slice(0, 12),
-    FullID: id,
-    ContainerID: id,
-    Name: name,
-    ContainerName: `/${name}`,
-    ImageID: imageId.replace(/^sha256:/, "").slice(0, 12),
-    ImageFullID: imageId,
-    ContainerImageID: imageId,
-    ImageName: imageName,
-    ContainerImageName: imageName,
-    Command: subject.command,
-    ContainerLabels: new Map(Object.entries(subject.labels)),
-    Hostname: subject.hostname,
-    DaemonName: "docker",
-  };
-  return expandTemplate(template, { fields, functions: tagFunctions });
-}
-
-const tagFunctions: Readonly<Record<string, TemplateFunction>> = {
-  lower: ([text = ""]) => text.toLowerCase(),
-  upper: ([text = ""]) => text.toUpperCase(),
-  title: ([text = ""]) => text.replace(/\b[a-z]/g, (letter) => letter.toUpperCase()),
-  truncate: ([text = "", length]) => text.slice(0, Number(length)),
-};
-
 /** The attributes as `--details` shows them: sorted, and encoded as in a URL. */
 export function detailsText(attributes: Readonly<Record<string, string>>): string {
   return Object.entries(attributes)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, value]) => `${queryEscape(name)}=${queryEscape(value)}`)
+    .map(([name, value]) => `${queryEscape(encodeText(name))}=${queryEscape(encodeText(value))}`)
     .join(",");
-}
-
-/** Does the same as Go's url.QueryEscape. */
-function queryEscape(text: string): string {
-  const special = (character: string) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`;
-  return encodeURIComponent(text)
-    .replaceAll("%20", "+")
-    .replace(/[!'()*]/g, special);
 }

@@ -6,7 +6,7 @@ import { Condition } from "../../base/condition.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { ContainerRecord } from "../model.ts";
-import { destinationOf, type LogSubject, logAttributes } from "./attributes.ts";
+import { destinationOf, logAttributes } from "./attributes.ts";
 import { sentPath } from "./backlog.ts";
 import { LogCompressor } from "./compress.ts";
 import { isSender, type SenderName } from "./drivers/options.ts";
@@ -17,6 +17,7 @@ import { JsonFileLog } from "./json-file.ts";
 import { isReadable, type LogLimits, parseLogLimits, rotatedPath } from "./limits.ts";
 import type { LogEdit, LogSource } from "./numbered.ts";
 import { LogPosition, type Offsets } from "./position.ts";
+import { expandTag, type LogSubject } from "./tag.ts";
 
 /** The container that a log belongs to. */
 interface LogOwner {
@@ -64,6 +65,11 @@ export class ContainerLog {
     return isReadable(logDriver, logOptions);
   }
 
+  /** The file that other programs may read; empty unless the driver is `json-file`. */
+  get visiblePath(): string {
+    return this.#owner.record.spec.host.logDriver === "json-file" ? this.#path : "";
+  }
+
   /** Whether the log driver sends the output elsewhere. */
   get isForwarded(): boolean {
     return this.#forwarder !== undefined;
@@ -74,9 +80,11 @@ export class ContainerLog {
     return this.#open?.position.offsets ?? { stdout: 0, stderr: 0 };
   }
 
-  /** @throws {EngineError} in Docker's words if the log driver needs something that this host does not have. */
+  /** @throws {EngineError} in Docker's words if the tag fails, or the driver needs something that this host lacks. */
   async checkDriver(): Promise<void> {
+    const { logOptions: options } = this.#owner.record.spec.host;
     try {
+      expandTag(options["tag"] ?? "", { subject: this.#subject(), options });
       await this.#forwarder?.check();
     } catch (error) {
       const text = `failed to create task for container: failed to initialize logging driver: ${messageOf(error)}`;
@@ -168,9 +176,10 @@ export class ContainerLog {
 
   #subject(): LogSubject {
     const { id, name, imageId, createdAt, process, spec } = this.#owner.record;
-    const command = [process.path, ...process.args].join(" ");
-    const facts = { id, name, imageId, imageName: spec.image, createdAt, command, hostname: hostname() };
-    return { ...facts, labels: spec.labels, env: process.env };
+    const facts = { id, name, imageId, imageName: spec.image, createdAt, hostname: hostname() };
+    const configuredEnv = [spec.rawConfig["Env"] ?? []].flat().map(String);
+    const words = [process.path, ...process.args];
+    return { ...facts, labels: spec.labels, env: process.env, configuredEnv, words, logPath: this.visiblePath };
   }
 
   /** With `cache-disabled` the files are only a queue, and are deleted as soon as they are sent. */

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, test } from "node:test";
 import fc from "fast-check";
 import { systemClock } from "../../base/clock.ts";
 import type { LogOptions } from "../container-api.ts";
-import { detailsText, logAttributes } from "./attributes.ts";
+import { checkAttributes, detailsText, logAttributes } from "./attributes.ts";
 import { LogCompressor } from "./compress.ts";
 import { entryFormatter } from "./entry.ts";
 import { JsonFileLog } from "./json-file.ts";
@@ -466,9 +466,11 @@ test("attributes of a log: labels, variables and the tag, encoded as in a URL", 
     imageName: "nginx:1",
     labels: { a: "1", b: "x y", "org.c": "&=" },
     env: ["FOO=bar", "FO2=b=c", "OTHER"],
-    command: "sh",
+    configuredEnv: [],
+    words: ["sh"],
     createdAt: "",
     hostname: "host",
+    logPath: "",
   };
   assert.equal(logAttributes({}, subject), undefined);
   const attributes = logAttributes(
@@ -495,7 +497,11 @@ test("attributes of a log: labels, variables and the tag, encoded as in a URL", 
     FOO: "bar",
     tag: "&= WE@host",
   });
-  for (const tag of ["{{", "{{.Nope}}", "{{json .}}"])
-    assert.throws(() => logAttributes({ tag }, subject), /cannot expand/);
+  for (const tag of ["{{", "{{.Nope}}", "{{if eq .Name 1}}a{{end}}"])
+    assert.throws(() => checkAttributes({ tag }), /cannot expand/);
+  const second = { tag: '{{index (split .Name ".") 1}} {{upper .ContainerLabels.a}}' };
+  checkAttributes(second);
+  assert.deepEqual(logAttributes(second, { ...subject, name: "web.2" }), { tag: "2 1" });
+  assert.equal(logAttributes(second, subject), undefined, "after a rename output is still logged");
   assert.throws(() => logAttributes({ "env-regex": "(" }, subject), /error parsing regexp/);
 });

@@ -266,7 +266,7 @@ test("what this host cannot have is refused", () => {
   const privileges = { credentialSpec: { source: { case: "file", value: "x" } } } as const;
   refused([{ privileges }], /credential spec/, "unsupported");
   refused([{ privileges: { selinuxContext: { user: "u" } } }], /SELinux/, "unsupported");
-  refused([{ env: ['A={{printf "x"}}'] }], /printf/);
+  refused([{ env: ['A={{upper "x"}}'] }], /upper/);
   refused([{ dnsConfig: { nameservers: ["x"] } }], "x is not an ip address");
 });
 

@@ -2,7 +2,7 @@
 
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../base/errors.ts";
-import { expandTemplate } from "../../base/go-template.ts";
+import { TemplateExpander } from "../../base/go-template/mod.ts";
 import { tryParseIp } from "../../base/ip.ts";
 import {
   type ContainerDefaults,
@@ -53,8 +53,8 @@ export function taskContainer(
   const container = isProxyTask(task) ? withSupervisor(containerOf(task)) : containerOf(task);
   refuseIsolation(container.isolation);
   const { defaults } = context;
-  const scope = taskScope(task, context.node);
-  const expand = (text: string) => expandTemplate(text, scope);
+  const expander = new TemplateExpander(taskScope(task, context.node));
+  const expand = (text: string) => expander.expand(text);
   const networking = taskNetworking(task);
   const mounts = container.mounts.map((mount) => expandMount(mount, expand));
   const labels = labelsOf(task);

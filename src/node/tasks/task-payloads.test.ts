@@ -24,3 +24,30 @@ for (const template of ["sesame {{.Task.Sesame}}", "sesame {{ sesame", 'sesame {
     );
   });
 }
+
+function configOf(template: string) {
+  const file = (name: string) => ({ case: "file", value: { name, uid: "0", gid: "0", mode: 0o400 } }) as const;
+  const task = testTask({
+    env: ["ROLE={{if eq .Task.Slot `3`}}leader{{end}}", "ROLE=second"],
+    configs: [{ configId: "c", configName: "app", target: file("app.conf") }],
+    secrets: [{ secretId: "s", secretName: "key", target: file("key") }],
+  });
+  const payloads = {
+    config: { data: Buffer.from(template), templating: "golang" },
+    secret: { data: Buffer.from("sesame\xff", "latin1"), templating: "" },
+  };
+  return taskFiles(task, testNode, async (kind) => (kind === "config" ? payloads.config : payloads.secret));
+}
+
+test("a config reads variables and the bytes of secrets", async () => {
+  const [, file] = await configOf('{{if eq (env "ROLE") "leader"}}{{secret "key"}}{{end}} {{or (env "NONE") "-"}}');
+  assert.equal(Buffer.from(file?.data ?? []).toString("latin1"), "sesame\xff -");
+});
+
+test("nothing of a secret is in the refusal of a config that has read it", async () => {
+  await assert.rejects(configOf('{{secret "other"}}'), /config app: .* secret target other not found$/);
+  for (const use of ["config KEY", "range KEY}}{{end", "eq KEY 1", "index KEY KEY", "printf KEY | call"]) {
+    const refused = configOf(`{{${use.replaceAll("KEY", '(secret "key")')}}}`);
+    await assert.rejects(refused, (error) => hasCode(error, "invalid") && !error.message.includes("sesame"));
+  }
+});

@@ -1,5 +1,13 @@
 import { EngineError } from "../../base/errors.ts";
-import { expandTemplate } from "../../base/go-template.ts";
+import {
+  decodeText,
+  encodeText,
+  stringArgument,
+  TemplateError,
+  TemplateExpander,
+  type TemplateFunction,
+  TemplateProblem,
+} from "../../base/go-template/mod.ts";
 import { type TaskNode, taskScope } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { FileTarget } from "../../wire/gen/swarm_types_pb.ts";
@@ -9,6 +17,8 @@ import type { TaskFile } from "./task-files.ts";
 import { permissionsOf } from "./task-mounts.ts";
 
 const secretsDirectory = "/run/secrets";
+/** For the templates of all secrets and configs of a task. */
+const maxSteps = 300_000;
 
 interface Reference {
   readonly kind: DependencyKind;
@@ -25,16 +35,18 @@ export async function taskFiles(
 ): Promise<readonly TaskFile[]> {
   const references = referencesOf(task);
   const payloads = await Promise.all(references.map(({ kind, id }) => get(kind, id)));
-  const named = (kind: DependencyKind, name: string) =>
-    payloads[references.findIndex((other) => other.kind === kind && other.file.name === name)];
-  return references.map(({ kind, file, name }, at): TaskFile => {
+  const byTarget = new Map(references.map(({ kind, file }, at) => [`${kind} ${file.name}`, payloads[at]]));
+  const named = (kind: DependencyKind, target: string) => byTarget.get(`${kind} ${target}`);
+  const expander = payloadExpander(task, node, named);
+  return references.map((reference, at): TaskFile => {
+    const { kind, file, name } = reference;
     const payload = payloads[at] as Payload;
     return {
       target: targetOf(kind, file),
       uid: ownerOf(file.uid, name),
       gid: ownerOf(file.gid, name),
       mode: permissionsOf(file.mode),
-      data: payload.templating === "" ? payload.data : expandPayload(payload, { task, node, kind, name, named }),
+      data: payload.templating === "" ? payload.data : expandPayload(payload, reference, expander),
     };
   });
 }
@@ -65,52 +77,60 @@ function ownerOf(text: string, name: string): number {
   return Number(text);
 }
 
-/** Expands a template, which can use the container's other files. */
-function expandPayload(
-  payload: Payload,
-  context: {
-    readonly task: Task;
-    readonly node: TaskNode;
-    readonly kind: DependencyKind;
-    readonly name: string;
-    readonly named: (kind: DependencyKind, name: string) => Payload | undefined;
-  },
-): Uint8Array {
-  const { task, node, kind, name, named } = context;
-  if (payload.templating !== "golang") {
-    throw new EngineError("unsupported", `cannot expand ${name}: unknown template driver ${payload.templating}`);
-  }
+/** Templates of files can also read the container's variables and its other files. */
+function payloadExpander(
+  task: Task,
+  node: TaskNode,
+  named: (kind: DependencyKind, target: string) => Payload | undefined,
+): TemplateExpander {
   const scope = taskScope(task, node);
-  const other = (of: DependencyKind, wanted: string): string => {
-    const found = named(of, wanted);
-    if (found === undefined) throw new EngineError("invalid", `cannot expand ${name}: ${of} ${wanted} not found`);
-    return new TextDecoder().decode(found.data);
+  const fields = new TemplateExpander(scope);
+  let variables: ReadonlyMap<string, string> | undefined;
+  let hasReadSecret = false;
+  const fileOf =
+    (kind: DependencyKind): TemplateFunction =>
+    ([argument], budget) => {
+      const target = stringArgument(argument);
+      const data = named(kind, decodeText(target))?.data;
+      // The name may have been made from a secret.
+      if (data === undefined) throw new TemplateProblem(`${kind} target ${hasReadSecret ? "" : `${target} `}not found`);
+      hasReadSecret ||= kind === "secret";
+      budget.copy(data.length);
+      return Buffer.from(data).toString("latin1");
+    };
+  const env: TemplateFunction = ([name]) => {
+    variables ??= variablesOf(environmentOf(task, (text) => fields.expand(text)));
+    return variables.get(stringArgument(name)) ?? "";
   };
-  const variables = environmentOf(task, (text) => expandTemplate(text, scope));
-  const expand = () =>
-    expandTemplate(new TextDecoder().decode(payload.data), {
-      ...scope,
-      functions: {
-        config: ([wanted = ""]) => other("config", wanted),
-        env: ([wanted = ""]) =>
-          variables.find((entry) => entry.startsWith(`${wanted}=`))?.slice(wanted.length + 1) ?? "",
-        // This also counts for configs: inspect shows the template, and only the container has the result.
-        secret: ([wanted = ""]) => other("secret", wanted),
-      },
-    });
-  return new TextEncoder().encode(kind === "secret" ? withoutItsText(name, expand) : expand());
+  // Configs may read secrets too: inspect shows the template, and only the container has the result.
+  const functions = { ...scope.functions, config: fileOf("config"), secret: fileOf("secret"), env };
+  return new TemplateExpander({ ...scope, functions, maxSteps });
 }
 
-/**
- * Runs `expand` without revealing the text. Errors quote the template and are sent to the log and the manager, so they
- * must not contain parts of a secret.
- */
-function withoutItsText(name: string, expand: () => string): string {
+/** compat: of two variables with one name the first counts. */
+function variablesOf(environment: readonly string[]): ReadonlyMap<string, string> {
+  const entries = environment.map(encodeText).flatMap((variable) => {
+    const at = variable.indexOf("=");
+    return at < 0 ? [] : [[variable.slice(0, at), variable.slice(at + 1)] as const];
+  });
+  return new Map(entries.reverse());
+}
+
+function expandPayload(
+  { templating, data }: Payload,
+  { kind, name }: Reference,
+  expander: TemplateExpander,
+): Uint8Array {
+  if (templating !== "golang") {
+    throw new EngineError("unsupported", `cannot expand ${name}: unknown template driver ${templating}`);
+  }
   try {
-    return expand();
+    return expander.expandBytes(data);
   } catch (error) {
-    if (!(error instanceof EngineError)) throw error;
-    const reason = "it is invalid, or names something that the container does not have";
+    if (!(error instanceof TemplateError)) throw error;
+    if (kind === "config") throw new EngineError("invalid", `config ${name}: ${error.message}`, { cause: error });
+    // The error quotes the template, and would go to the log and the manager.
+    const reason = `line ${error.line} is invalid, or names something that the container does not have`;
     throw new EngineError("invalid", `cannot expand the template of secret ${name}: ${reason}`);
   }
 }

@@ -1,60 +1,37 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
-import { hasCode } from "../../base/errors.ts";
-import { expandTemplate, type TemplateScope } from "../../base/go-template.ts";
+import { TemplateExpander } from "../../base/go-template/mod.ts";
+import { assertAnswers } from "../../base/go-template/testing.ts";
+import { exampleScope } from "./testing.ts";
 
-const scope: TemplateScope = {
-  fields: {
-    Service: { ID: "s1", Name: "web", Labels: new Map([["com.example/zone", "a"]]) },
-    Task: { Slot: "3", Name: "web.3.t1" },
-  },
-  functions: { secret: ([name = ""]) => `<${name}>` },
-};
+const expand = (text: string) => new TemplateExpander(exampleScope).expand(text);
 
-for (const [text, expected] of [
-  ["plain", "plain"],
-  ["{{.Task.Slot}}", "3"],
-  ["{{ .Service.Name }}-{{ .Task.Slot }}.x", "web-3.x"],
-  ['{{index .Service.Labels "com.example/zone"}}', "a"],
-  ['{{index .Service.Labels "none"}}', ""],
-  ['{{join "-" .Service.Name .Task.Slot}}', "web-3"],
-  ['{{join "," (index .Service.Labels "com.example/zone") "b"}}', "a,b"],
-  ['{{secret "key"}}', "<key>"],
-  ["{{`raw`}}", "raw"],
-  ["a {{- .Task.Slot -}} b", "a3b"],
-  ["{{/* nothing */}}x", "x"],
-] as const) {
-  test(`template ${text}`, () => assert.equal(expandTemplate(text, scope), expected));
-}
+test("templates give what Go gives, and are refused where Go refuses them", () => {
+  assertAnswers(new URL("testdata/go-answers.json", import.meta.url), expand);
+});
 
-for (const [text, reason] of [
-  ["{{.Task.Slot", /unclosed action/],
-  ["{{.Task.None}}", /can't evaluate field None/],
-  ["{{.Service}}", /not a text/],
-  ["{{.Task.constructor}}", /can't evaluate field constructor/],
-  ['{{printf "%s" .Task.Slot}}', /function "printf" not defined/],
-  ["{{if .Task.Slot}}x{{end}}", /function "if" not defined/],
-  ["{{.Task.Slot | printf}}", /unexpected/],
-  ["{{}}", /missing value/],
-] as const) {
-  test(`template ${text} is refused`, () =>
-    assert.throws(
-      () => expandTemplate(text, scope),
-      (error) => hasCode(error, "invalid") && reason.test(error.message),
-    ));
-}
+test("templates that Go refuses and release 0.2.0 took still work", () => {
+  for (const [text, expected] of [
+    ["a{{ /* remark */ }}b", "ab"],
+    ['{{join "-" .Service.Name 1}}', "web-1"],
+    ['{{index .Service.Labels"a"}}{{join"-"(.Task.Slot)"b"}}', "13-b"],
+    ['{{"a\\/b"}}', "a/b"],
+    ["{{\u00a0.Task.Slot\u00a0}}", "3"],
+  ] as const) {
+    assert.equal(expand(text), expected);
+  }
+});
 
-test("a text without actions stays as it is, and nothing but a refusal comes of the rest", () => {
-  fc.assert(
-    fc.property(fc.string(), (text) => {
-      if (!text.includes("{{")) return expandTemplate(text, scope) === text;
-      try {
-        expandTemplate(text, scope);
-        return true;
-      } catch (error) {
-        return hasCode(error, "invalid");
-      }
-    }),
-  );
+test("a refusal says what is wrong, and in which line", () => {
+  for (const [text, reason] of [
+    ["{{.Task.Slot", /"\{\{\.Task\.Slot": unclosed action$/],
+    ["a\n{{.Task.Slot}}\n{{.Task.Nöne}}", /: line 3: can't evaluate field Nöne in type struct \{ ID string; /],
+    ["a\n{{if .Task}}\nb", /unexpected EOF: an \{\{end\}\} is missing$/],
+    ["a\n{{upper .Task.Slot}}\n", /: line 2: function "upper" not defined$/],
+    ["{{eq .Task.Slot 1}}", /error calling eq: incompatible types for comparison: string and int$/],
+    ["{{1i}}", /bad number syntax/],
+    ['{{printf "%#v" .Task}}', /not supported$/],
+  ] as const) {
+    assert.throws(() => expand(text), { code: "invalid", message: reason });
+  }
 });

@@ -34,6 +34,10 @@ test("volumes tie tasks as the table in docs/volumes.md says", () => {
     ["{{.Service.Name}}-{{.Task.Slot}}", { replicas: 3n }, "db-2", "db-2"],
     ["data", { replicas: 3n }, "", "refused"],
     ["data-{{.Node.Hostname}}", {}, "", "refused"],
+    ['{{if eq .Node.Hostname "big"}}fast{{else}}slow{{end}}', {}, "", "refused"],
+    ['{{if eq .Task.Slot "1"}}first{{else}}second{{end}}', { replicas: 2n }, "second", "second"],
+    ['{{if eq .Task.Slot "1"}}first{{else}}other{{end}}', { replicas: 3n }, "", "refused"],
+    ['{{if eq .Task.Slot "3"}}last{{else}}other{{end}}', { replicas: 3n }, "", "refused"],
     ["{{.Task.Name}}", {}, "", "refused"],
     ["data", { options: { type: "none", o: "bind", device: "/srv/db" } }, "", "data"],
     ["data", { options: { type: "nfs", device: ":/export" } }, "", ""],
@@ -43,6 +47,11 @@ test("volumes tie tasks as the table in docs/volumes.md says", () => {
     const outcomes = [{}, keep].map((labels) => outcomeOf(specOf(source, { ...settings, labels })));
     assert.deepEqual(outcomes, [plain, kept], source);
   }
+});
+
+test("a slot above the number of replicas still shares its volume", () => {
+  const spec = specOf("data", { replicas: 2n });
+  assert.deepEqual(boundVolumesOf(spec, create(TaskSchema, { slot: 7n, spec: spec.task })), []);
 });
 
 test("settings that only seem to protect data give a warning", () => {

@@ -1,15 +1,17 @@
 // Which volumes of a service tie its tasks to a node.
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../../base/errors.ts";
-import { expandTemplate } from "../../base/go-template.ts";
+import { TemplateError, TemplateExpander } from "../../base/go-template/mod.ts";
 import { isMountedVolume, isVolumeName } from "../../engine/mod.ts";
 import { type Task, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec, TaskSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { type Mount, Mount_Type, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import { serviceLabels } from "../service-labels.ts";
-import { taskScope } from "../templates/task-scope.ts";
+import { slotScope } from "../templates/task-scope.ts";
 
 const label = serviceLabels.volumes;
+/** For how many slots the name of a kept volume is tried. */
+const maxCheckedSlots = 100;
 
 /** Whether the service's tasks wait for their volumes instead of starting without them. */
 export function keepsVolumes(spec: ServiceSpec | undefined): boolean {
@@ -33,13 +35,15 @@ export function checkVolumesLabel(spec: ServiceSpec): void {
   if (value === undefined || value === "ignore") return;
   const refuse = (reason: string) => new EngineError("invalid", `label ${label}: ${reason}`);
   if (value !== "keep") throw refuse(`${JSON.stringify(value)} is not keep or ignore`);
-  const task = exampleTask(spec);
+  const length = Math.min(Math.max(Number(slotCountOf(spec) ?? 0n), 1), maxCheckedSlots);
+  const tasks = Array.from({ length }, (_, at) => ({ ...exampleTask(spec), slot: BigInt(at + 1) }));
   for (const { source } of localMountsOf(spec, spec.task)) {
     const cannot = `cannot keep volume ${JSON.stringify(source)}`;
-    if (stableName(source, task) === undefined) {
+    const names = tasks.map((task) => stableName(source, task));
+    if (names.includes(undefined)) {
       throw refuse(`${cannot}: it needs a valid name that is the same on every node and for each task of a slot`);
     }
-    if (isSharedBySlots(source, { spec, task })) {
+    if (new Set(names).size < names.length) {
       const own = JSON.stringify(`${source}-{{.Task.Slot}}`);
       throw refuse(`${cannot} for ${slotCountOf(spec)} replicas: give each its own, such as ${own}`);
     }
@@ -88,24 +92,21 @@ function isSharedBySlots(
   source: string,
   { spec, task }: { readonly spec: ServiceSpec | undefined; readonly task: Task },
 ): boolean {
-  if ((slotCountOf(spec) ?? 0n) <= 1n) return false;
-  return expand(source, task, "any") === expand(source, { ...task, slot: task.slot + 1n }, "any");
+  const count = slotCountOf(spec) ?? 0n;
+  if (count <= 1n) return false;
+  // With `if`, some slots may share a name and others not.
+  const neighbours = [...(task.slot > 1n ? [task.slot - 1n] : []), ...(task.slot < count ? [task.slot + 1n] : [])];
+  const name = stableName(source, task);
+  return neighbours.some((slot) => stableName(source, { ...task, slot }) === name);
 }
 
 /** The volume's name, unless it is invalid or depends on the task's id or node. */
 function stableName(source: string, task: Task): string | undefined {
-  const name = expand(source, task, "one");
-  return isVolumeName(name) && name === expand(source, task, "other") ? name : undefined;
-}
-
-/** Expands a name with `sample` for the task's id and all fields of the node. An invalid template gives no text. */
-function expand(source: string, task: Task, sample: string): string {
-  if (!source.includes("{{")) return source;
-  const node = { id: sample, hostname: sample, architecture: sample, os: sample };
   try {
-    return expandTemplate(source, taskScope({ ...task, id: sample }, node));
+    const name = new TemplateExpander(slotScope(task)).expand(source);
+    return isVolumeName(name) ? name : undefined;
   } catch (error) {
-    if (error instanceof EngineError) return "";
+    if (error instanceof TemplateError) return undefined;
     throw error;
   }
 }

@@ -5,7 +5,7 @@ import type { ContainerSpec } from "../../../wire/gen/swarm_specs_pb.ts";
 import { type HealthConfig, Mount_Type } from "../../../wire/gen/swarm_types_pb.ts";
 import { checkReferenceForms, referencesOf } from "./references.ts";
 import { invalid, nanosecondsOf } from "./refusals.ts";
-import { checkTemplates, exampleOf } from "./templates.ts";
+import { checkTemplates } from "./templates.ts";
 
 const nanosecondsPerMs = 1_000_000n;
 
@@ -13,9 +13,9 @@ const nanosecondsPerMs = 1_000_000n;
 export function checkContainerSpec(container: ContainerSpec): void {
   checkReferenceForms("secret", referencesOf(container, "secret"));
   checkReferenceForms("config", referencesOf(container, "config"));
-  checkTemplates(container);
+  const targets = checkTemplates(container);
   checkImage(container.image);
-  checkMounts(container);
+  checkMounts(container, targets);
   checkHealth(container.healthcheck);
 }
 
@@ -28,13 +28,12 @@ function checkImage(image: string): void {
   }
 }
 
-function checkMounts({ mounts }: ContainerSpec): void {
-  const targets = new Set<string>();
-  for (const { target: template, type } of mounts) {
-    const target = exampleOf(template);
-    if (targets.has(target)) throw invalid(`ContainerSpec: duplicate mount point: ${target}`);
-    targets.add(target);
-    if (type === Mount_Type.CLUSTER) {
+function checkMounts({ mounts }: ContainerSpec, targets: readonly string[]): void {
+  const taken = new Set<string>();
+  for (const [at, target] of targets.entries()) {
+    if (taken.has(target)) throw invalid(`ContainerSpec: duplicate mount point: ${target}`);
+    taken.add(target);
+    if (mounts[at]?.type === Mount_Type.CLUSTER) {
       throw invalid(`ContainerSpec: cannot mount at ${JSON.stringify(target)}: this swarm has no cluster volumes`);
     }
   }
