@@ -77,6 +77,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/first-install": ["daemon", "engine/builds", "engine/runtime-spec"],
   "installed/database": ["manager/volumes", "swarm/volumes"],
   "installed/docker-host": ["daemon", "cli"],
+  "installed/monitoring": ["daemon", "engine/containers", "engine/lifecycle"],
   "installed/host-updates": ["engine/containerd", "doctor/host"],
   "installed/swarm": ["daemon"],
   "installed/take-over": ["take-over"],

@@ -195,6 +195,8 @@ setup_installed_tests() {
   need_packages mmdebstrap help2man dpkg-dev rpm
   setup_postgres
   unpack_packages here registry docker-registry
+  # Debian 11 is the last release with cAdvisor.
+  unpack_packages bullseye cadvisor cadvisor
 }
 
 # Installs everything that any test uses.

@@ -85,6 +85,10 @@ export class FakeContainers implements Containers {
     return [...this.records.values()];
   }
 
+  async findLaunched(term: string): Promise<ContainerRecord> {
+    return this.find(term);
+  }
+
   find(term: string): ContainerRecord {
     const name = term.replace(/^\//, "");
     const found = this.list().find((record) => record.name === name || (term !== "" && record.id.startsWith(term)));

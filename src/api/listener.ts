@@ -76,6 +76,15 @@ export async function* listenAll(listeners: readonly Listener[], context: Listen
   }
 }
 
+/** The paths of the unix sockets on which these listeners will serve. */
+export async function socketPathsOf(listeners: readonly Listener[]): Promise<readonly string[]> {
+  const paths = listeners.flatMap((listener) => {
+    if (listener.kind !== "fd") return Promise.resolve(listener.kind === "unix" ? listener.path : undefined);
+    return activatedDescriptors(listener.wanted, serviceVariables(), process.pid).map(unixSocketPath);
+  });
+  return (await Promise.all(paths)).filter((path) => path !== undefined);
+}
+
 /** Whether one of the other paths leads to the same file, as /var/run/docker.sock and /run/docker.sock do. */
 async function isAmong(path: string, others: readonly string[]): Promise<boolean> {
   const [file, ...files] = await Promise.all([path, ...others].map((one) => stat(one).catch(() => undefined)));

@@ -6,7 +6,7 @@
 export { BuildClients } from "./buildkit/mod.ts";
 export type * from "./contract/mod.ts";
 export { EventLog } from "./event-log.ts";
-export type { Listener, TlsFiles } from "./listener.ts";
+export { type Listener, socketPathsOf, type TlsFiles } from "./listener.ts";
 export type { ApiModules, ApiSettings, HostFacts } from "./modules.ts";
 export { parseContainer } from "./parse/container.ts";
 export { type Api, type ApiOptions, openApi } from "./server.ts";

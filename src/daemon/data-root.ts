@@ -2,7 +2,7 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError } from "../base/errors.ts";
 
-/** Files and directories that only dockerd has. */
+/** Files and directories that show a data root of dockerd, if weftd's key is not there. */
 const dockers = ["engine-id", "image", "swarm/docker-state.json"];
 /** Directories that belong to weftd alone. It removes everything from them that it does not need. */
 const kept = ["builds", "containerd", "etcd", "restore", "restore.new"];

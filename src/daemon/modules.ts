@@ -7,6 +7,7 @@ import { type Doctor, openDoctor } from "../doctor/mod.ts";
 import { type Edge, openEdge } from "../edge/mod.ts";
 import {
   type Builds,
+  type ContainerRecord,
   findMissingFiles,
   type HostContainers,
   type HostVolumes,
@@ -29,7 +30,7 @@ import type { OpenSwarm, TaskEngine } from "../node/mod.ts";
 import { PolicyControl } from "../policy/mod.ts";
 import { aesSeal, openSqliteStore } from "../store/mod.ts";
 import { containerDefaults } from "./container-defaults.ts";
-import { openRuntime, type Runtime } from "./modules/containerd.ts";
+import { openPlaceholders, openRuntime, type Runtime } from "./modules/containerd.ts";
 import type { ModuleContext, ModulesOptions } from "./modules/context.ts";
 import { openBuildModule, openEngine, openImageStore } from "./modules/engine.ts";
 import { openHttpRouting } from "./modules/http.ts";
@@ -154,9 +155,14 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   );
 
   const parts = { images, volumes, containerd: containerd.client, networks: network.containers };
-  const onStarting = mountedSockets.starting.bind(mountedSockets);
+  const placeholders = stack.use(await openPlaceholders(options));
+  const onStarting = (record: ContainerRecord, until: AbortSignal) => {
+    placeholders?.starting(record.id);
+    return mountedSockets.starting(record, until);
+  };
   const containers: HostContainers = stack.use(await openEngine(context, { ...parts, onStarting }, signal));
   mountedSockets.follow(containers);
+  placeholders?.follow(containers);
   const builds = stack.use(await openBuildModule(context, { images, containers, networks: network.containers }));
   outliving.some = () => containers.list().some(({ state }) => state.kind === "running");
   engine.resolve({

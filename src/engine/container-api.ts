@@ -66,6 +66,11 @@ export interface ContainerNetworking {
 
 /** All that can be done with containers, for the API's routes. */
 export interface Containers extends TaskContainers, ContainerNetworking {
+  /**
+   * Like `find`, but waits while the runtime starts the container. compat: cAdvisor inspects a container once, when its
+   * cgroup appears, and never names it if it does not run then.
+   */
+  findLaunched(term: string): Promise<ContainerRecord>;
   restart(id: string, options: StopOptions, signal: AbortSignal): Promise<void>;
   /** Sends a signal, by its number. Returns after a SIGKILL has taken effect. */
   kill(id: string, signal: number): Promise<void>;

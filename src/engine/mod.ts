@@ -62,6 +62,7 @@ export type { HostContainers } from "./containers/host-containers.ts";
 export { findMissingFiles, type MissingFiles } from "./containers/missing-files.ts";
 export { generateName, isGeneratedName, parseContainerName } from "./containers/names.ts";
 export { openContainers } from "./containers/open.ts";
+export { Placeholders } from "./containers/placeholders.ts";
 export { WrittenLayers, type WrittenLayersDeps } from "./containers/written-layers.ts";
 export type * from "./engine.ts";
 export { InsideDirectory, openOfProcess, type RunningContainer } from "./files/inside.ts";

@@ -8,7 +8,7 @@ export const containerInspectRoutes: readonly Route[] = [
 ];
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
-  const record = modules.containers.find(call.params["id"] ?? "");
+  const record = await modules.containers.findLaunched(call.params["id"] ?? "");
   const sizes = call.query.flag("size") ? await modules.images.containerBytes(record) : undefined;
   return json({
     ...containerInspect(record, {

@@ -1,6 +1,13 @@
 import { join } from "node:path";
+import { socketPathsOf } from "../../api/mod.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
-import { type Containerd, type ContainerdProcess, openContainerd, startContainerd } from "../../engine/mod.ts";
+import {
+  type Containerd,
+  type ContainerdProcess,
+  openContainerd,
+  Placeholders,
+  startContainerd,
+} from "../../engine/mod.ts";
 import { runtimesOf } from "../runtimes.ts";
 import type { ModulesOptions } from "./context.ts";
 
@@ -49,4 +56,15 @@ export async function openRuntime(
   const owned = stack.move();
   const runtimes = runtimesOf(client, () => own?.pid);
   return { client, containerdAddress: address, runtimes, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
+
+/** Only the engine on Docker's socket may use Docker's namespace in the host's containerd. */
+export async function openPlaceholders({ config, clock, log }: ModulesOptions): Promise<Placeholders | undefined> {
+  const { containerdAddress, listeners } = config();
+  // An outside containerd is usually the host's, and then has the real containers.
+  if (containerdAddress !== undefined) return undefined;
+  const paths = await socketPathsOf(listeners);
+  if (!paths.includes("/run/docker.sock") && !paths.includes("/var/run/docker.sock")) return undefined;
+  const socketPath = "/run/containerd/containerd.sock";
+  return new Placeholders({ socketPath, clock, log: log.child({ room: "containerd" }) });
 }

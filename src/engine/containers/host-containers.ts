@@ -28,6 +28,9 @@ import { createContainer } from "./create.ts";
 import { generateName, nameConflict, parseContainerName } from "./names.ts";
 import { connectNetwork, disconnectNetwork } from "./network-changes.ts";
 
+/** A runtime that hangs must not keep users from inspecting its container. */
+const launchTimeoutMs = 10_000;
+
 /** The containers of this host. Disposing stops none of them. */
 export interface HostContainers extends Containers, AsyncDisposable {
   /** Clean shutdown without live restore: stops running containers with their own signals and timeouts. */
@@ -60,6 +63,14 @@ export class EngineContainers implements HostContainers {
 
   find(term: string): ContainerRecord {
     return this.#components.directory.find(term).record;
+  }
+
+  async findLaunched(term: string): Promise<ContainerRecord> {
+    const container = this.#components.directory.find(term);
+    const { launch } = container;
+    const { clock } = this.#components.options;
+    if (launch !== undefined) await withSignal(launch, clock.timeout(launchTimeoutMs)).catch(() => {});
+    return container.record;
   }
 
   async create(

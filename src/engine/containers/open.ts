@@ -3,6 +3,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { cgroupParentOf, removeUnusedCgroups } from "../../base/cgroup.ts";
 import { unmountSubpaths } from "../files/subpath.ts";
+import { ensureMonitoringFiles, linkLayerDirectory } from "../lifecycle/monitoring-files.ts";
 import { recover } from "../lifecycle/recovery.ts";
 import type { ContainerRecord } from "../model.ts";
 import { volumesAmong } from "../volumes/model.ts";
@@ -21,6 +22,7 @@ export async function openContainers(options: ContainersOptions, signal: AbortSi
   for (const name of ["files", "subpaths"]) await mkdir(join(options.execRoot, name), { recursive: true, mode: 0o700 });
   const components = openComponents(options, paths);
   await recoverAll(components, signal);
+  maintainMonitoringFiles(components);
   return new EngineContainers(components);
 }
 
@@ -51,6 +53,18 @@ async function recoverAll(components: EngineComponents, signal: AbortSignal): Pr
   components.forwarders.resume();
   lifecycle.startWithDaemon(toStart, options.listening ?? Promise.resolve());
   for (const container of directory.all()) if (container.isRunning) probes.follow(container, true);
+}
+
+/** Writes the files for containers from an earlier release, a backup or Docker, and again after each rename. */
+function maintainMonitoringFiles({ directory, events, options, stepContext }: EngineComponents): void {
+  linkLayerDirectory(options.dataRoot, stepContext);
+  for (const container of directory.all()) {
+    if (container.record.state.kind !== "removing") ensureMonitoringFiles(container, stepContext);
+  }
+  events.listen(({ action, id }) => {
+    const renamed = action === "rename" ? directory.get(id) : undefined;
+    if (renamed !== undefined) ensureMonitoringFiles(renamed, stepContext);
+  });
 }
 
 /** Unmounts volumes, and subpaths of them, that a dead daemon had mounted for containers that no longer run. */

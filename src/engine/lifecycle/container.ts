@@ -68,6 +68,7 @@ export class LiveContainer {
   readonly #removed: PromiseWithResolvers<number> = Promise.withResolvers();
   #nextExit: PromiseWithResolvers<number> = Promise.withResolvers();
   #activity: Activity = { kind: "idle", isReleased: false };
+  #launch: PromiseWithResolvers<void> | undefined;
 
   constructor(record: ContainerRecord, deps: LiveContainerDeps) {
     const { id, spec } = record;
@@ -167,11 +168,26 @@ export class LiveContainer {
     return run;
   }
 
+  /** Set from the creation of the task, which makes the cgroup, until the record says whether the container runs. */
+  get launch(): Promise<void> | undefined {
+    return this.#launch?.promise;
+  }
+
+  beginLaunch(): void {
+    this.#launch ??= Promise.withResolvers();
+  }
+
+  endLaunch(): void {
+    this.#launch?.resolve();
+    this.#launch = undefined;
+  }
+
   /** Resolves the promises of everybody who waits for the exit. The record must contain the exit before. */
   endRun(): void {
     const code = exitCodeOf(this.record.state);
     const { run } = this;
     this.#activity = { kind: "idle", isReleased: this.isReleased };
+    this.endLaunch();
     run?.finished.resolve(code);
     this.#nextExit.resolve(code);
     this.#nextExit = Promise.withResolvers();

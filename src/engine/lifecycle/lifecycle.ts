@@ -318,6 +318,7 @@ export class Lifecycle {
     const finishedAt = finishedAtOf(container.record.state);
     const state = { kind: "running", pid, startedAt, finishedAt } as const;
     await this.#context.records.update(container, { state });
+    container.endLaunch();
     this.#context.emit(container, "start");
     this.#watch(container, run, exited);
   }

@@ -10,7 +10,7 @@ import { devicesFor, readCdiDevices, withDevices } from "../cdi/mod.ts";
 import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
 import type { ContainerRecord, MountPoint } from "../model.ts";
 import { blockDeviceOf, lookUpDevices, untilDevicesAnswer } from "../runtime-spec/devices.ts";
-import { encodeSpec } from "../runtime-spec/encode.ts";
+import { encodeSpec, specTypeUrl } from "../runtime-spec/encode.ts";
 import { layersOf, markRootfs, readTextFile, type SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { runtimesOf } from "../runtime-spec/runtimes.ts";
 import { cgroupDriverFor, type RuntimeSettings } from "../runtime-spec/settings.ts";
@@ -26,12 +26,11 @@ import { ensureShm, joinedIpc, releaseShm } from "./ipc.ts";
 import { labelsOf } from "./labels.ts";
 import { linkedEnvironment, refuseStoppedLinks } from "./links.ts";
 import { mergeEnv } from "./merge.ts";
+import { ensureMonitoringFiles } from "./monitoring-files.ts";
 import { checkSources, ensureBindSource, type ResolvedMounts } from "./mounts.ts";
 import type { Step, StepKind } from "./plan.ts";
 import type { RecordWriter } from "./record-writer.ts";
 import { Tasks } from "./tasks.ts";
-
-const specTypeUrl = "types.containerd.io/opencontainers/runtime-spec/1/Spec";
 
 /** Everything that steps use besides the container. */
 export interface StepContext extends HoldContext {
@@ -91,7 +90,10 @@ export class StepRunner {
     this.#appliers = {
       "snapshot.ensure": (input) => this.#ensureSnapshot(input),
       "volumes.fill": (input) => this.#fillVolumes(input),
-      "files.ensure": async ({ container }) => ensureDataDirectory(container.dataDirectory, container.record.hostname),
+      "files.ensure": async ({ container }) => {
+        ensureDataDirectory(container.dataDirectory, container.record.hostname);
+        ensureMonitoringFiles(container, this.#context);
+      },
       "record.write": ({ container, next = {}, withRecord = [] }) =>
         this.#context.records.commit(container, next, withRecord),
       "volumes.mount": async ({ container, next }, outcome) => {
@@ -266,6 +268,7 @@ export class StepRunner {
       shmPath: ensureShm(container, this.#context.directory),
       consoleSize: container.consoleSize,
     });
+    container.beginLaunch();
     await this.tasks.create(container, {
       wanted: {
         labels: labelsOf(this.#context.engineId, id),

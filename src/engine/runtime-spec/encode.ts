@@ -1,5 +1,8 @@
 import type { OciProcess, OciSpec } from "./oci.ts";
 
+/** The type of an encoded specification, for containerd. */
+export const specTypeUrl = "types.containerd.io/opencontainers/runtime-spec/1/Spec";
+
 /**
  * Go reads limits as unsigned 64-bit numbers, the largest of which means "none". JavaScript's numbers cannot hold it
  * exactly.
