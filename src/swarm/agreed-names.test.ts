@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { assignmentCapabilities, ownCapabilities } from "./capabilities.ts";
 import * as headers from "./headers.ts";
 import { encryptionLabel, encryptionProblemLabel } from "./state/encryption.ts";
 import { fullDiskLabel } from "./state/full-disk.ts";
@@ -8,8 +9,10 @@ import { unblockedMessage } from "./state/tasks.ts";
 import { trustLabel } from "./state/trust.ts";
 
 test("what hosts of other releases look for keeps its name", () => {
-  const names = ["weft-advertised", "weft-agent", "weft-leaving", "weft-returning", "weft-routes", "weft-shared"];
+  const names = ["weft-advertised", "weft-agent", "weft-leaving", "weft-returning"];
   assert.deepEqual(Object.values(headers).toSorted(), names);
+  assert.deepEqual(Object.keys(assignmentCapabilities), ["weft-routes", "weft-shared"]);
+  assert.deepEqual(ownCapabilities.weftCapabilities, ["edge", "policy-updates"]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);
   assert.deepEqual(fullDiskLabel, { name: "weft.disk", value: "full" });
