@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { EngineError } from "../base/errors.ts";
 import { installCommand, type PackageName } from "../base/host-packages.ts";
 import { launcher } from "../base/installation.ts";
@@ -111,6 +112,8 @@ const neededPrograms: readonly (readonly [string, PackageName])[] = [
 /** Checks the programs that weftd needs. A checkout's launcher, the deb and the RPM install them; the others do not. */
 export function requirePrograms(): void {
   const missing = neededPrograms.filter(([name]) => findProgram(name) === undefined);
+  // libnftables looks up the names of protocols there.
+  if (!existsSync("/etc/protocols")) missing.push(["/etc/protocols", { apt: "netbase", dnf: "setup" }]);
   if (missing.length === 0) return;
   const names = missing.map(([name]) => name).join(", ");
   const command = installCommand(missing.map(([, inPackage]) => inPackage));

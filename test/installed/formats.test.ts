@@ -67,7 +67,7 @@ test("the RPM on a host like RHEL", async (t) => {
 test("the tarball on a host like Ubuntu that runs Docker", async (t) => {
   await using group = await BootedHosts.open("format-tar");
   const host = await group.boot("ubuntu", "bookworm");
-  await makeLikeUbuntu(host, "docker.io nftables iproute2 procps");
+  await makeLikeUbuntu(host, "docker.io nftables netbase iproute2 procps");
   await startWorkload(host);
   const install = "sh dist/install.sh --format tar 2>&1";
 

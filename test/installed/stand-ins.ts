@@ -7,7 +7,7 @@ import { copyPackages, currentFolder } from "./weft-package.ts";
 /** The ports between hosts that the manual names, with that of the tunnels. */
 const swarmPorts = ["2377/tcp", "7946/tcp", "7946/udp", "4789/udp", "51820/udp"];
 const removeApt = "rm -r /usr/bin/apt* /usr/bin/dpkg* /etc/dpkg";
-const enginePackages = "containerd runc nftables iproute2 procps tini";
+const enginePackages = "containerd runc nftables netbase iproute2 procps tini";
 
 /** Adds ufw and needrestart to a Debian 12. It has networkd already. */
 export async function makeLikeUbuntu(host: BootedHost, packages = ""): Promise<void> {
