@@ -192,7 +192,7 @@ setup_first_tests() {
 
 # Installs what the tests on booted hosts use: they make Debian systems and the package, and pull from a registry.
 setup_installed_tests() {
-  need_packages mmdebstrap help2man dpkg-dev rpm
+  need_packages mmdebstrap help2man dpkg-dev
   setup_postgres
   unpack_packages here registry docker-registry
   # Debian 11 is the last release with cAdvisor.

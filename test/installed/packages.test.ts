@@ -25,6 +25,10 @@ test("a bare Debian 13 builds the packages, and runs its own", async () => {
   // The host reaches the registry that this machine uses.
   host.write("/root/.npmrc", `registry=${await run("npm", "config", "get", "registry")}\n`);
   await host.download("cd checkout; ./weft package");
+  // Only the builder has rpm.
+  await host.ok(`for file in checkout/dist/*.rpm; do
+    rpm -qp --queryformat '%{ARCH}\\n' $file >$file.txt; rpm -qlvp $file | awk '!/^d/ { print $9 }' >>$file.txt
+  done`);
   cpSync(host.path("/root/checkout/dist"), output, { recursive: true });
   await host.ok("cd checkout/dist; sha256sum -c SHA256SUMS");
   await host.apt(`install --no-install-recommends ./checkout/dist/weft_*_${architecture}.deb`);
@@ -37,13 +41,13 @@ for (const { debian, node, machine } of architectures) {
     await run("dpkg-deb", "-x", debianPackage(debian), root);
     const inTree = await run("sh", "-c", 'cd "$0"; find . ! -type d -printf "/%P\\n"', root);
     const rpm = join(output, `weft-${packageVersion()}-1.${machine}.rpm`);
-    const inRpm = await run("sh", "-c", `rpm -qlvp "$0" | awk '!/^d/ { print $9 }'`, rpm);
+    const [rpmMachine, ...inRpm] = readFileSync(`${rpm}.txt`, "utf8").trim().split("\n");
     const inTarball = await run("tar", "-tf", join(output, `weft-${packageVersion()}-linux-${debian}.tar.gz`));
     const files = new Set(inTree.split("\n"));
-    assert.deepEqual(new Set(inRpm.split("\n")).add("/etc/dpkg/dpkg.cfg.d/weft"), files);
+    assert.deepEqual(new Set(inRpm).add("/etc/dpkg/dpkg.cfg.d/weft"), files);
     assert.deepEqual(new Set(inTarball.match(/(?<=^[^/\n]+\/root)\/.*[^/\n]$/gm)), files);
     assert.equal(await run("dpkg-deb", "-f", debianPackage(debian), "Architecture"), debian);
-    assert.equal(await run("rpm", "-qp", "--queryformat=%{ARCH}", rpm), machine);
+    assert.equal(rpmMachine, machine);
 
     const native = [`node_modules/node-linux-${node}/bin/node`, "docker", "etcd", `**/linux_${node}/koffi.node`];
     for (const pattern of native) {
