@@ -61,6 +61,8 @@ export class FakeImages implements Images {
   }
   async recordParent() {}
   async addDigestNames() {}
+  async *readPart() {}
+  async receive() {}
   async pull(reference: string, options: Parameters<Images["pull"]>[1]) {
     if (reference.includes("early")) throw new EngineError("not-found", `manifest for ${reference} not found`);
     options.progress({ id: "layer", status: "Downloading", currentBytes: 1, totalBytes: 2 });

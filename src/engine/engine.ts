@@ -22,6 +22,15 @@ export interface RegistryAuth {
   readonly serverAddress: string;
 }
 
+export interface ImagePart {
+  /** The image's configuration or one of its layers; empty for its manifest. */
+  readonly digest: string;
+  readonly offset: number;
+}
+
+/** Reads the parts of one image on another host. */
+export type ImageReader = (part: ImagePart, signal: AbortSignal) => AsyncIterable<Uint8Array>;
+
 export interface Images {
   /** Lists the newest image first. */
   list(): Promise<readonly ImageSummary[]>;
@@ -139,6 +148,10 @@ export interface Images {
   openAddress(url: string, signal: AbortSignal): Promise<FetchedContent>;
   /** Asks a registry what it has for a name, without pulling it. */
   distribution(reference: string, auth: RegistryAuth | undefined, signal: AbortSignal): Promise<DistributionInfo>;
+  /** Reads a part of an image for another host's `receive`. @throws {EngineError} `not-found` */
+  readPart(id: string, part: ImagePart, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** Stores another host's image without a name, and checks it against its id. */
+  receive(id: string, read: ImageReader, signal: AbortSignal): Promise<void>;
   /** Removes unused images that `isWanted` accepts, with all their names. */
   prune(options: {
     readonly isWanted: (image: ImageSummary) => boolean;
@@ -163,6 +176,8 @@ export interface Images {
     options: {
       readonly force: boolean;
       readonly noPrune: boolean;
+      /** The services that need images, by the images' ids. Without `force` these are not deleted. */
+      readonly services?: ReadonlyMap<string, string>;
       readonly usedBy: (imageId: string) => readonly ContainerRecord[];
     },
   ): Promise<readonly ({ readonly untagged: string } | { readonly deleted: string })[]>;

@@ -6,12 +6,14 @@ import type { Member } from "../swarm/membership.ts";
 import { addressOf, managersOf } from "../swarm/other-managers.ts";
 import type { ManagerPeer } from "../swarm/remotes.ts";
 import type { ServiceControl } from "../swarm/swarm.ts";
+import { ServiceImages } from "../wire/gen/images_pb.ts";
 import { Leader } from "../wire/gen/leader_pb.ts";
 import { type EpochRequest, Managers } from "../wire/gen/managers_pb.ts";
 import type { Node } from "../wire/gen/swarm_objects_pb.ts";
 import { adoptKeys } from "./adopt-keys.ts";
 import { callerKey } from "./control/authorization.ts";
 import { Control } from "./control/control.ts";
+import { imageService } from "./control/image-service.ts";
 import { Manager } from "./control/manager.ts";
 import { Services } from "./control/service-control.ts";
 import { swarmTraffic } from "./control/swarm-traffic.ts";
@@ -125,6 +127,7 @@ export async function openRunningManager(
             return epochs.respond({ ...question, nodeId: context.values.get(callerKey).identity?.nodeId ?? "" });
           };
           router.service(Leader, leaderService({ handlers, lead, objects }));
+          if (options.images !== undefined) router.service(ServiceImages, imageService(objects, options.images));
           router.service(Managers, { ...lead.serving(Managers, () => managers), tellEpoch: reportEpoch });
         },
       },

@@ -32,6 +32,8 @@ import { refusedPromotion } from "./agent/foreign-managers.ts";
 import { confirmNewManagers } from "./agent/new-managers.ts";
 import { SharedAssignments } from "./agent/shared-assignments.ts";
 import { Worker } from "./agent/worker.ts";
+import { fetchImage } from "./images/fetch-image.ts";
+import { replicateImages } from "./images/replicate-images.ts";
 import { NodeGossip } from "./node-gossip.ts";
 import { DownNodes } from "./peers/down-nodes.ts";
 import { gossipKeysFile } from "./peers/restart-files.ts";
@@ -39,6 +41,7 @@ import { rejectionReason } from "./rejection.ts";
 import { Renewal } from "./renewal.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 import {
+  hasImage,
   openServiceTasks,
   type RouteListener,
   type ServiceTasks,
@@ -53,7 +56,7 @@ const keysPerSubsystem = 3;
 /** How many former peers a node contacts to get back into the gossip. One living node is enough. */
 const gossipPeers = 5;
 
-export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity" | "services"> {
+export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity" | "services" | "images"> {
   readonly facts: EngineFacts;
   /** Checks now why this host's kernel cannot encrypt. */
   readonly encryptionProblem: (family: IpFamily) => string | undefined;
@@ -171,6 +174,7 @@ export class ActiveNode implements AsyncDisposable {
       checkAble: (task) => ability.check(task),
       report: (taskId, status) => this.agent.report(taskId, status),
       onEnd: () => this.worker.refresh(),
+      ensureLocalImage: (id, until) => this.#ensureLocalImage(id, until),
       scope: this.#scope,
     });
     this.#renewal = new Renewal({
@@ -223,6 +227,16 @@ export class ActiveNode implements AsyncDisposable {
     this.#scope.keep("swarm-ingress", (until) => this.worker.runIngress(until));
     this.#scope.keep("swarm-gossip", (until) => this.#gossip.run(until));
     this.#scope.keep("swarm-renewal", (until) => this.#renewal.run(until));
+    const { images } = options;
+    if (start.manager !== undefined && images !== undefined) {
+      const replicating = {
+        ...options,
+        images,
+        objects: start.manager.objects,
+        ensure: this.#ensureLocalImage.bind(this),
+      };
+      this.#scope.keep("swarm-images", (until) => replicateImages(replicating, until));
+    }
   }
 
   get gossip(): Gossip | undefined {
@@ -286,6 +300,14 @@ export class ActiveNode implements AsyncDisposable {
   routeTo(managerId: string): ManagerRoute | undefined {
     const peer = this.#start.underlay.pathTo(managerId) ?? this.managers.find(({ nodeId }) => nodeId === managerId);
     return peer && { address: peer.address, own: this.#renewal.credentials };
+  }
+
+  async #ensureLocalImage(id: string, signal: AbortSignal): Promise<void> {
+    const { images, clock } = this.#options;
+    if (images === undefined || (await hasImage(images, id))) return;
+    const managers = () =>
+      this.managers.filter(({ nodeId }) => nodeId !== this.nodeId).map((peer) => this.#routeTo(peer));
+    await fetchImage(id, { images, managers, clock }, signal);
   }
 
   #connect(peer: ManagerPeer): ManagerConnection {

@@ -9,6 +9,8 @@ const capabilities = [
   "edge",
   /** Locks of stacks, and changes of the rules of networks. */
   "policy-updates",
+  /** Fetches the images of services with `weft.image=local` from managers. */
+  "local-images",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

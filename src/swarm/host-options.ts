@@ -4,6 +4,7 @@ import { etcdPrograms } from "../base/installation.ts";
 import type { Cidr } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
+import type { Images } from "../engine/mod.ts";
 import type { Kernel } from "../kernel/mod.ts";
 import type { NodeNetworks } from "../network/mod.ts";
 import type { Seal, Store } from "../store/mod.ts";
@@ -23,6 +24,8 @@ export interface HostOptions {
   readonly kernel: Pick<Kernel, "links" | "routes" | "securityProblem" | "tableError" | "watchAddresses">;
   /** The host's networks. Only called from `resume` on, because opening them needs the result of `openSwarm`. */
   readonly networks: () => NodeNetworks;
+  /** The host's images, for services that get theirs from managers. */
+  readonly images?: Pick<Images, "toRun" | "readPart" | "receive" | "events">;
   /** The etcd program for several managers: a path, or a name in PATH. By default the installation's. */
   readonly etcd?: string;
 }

@@ -55,6 +55,7 @@ export {
   unsupportedNodesWarning,
 } from "./state/edge-labels.ts";
 export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
+export { localImageLabel, localImagesOf, wantsLocalImage } from "./state/local-image.ts";
 export {
   aliasesOf,
   memberWithoutRules,

@@ -1,6 +1,7 @@
 import { nearestName } from "../base/nearest-name.ts";
 import { getOwn } from "../base/records.ts";
 import { confiningLabels } from "../network/mod.ts";
+import { localImageLabel } from "./state/local-image.ts";
 import { trustLabel } from "./state/trust.ts";
 
 /** Labels of services for settings that Docker's API has no field for (docs/labels.md). */
@@ -9,6 +10,7 @@ export const serviceLabels = {
   affinity: "weft.affinity",
   clientAddress: "weft.client-address",
   drainTimeout: "weft.drain-timeout",
+  image: localImageLabel.name,
   ipv6: "weft.ipv6",
   rebalance: "weft.rebalance",
   startAfter: "weft.start-after",
@@ -35,6 +37,7 @@ export const stackLabel = "com.docker.stack.namespace";
 const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.affinity]: ["source", "node", "label:KEY"],
   [serviceLabels.clientAddress]: ["hide"],
+  [serviceLabels.image]: [localImageLabel.value],
   [serviceLabels.ipv6]: ["direct"],
   [serviceLabels.rebalance]: ["auto"],
 };

@@ -281,7 +281,14 @@ export class SimulatedHost {
       never,
     );
     const report = (taskId: string, status: TaskStatus) => agent.report(taskId, status);
-    const common = { networks: () => room.node, report, checkAble: () => {}, clock, log };
+    const common = {
+      networks: () => room.node,
+      report,
+      checkAble: () => {},
+      ensureLocalImage: async () => {},
+      clock,
+      log,
+    };
     const worker: Worker = new Worker({
       ...common,
       detach: (attachmentId, until) => agent.detachNetwork(attachmentId, until),

@@ -10,6 +10,7 @@ import { parsePlatformQuery } from "../parse/platform.ts";
 import { historyLine, imageInspect, imageManifests, imageSummary } from "../shapes/image.ts";
 import type { ApiVersion } from "../version.ts";
 import { pruneBoundary } from "./containers-lifecycle.ts";
+import { serviceImages } from "./local-image.ts";
 
 export const imageRoutes: readonly Route[] = [
   { method: "GET", path: "/images/json", handle: list },
@@ -143,6 +144,7 @@ async function remove(call: Call, modules: ApiModules): Promise<Reply> {
   const removed = await modules.images.remove(call.params["name"] ?? "", {
     force: call.query.flag("force"),
     noPrune: call.query.flag("noprune"),
+    services: await serviceImages(modules),
     usedBy: (imageId) => modules.containers.list().filter((record) => record.imageId === imageId),
   });
   return json(removed.map((one) => ("untagged" in one ? { Untagged: one.untagged } : { Deleted: one.deleted })));
@@ -152,9 +154,13 @@ async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["dangling", "label", "label!", "until"]);
   const onlyDangling = filters.truth("dangling") ?? true;
   const until = pruneBoundary(filters, modules.clock.wall()).getTime();
+  const needed = await serviceImages(modules);
   const { removed, reclaimedBytes } = await modules.images.prune({
     isWanted: (image) =>
-      (!onlyDangling || image.repoTags.length === 0) && filters.labels(image.labels) && createdMs(image) <= until,
+      !needed.has(image.id) &&
+      (!onlyDangling || image.repoTags.length === 0) &&
+      filters.labels(image.labels) &&
+      createdMs(image) <= until,
     usedBy: (imageId) => modules.containers.list().filter((record) => record.imageId === imageId),
   });
   const deleted = removed.map((one) => ("untagged" in one ? { Untagged: one.untagged } : { Deleted: one.deleted }));

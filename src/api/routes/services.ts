@@ -18,6 +18,7 @@ import { serviceWithLocalIds } from "../shapes/local-network-ids.ts";
 import { modeName, serviceJson } from "../shapes/service.ts";
 import { withDefaults } from "../shapes/service-defaults.ts";
 import { parseBoolParameter } from "./bool-parameter.ts";
+import { pinLocalImage } from "./local-image.ts";
 import { pinImage } from "./service-image.ts";
 import { withRouteProblems } from "./weft-http.ts";
 
@@ -63,7 +64,8 @@ async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
 async function createOne(call: Call, modules: ApiModules): Promise<Reply> {
   const body = await call.json();
   const control = modules.swarm.control();
-  const { spec, warnings } = await pinImage(withAuth(parseServiceSpec(body), call), call, modules);
+  const parsed = await pinLocalImage(parseServiceSpec(body), { before: undefined, images: modules.images });
+  const { spec, warnings } = await pinImage(withAuth(parsed, call), call, modules);
   const service = await control.createService(spec);
   return json(
     { ID: service.id, Warnings: await withProblems(warnings, { before: undefined, after: service }, modules) },
@@ -79,7 +81,8 @@ async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const version = parseObjectVersion("service", query.text("version"));
   const options = { rollback: rollbackOf(call), registryAuthFrom: registryAuthFromOf(call) };
   const service: Service = await control.findService(call.params["id"] ?? "");
-  const { spec, warnings } = await pinImage(withAuth(parsed, call), call, modules);
+  const pinned = await pinLocalImage(parsed, { before: service, images: modules.images });
+  const { spec, warnings } = await pinImage(withAuth(pinned, call), call, modules);
   const updated = await control.updateService(service.id, version, spec, options);
   const late = await awaitPolicy({ before: service, after: updated }, modules, call.gone);
   return json({

@@ -7,7 +7,7 @@ import { EngineError } from "../../base/errors.ts";
 import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts";
 import type { Doctor } from "../../doctor/mod.ts";
 import type { Edge } from "../../edge/mod.ts";
-import { FullDisk } from "../../engine/mod.ts";
+import { FullDisk, type Images } from "../../engine/mod.ts";
 import { flowHandlers, type HostFlows } from "../../flows/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
 import { ableLabel, haproxyProblem, type ReceivedRoutes } from "../../http-routing/mod.ts";
@@ -30,6 +30,7 @@ export function openNode(
   { options, base, log }: ModuleContext,
   later: {
     readonly kernel: HostKernel;
+    readonly images: Images;
     readonly networks: () => NodeNetworks;
     readonly engine: Promise<TaskEngine>;
     readonly opened: Promise<{ readonly doctor: Doctor; readonly edge: Edge }>;
@@ -48,6 +49,7 @@ export function openNode(
       ...base,
       dataRoot,
       kernel: later.kernel,
+      images: later.images,
       networks: later.networks,
       log: log("swarm"),
       store: meteredStore(base.store, meter),

@@ -1,3 +1,4 @@
+import type { Readable } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Containerd } from "../containerd/mod.ts";
@@ -5,7 +6,6 @@ import type { Progress } from "../engine.ts";
 import { type Descriptor, digestOf } from "./codec.ts";
 import { abortBlob, type BlobWriter, DigestMismatch, findBlob, openBlob } from "./content.ts";
 import type { Leased } from "./lease.ts";
-import type { Repository } from "./registry/client.ts";
 import { RegistryError, TransportError } from "./registry/errors.ts";
 
 const progressPeriodMs = 100;
@@ -13,8 +13,14 @@ const progressPeriodMs = 100;
 /** A blob was shorter or longer than its size. */
 class WrongLength extends Error {}
 
+/** A registry's repository, or another host. */
+export interface BlobSource {
+  /** `start` is where the body really begins. */
+  fetchBlob(digest: string, offset: number, signal: AbortSignal): Promise<{ start: number; body: Readable }>;
+}
+
 export interface Download {
-  readonly repository: Repository;
+  readonly repository: BlobSource;
   readonly blob: Descriptor;
   readonly clock: Clock;
   /** A client that creates content under the lease of this work, and one that does not. */
@@ -73,7 +79,7 @@ export async function downloadLayer(download: Download, signal: AbortSignal): Pr
 
 /** Downloads and checks a small document. */
 export async function downloadDocument(
-  repository: Repository,
+  repository: BlobSource,
   blob: Descriptor,
   maxBytes: number,
   signal: AbortSignal,

@@ -10,6 +10,8 @@ import type {
   EngineEvent,
   FoundRepository,
   HistoryEntry,
+  ImagePart,
+  ImageReader,
   Images,
   IndexMember,
   Progress,
@@ -24,6 +26,7 @@ import { chainIds } from "./codec.ts";
 import { commitContainer } from "./commit.ts";
 import { thawAll } from "./freeze.ts";
 import { historyOf } from "./history.ts";
+import { readPart, receiveImage } from "./image-parts.ts";
 import { importImage } from "./import.ts";
 import { WorkLease } from "./lease.ts";
 import { loadImages } from "./load.ts";
@@ -174,13 +177,26 @@ class OpenImages implements Images, AsyncDisposable {
     const parsed = withDefaultTag(named);
     const { platform: wanted = "" } = options;
     const platform = wanted === "" ? this.#platform : parsePlatform(wanted, this.#platform);
-    const deps = { ...this.#registryDeps(), layers: this.#layers, slots: this.#slots };
+    const deps = this.#downloadDeps();
     const request = { reference: parsed, auth: options.auth, platform, progress: options.progress };
     await this.#work((all) => pullImage(deps, request, all), signal);
     const familiar = familiarString(parsed);
     if (wanted !== "") await this.#warnOfPlatform(parsed, platform, options.progress);
     const labels = await this.#labelsOf(parsed);
     this.#emit("pull", familiar, { ...labels, name: familiarName(parsed) });
+  }
+
+  readPart(id: string, part: ImagePart, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    return readPart(this.#downloadDeps(), { id, ...part }, AbortSignal.any([signal, this.#closed.signal]));
+  }
+
+  async receive(id: string, read: ImageReader, signal: AbortSignal): Promise<void> {
+    await this.#work((all) => receiveImage(this.#downloadDeps(), { id, read }, all), signal);
+    this.#emit("load", id, { name: id });
+  }
+
+  #downloadDeps() {
+    return { ...this.#registryDeps(), layers: this.#layers, slots: this.#slots };
   }
 
   async #pullAll(named: Reference, options: Options<"pull">, signal: AbortSignal): Promise<void> {

@@ -1,8 +1,7 @@
-import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
-import type { Containerd } from "../containerd/mod.ts";
 import type { Progress, RegistryAuth } from "../engine.ts";
 import { storeDocuments } from "./assemble.ts";
+import { bringLayers, type LayerDeps } from "./bring-layers.ts";
 import type { Catalog } from "./catalog.ts";
 import {
   type ConfigDocument,
@@ -13,32 +12,22 @@ import {
   type Manifest,
   maxConfigBytes,
   mediaTypes,
-  shortDigest,
 } from "./codec.ts";
-import { DigestMismatch, recordSource } from "./content.ts";
-import { downloadDocument, downloadLayer } from "./download.ts";
+import { DigestMismatch } from "./content.ts";
+import { downloadDocument } from "./download.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { isExactly, type Platform, platformString, selectPlatform } from "./platform.ts";
 import type { StoredImage } from "./record-index.ts";
 import { canonicalString, familiarString, type Reference, repositoryName } from "./reference.ts";
 import { type RegistryOptions, type Repository, readWithMirrors } from "./registry/client.ts";
 import { pullError } from "./registry/errors.ts";
-import type { SharedWork, Slots } from "./transfers.ts";
-import type { Unpacker } from "./unpack.ts";
 
 const maxIndexFetches = 20;
 
-export interface PullDeps {
-  readonly containerd: Containerd;
-  readonly clock: Clock;
+export interface PullDeps extends LayerDeps {
   readonly catalog: Catalog;
   readonly lease: WorkLease;
-  readonly unpacker: Unpacker;
   readonly registry: RegistryOptions;
-  /** The downloads in progress by digest, which all pulls share. */
-  readonly layers: SharedWork<void, Progress>;
-  readonly slots: Slots;
-  readonly maxAttempts: number;
 }
 
 export interface PullRequest {
@@ -107,7 +96,8 @@ class Pull {
     const configBytes = await downloadDocument(this.#repository, config, maxConfigBytes, signal);
     const document = decodeConfig(configBytes);
     checkRunnable(config, document, layers);
-    await this.#bringLayers(layers, document.diffIds, signal);
+    const wantedLayers = { source: this.#repository, reference, leased: this.#leased, layers, progress };
+    await bringLayers(this.#deps, { ...wantedLayers, diffIds: document.diffIds }, signal);
     const image = { manifest: fetched.manifest, manifestBytes: fetched.bytes, configBytes };
     const stored = await storeDocuments(this.#leased, image, this.#deps, signal);
     await this.#publish(fetched.digest, stored);
@@ -167,59 +157,6 @@ class Pull {
       entries = entries.flatMap((entry) => (entry === chosen ? inner.manifests : entry));
     }
     throw new DocumentError("image index", `no image after ${maxIndexFetches} indexes within it`);
-  }
-
-  /** Downloads layers in parallel. Unpacks each one as soon as it and all layers below it are complete. */
-  async #bringLayers(layers: readonly Descriptor[], diffIds: readonly string[], signal: AbortSignal): Promise<void> {
-    const { progress } = this.#request;
-    const { unpacker } = this.#deps;
-    const have = await unpacker.unpackedLayers(this.#leased, diffIds, signal);
-    const stop = new AbortController();
-    const all = AbortSignal.any([signal, stop.signal]);
-    const ids = layers.map(({ digest }) => shortDigest(digest));
-    for (const [i, id] of ids.entries()) progress({ id, status: i < have ? "Already exists" : "Pulling fs layer" });
-    // Layers that are unpacked but have no blob are downloaded again, because push and save need the blob.
-    const downloads = layers.map((layer, i) => this.#download(layer, i >= have, all));
-    for (const download of downloads) download.catch(() => {});
-    try {
-      for (const [i, layer] of layers.entries()) {
-        await downloads[i];
-        if (i < have) continue;
-        const id = ids[i] as string;
-        const totalBytes = layer.sizeBytes;
-        progress({ id, status: "Extracting", currentBytes: 0, totalBytes });
-        await unpacker.unpack(this.#leased, layer, diffIds.slice(0, i + 1), all);
-        progress({ id, status: "Extracting", currentBytes: totalBytes, totalBytes });
-        progress({ id, status: "Pull complete" });
-      }
-    } finally {
-      stop.abort(new Error("another layer failed"));
-      await Promise.allSettled(downloads);
-    }
-  }
-
-  async #download(blob: Descriptor, isShown: boolean, signal: AbortSignal): Promise<void> {
-    const { layers, slots, clock, containerd } = this.#deps;
-    const id = shortDigest(blob.digest);
-    const progress = (p: Progress) => {
-      if (isShown && !signal.aborted) this.#request.progress({ id, ...p });
-    };
-    const start = async (report: (p: Progress) => void, stop: AbortSignal) => {
-      if (slots.full) report({ status: "Waiting" });
-      const download = {
-        repository: this.#repository,
-        blob,
-        clock,
-        leased: this.#leased,
-        unleased: containerd,
-        maxAttempts: this.#deps.maxAttempts,
-        progress: report,
-      };
-      await slots.run(() => downloadLayer(download, stop), stop);
-      await recordSource(containerd, blob.digest, this.#request.reference, stop);
-      report({ status: "Download complete" });
-    };
-    await layers.run(blob.digest, start, progress, signal);
   }
 }
 

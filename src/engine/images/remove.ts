@@ -1,3 +1,4 @@
+import { EngineError } from "../../base/errors.ts";
 import type { Images } from "../engine.ts";
 import type { Catalog } from "./catalog.ts";
 import type { CatalogEntry } from "./record-index.ts";
@@ -23,6 +24,13 @@ export function removeImage(deps: RemoveDeps, ...[term, options]: Parameters<Ima
     const named = entry.formerIds.some((id) => isIdPrefix(id, term)) ? entry.id : term;
     const plan = planRemoval({ imageId: entry.id, references, term: named, force: options.force, containers });
     if (!plan.deleteImage) return await untag(deps, entry, plan.untag);
+    const service = options.force ? undefined : options.services?.get(entry.id);
+    if (service !== undefined) {
+      throw new EngineError(
+        "conflict",
+        `conflict: unable to delete ${term} (must be forced) - image is being used by service ${service}`,
+      );
+    }
     // Layers that containers use are not released.
     const released = containers.length > 0 ? [] : await catalog.ownSnapshots(entry);
     return [...(await removeWhole(deps, entry, plan.untag)), ...released.map((deleted) => ({ deleted }))];

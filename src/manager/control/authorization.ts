@@ -6,6 +6,7 @@ import { type Identity, type Role, unitOf } from "../../swarm/ca/model.ts";
 import { nodeServices } from "../../swarm/calls/services.ts";
 import { Callers, callers } from "../../wire/gen/callers_pb.ts";
 import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
+import { ServiceImages } from "../../wire/gen/images_pb.ts";
 import { Leader } from "../../wire/gen/leader_pb.ts";
 import { Managers } from "../../wire/gen/managers_pb.ts";
 import { Questions } from "../../wire/gen/questions_pb.ts";
@@ -59,7 +60,7 @@ const allowed = new Map<string, typeof anyone | readonly Role[]>([
   ["docker.swarmkit.v1.LogBroker/PublishLogs", nodes],
   ["docker.swarmkit.v1.Health/Check", managers],
   ...Leader.methods.map((method) => [pathOf(method), managers] as const),
-  ...[Heartbeats, Managers, Questions, Underlay, Volumes, ...nodeServices].flatMap(declaredCallers),
+  ...[Heartbeats, Managers, Questions, ServiceImages, Underlay, Volumes, ...nodeServices].flatMap(declaredCallers),
 ]);
 
 /**

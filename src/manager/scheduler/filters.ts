@@ -3,6 +3,7 @@ import { hasCapability } from "../../swarm/capabilities.ts";
 import { egressOf } from "../../swarm/state/edge-labels.ts";
 import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
 import { hasFullDisk } from "../../swarm/state/full-disk.ts";
+import { localImageOfTask } from "../../swarm/state/local-image.ts";
 import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
@@ -61,6 +62,7 @@ const makers: readonly ((task: Task) => Filter | undefined)[] = [
   windowsOnEncrypted,
   encryption,
   egress,
+  localImage,
   networkPolicy,
 ];
 
@@ -204,6 +206,14 @@ function egress(task: Task): Filter | undefined {
   return {
     fits: ({ node }) => hasCapability(node, "edge"),
     explain: (n) => `weft.egress is not supported on ${counted(n)}`,
+  };
+}
+
+function localImage(task: Task): Filter | undefined {
+  if (localImageOfTask(task) === undefined) return undefined;
+  return {
+    fits: ({ node }) => hasCapability(node, "local-images"),
+    explain: (n) => `weft.image=local is not supported on ${counted(n)} with dockerd or an earlier Weft`,
   };
 }
 

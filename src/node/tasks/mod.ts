@@ -7,6 +7,7 @@ export { type TaskNode, taskNodeOf } from "../../swarm/templates/task-scope.ts";
 export type { RouteListener } from "./dependencies.ts";
 export type { TaskEngine } from "./engine.ts";
 export { mountJson } from "./mount-json.ts";
+export { hasImage } from "./prerequisites.ts";
 export { forgetTasks, isServiceTask, openServiceTasks, type ServiceTasks } from "./service-tasks.ts";
 export { TaskLogs } from "./task-logs.ts";
 export { measureTraffic, trafficHandlers } from "./traffic.ts";

@@ -92,6 +92,7 @@ class Host {
       node: () => testNode,
       ensureNetworks: async () => {},
       checkAble: () => {},
+      ensureLocalImage: async () => {},
       dependencies: new Dependencies(records, silentLog),
       silent: new UnreachableRegistries(),
       report: (taskId, status) => this.reported.set(taskId, status),

@@ -18,6 +18,7 @@ import {
   withDefaultUlimits,
 } from "../../engine/mod.ts";
 import { isProxyTask, withSupervisor } from "../../http-routing/mod.ts";
+import { localImageOfTask } from "../../swarm/state/local-image.ts";
 import { taskHasPolicy } from "../../swarm/state/policy.ts";
 import { taskName } from "../../swarm/state/tasks.ts";
 import { type TaskNode, taskScope } from "../../swarm/templates/task-scope.ts";
@@ -104,7 +105,7 @@ export function taskContainer(
     ...logSettingsOf(log && { driver: log.name, options: log.options }, defaults),
   };
   const spec: ContainerSpec = {
-    image: container.image,
+    image: localImageOfTask(task) ?? container.image,
     hostname,
     domainname: "",
     user: container.user,

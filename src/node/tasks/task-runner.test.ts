@@ -61,6 +61,7 @@ function world(
       node: () => testNode,
       ensureNetworks: async () => {},
       checkAble,
+      ensureLocalImage: async () => {},
       dependencies: new Dependencies(records, silentLog),
       silent: new UnreachableRegistries(),
       starts: new StartLimiter(systemClock),

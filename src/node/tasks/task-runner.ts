@@ -17,6 +17,7 @@ import {
   volumeWarnings,
 } from "../../engine/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
+import { localImageOfTask } from "../../swarm/state/local-image.ts";
 import { endedWithHost, startFailure, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { TaskNode } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -56,6 +57,8 @@ export interface RunnerContext {
   readonly ensureNetworks: (task: Task, signal: AbortSignal) => Promise<void>;
   /** @throws {EngineError} if this host cannot join one of the task's networks. */
   readonly checkAble: (task: Task) => void;
+  /** Gets an image from a manager, unless it is here. */
+  readonly ensureLocalImage: (id: string, signal: AbortSignal) => Promise<void>;
   readonly dependencies: Dependencies;
   readonly silent: UnreachableRegistries;
   readonly starts: StartLimiter;
@@ -245,13 +248,16 @@ export class TaskRunner {
     this.#context.checkAble(task);
     taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files: [] });
     const registryAuth = wanted.pullOptions?.registryAuth ?? "";
+    const localImage = localImageOfTask(task);
     const ready = Promise.all([
       ensureNetworks(task, signal),
-      ensureImage(
-        { images: engine.images, silent: this.#context.silent, clock, log },
-        { image: wanted.image, registryAuth },
-        signal,
-      ),
+      localImage !== undefined
+        ? this.#context.ensureLocalImage(localImage, signal).then(() => undefined)
+        : ensureImage(
+            { images: engine.images, silent: this.#context.silent, clock, log },
+            { image: wanted.image, registryAuth },
+            signal,
+          ),
     ]);
     [, this.#imageRemark] = await withSignal(ready, signal);
     const files = await this.#ensureFiles(engine, signal);

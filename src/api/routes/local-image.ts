@@ -1,0 +1,55 @@
+// The API's part of images without a registry: the manager that gets a request decides what the image's name means.
+import { create } from "@bufbuild/protobuf";
+import { EngineError, hasCode } from "../../base/errors.ts";
+import { localImageLabel, localImagesOf, wantsLocalImage } from "../../swarm/mod.ts";
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import { PlacementSchema, PlatformSchema } from "../../wire/gen/swarm_types_pb.ts";
+import type { ApiModules } from "../modules.ts";
+
+/**
+ * Adds the id and the platform of this manager's image to a service with the label. An id that the service has already
+ * stays, so that scaling it never changes its image.
+ * @throws {EngineError} `not-found` if this manager lacks the image.
+ */
+export async function pinLocalImage(
+  spec: ServiceSpec,
+  { before, images }: { readonly before: Service | undefined } & Pick<ApiModules, "images">,
+): Promise<ServiceSpec> {
+  const { task } = spec;
+  if (!wantsLocalImage(spec.annotations) || task?.runtime.case !== "container") return spec;
+  const [name = "", digest] = task.runtime.value.image.split("@");
+  if (digest !== undefined && before !== undefined && localImagesOf(before).includes(digest)) return spec;
+  const find = (term: string) =>
+    images.toRun(term).catch((error: unknown) => (hasCode(error, "not-found") ? undefined : Promise.reject(error)));
+  // The docker command adds a registry's digest if one has an image of this name.
+  const found = (digest === undefined ? undefined : await find(digest)) ?? (await find(name));
+  if (found === undefined) {
+    const label = `${localImageLabel.name}=${localImageLabel.value}`;
+    throw new EngineError(
+      "not-found",
+      `No such image: ${name}: the label ${label} needs it on this manager; build, load or pull it here`,
+    );
+  }
+  // An id is no valid name in front of a digest.
+  const shown = found.id.includes(name) ? "image" : name;
+  const runtime = { ...task.runtime, value: { ...task.runtime.value, image: `${shown}@${found.id}` } };
+  const platforms = [create(PlatformSchema, { architecture: found.architecture, os: found.os })];
+  return {
+    ...spec,
+    task: { ...task, runtime, placement: { ...(task.placement ?? create(PlacementSchema)), platforms } },
+  };
+}
+
+/** The name of a service that needs each image, by the image's id. It is empty unless this node is a manager. */
+export async function serviceImages({ swarm }: Pick<ApiModules, "swarm">): Promise<ReadonlyMap<string, string>> {
+  try {
+    const services = await swarm.control().services();
+    return new Map(
+      services.flatMap((service) => localImagesOf(service).map((id) => [id, service.spec?.annotations?.name ?? ""])),
+    );
+  } catch (error) {
+    if (error instanceof EngineError) return new Map();
+    throw error;
+  }
+}

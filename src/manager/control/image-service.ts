@@ -1,0 +1,42 @@
+import { Code, ConnectError, type ServiceImpl } from "@connectrpc/connect";
+import { EngineError } from "../../base/errors.ts";
+import type { Images } from "../../engine/mod.ts";
+import type { Identity } from "../../swarm/ca/model.ts";
+import { localImageOfTask, localImagesOf } from "../../swarm/state/local-image.ts";
+import type { ObjectStore } from "../../swarm/state/objects.ts";
+import type { ServiceImages } from "../../wire/gen/images_pb.ts";
+import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { callerKey } from "./authorization.ts";
+
+/** Serves this manager's images to the nodes that need them. It goes by its own records, so it needs no leader. */
+export function imageService(
+  objects: ObjectStore,
+  images: Pick<Images, "readPart">,
+): ServiceImpl<typeof ServiceImages> {
+  return {
+    async *read({ imageId, digest, offset }, { values, signal }) {
+      const { identity } = values.get(callerKey);
+      const records = { services: objects.list("service"), tasks: objects.list("task") };
+      if (identity === undefined || !mayRead(records, identity, imageId)) {
+        throw new ConnectError("no task of this node has the image", Code.PermissionDenied);
+      }
+      try {
+        for await (const data of images.readPart(imageId, { digest, offset: Number(offset) }, signal)) yield { data };
+      } catch (error) {
+        throw error instanceof EngineError ? new ConnectError(error.message, Code.NotFound) : error;
+      }
+    },
+  };
+}
+
+export function mayRead(
+  { services, tasks }: { readonly services: readonly Service[]; readonly tasks: readonly Task[] },
+  { nodeId, role }: Identity,
+  imageId: string,
+): boolean {
+  if (role === "manager" && services.some((service) => localImagesOf(service).includes(imageId))) return true;
+  return tasks.some(
+    (task) => task.nodeId === nodeId && task.desiredState < TaskState.SHUTDOWN && localImageOfTask(task) === imageId,
+  );
+}

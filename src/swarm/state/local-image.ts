@@ -1,0 +1,26 @@
+// Services whose image comes from a manager instead of a registry. Their spec names it as `NAME@ID`.
+import { getOwn } from "../../base/records.ts";
+import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import type { TaskSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import type { Annotations } from "../../wire/gen/swarm_types_pb.ts";
+
+export const localImageLabel = { name: "weft.image", value: "local" } as const;
+
+export function wantsLocalImage(annotations: Annotations | undefined): boolean {
+  return getOwn(annotations?.labels, localImageLabel.name) === localImageLabel.value;
+}
+
+function localImageOf(annotations: Annotations | undefined, spec: TaskSpec | undefined): string | undefined {
+  if (!wantsLocalImage(annotations) || spec?.runtime.case !== "container") return undefined;
+  return /@(sha256:[0-9a-f]{64})$/.exec(spec.runtime.value.image)?.[1];
+}
+
+/** The id of the task's image, if it comes from a manager. */
+export function localImageOfTask({ serviceAnnotations, spec }: Task): string | undefined {
+  return localImageOf(serviceAnnotations, spec);
+}
+
+/** The ids of the images that managers keep for a service: those of its current and its previous spec. */
+export function localImagesOf({ spec, previousSpec }: Service): readonly string[] {
+  return [spec, previousSpec].flatMap((one) => localImageOf(one?.annotations, one?.task) ?? []);
+}
