@@ -7,6 +7,7 @@ import { type Command, columns } from "./command.ts";
 import { dashboardCommand } from "./dashboard.ts";
 import { dataCommands } from "./data.ts";
 import { demoCommands } from "./demo.ts";
+import { deployCommand } from "./deploy.ts";
 import { doctorCommands } from "./doctor.ts";
 import { firewallCommand } from "./firewall.ts";
 import { flowsCommand } from "./flows.ts";
@@ -34,7 +35,10 @@ export const sections: readonly Section[] = [
   { title: "Run this host", commands: [...hostCommands, takeOverCommand] },
   { title: "Back up a host", commands: backupCommands },
   { title: "Find problems", commands: [...doctorCommands, dashboardCommand, firewallCommand, bugReportCommand] },
-  { title: "Manage services", commands: [rebalanceCommand, ...volumeCommands, ...dataCommands, ...registryCommands] },
+  {
+    title: "Manage services",
+    commands: [deployCommand, rebalanceCommand, ...volumeCommands, ...dataCommands, ...registryCommands],
+  },
   { title: "Publish services", commands: [...httpCommands, ...addressCommands] },
   { title: "Protect traffic", commands: [...policyCommands, flowsCommand, rotateKeysCommand] },
   { title: "Connect hosts and laptops", commands: [...underlayCommands, forwardCommand, ...peerCommands] },

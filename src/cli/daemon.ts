@@ -28,6 +28,7 @@ export async function callDaemon(
 }
 
 export interface DaemonRequest {
+  readonly method?: string;
   readonly path: string;
   /** This is sent by POST, and so is `body`. */
   readonly json?: object;
@@ -48,7 +49,7 @@ export async function sendToDaemon(
     signal.throwIfAborted();
     throw unreachable(endpoint, error);
   });
-  if (reply.statusCode === 200) return reply;
+  if (reply.statusCode !== undefined && reply.statusCode < 300) return reply;
   throw await refusalIn(reply, { endpoint, path: wanted.path });
 }
 
@@ -164,7 +165,7 @@ async function textOf(reply: IncomingMessage): Promise<string> {
 function send(endpoint: Endpoint, wanted: DaemonRequest, signal: AbortSignal): Promise<IncomingMessage> {
   const { path, json, body, timeoutMs = 0 } = wanted;
   const headers = { ...wanted.headers, ...(json === undefined ? {} : { "content-type": "application/json" }) };
-  const method = json === undefined && body === undefined ? "GET" : "POST";
+  const { method = json === undefined && body === undefined ? "GET" : "POST" } = wanted;
   return new Promise((resolve, reject) => {
     const requesting = endpoint.request({ path, method, headers, signal, timeout: timeoutMs }, resolve);
     requesting.on("timeout", () => requesting.destroy(new Error(`no answer in ${timeoutMs / 1000} s`)));

@@ -14,6 +14,8 @@ import { contextIn, currentContext, type DaemonAddress, type Environment } from 
 export interface Endpoint {
   /** The address as people write it. */
   readonly name: string;
+  /** The path of a unix socket or a named pipe. */
+  readonly socketPath?: string;
   /** Sends a request. The connection stays open until either side ends it. */
   readonly request: (options: RequestOptions, onResponse: (response: IncomingMessage) => void) => ClientRequest;
 }
@@ -101,7 +103,7 @@ function decoded(part: string): string {
   }
 }
 
-const socketAt = (socketPath: string) => plain(socketPath, { socketPath });
+const socketAt = (socketPath: string) => ({ ...plain(socketPath, { socketPath }), socketPath });
 
 function plain(name: string, address: RequestOptions): Endpoint {
   const agent = new http.Agent({ keepAlive: true });

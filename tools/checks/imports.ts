@@ -5,6 +5,7 @@ import { dirname, join, normalize } from "node:path";
 const modules = [
   "daemon",
   "cli",
+  "deploy",
   "ui",
   "take-over",
   "lab",
@@ -44,7 +45,8 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
   host: ["network", "kernel", "base"],
   ui: ["api", "problems", "base"],
   // This needs the API for the types of the daemon's answers.
-  cli: ["ui", "take-over", "lab", "host", "api", "base"],
+  deploy: ["api", "base"],
+  cli: ["deploy", "ui", "take-over", "lab", "host", "api", "base"],
 };
 
 /**
@@ -53,6 +55,7 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
  */
 const folders: Readonly<Record<string, readonly string[]>> = {
   api: ["routes", "buildkit", "parse", "shapes", "contract"],
+  deploy: ["rollout", "stack", "compose"],
   doctor: ["path", "host"],
   engine: [
     ...["builds", "containers", "exec", "health", "images", "lifecycle", "cdi", "volumes", "files", "runtime-spec"],
@@ -95,7 +98,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ],
     ...["drivers", "firewall", "flows", "plugins"],
   ],
-  node: ["underlay", "agent", "tasks", "peers"],
+  node: ["images", "underlay", "agent", "tasks", "peers"],
   edge: ["forward", "peers", "floating"],
   "take-over": ["swarm", "formats"],
   swarm: ["calls", "http-proxies", "resources", "volumes", "templates", "state", "ca", "tokens"],

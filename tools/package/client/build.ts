@@ -7,7 +7,7 @@ import { home, packageVersion } from "../../../src/base/installation.ts";
 
 const name = "weft-client";
 /** The npm packages whose code is in the program or in the dashboard's page. */
-export const bundledPackages = ["preact", "yaml"];
+export const bundledPackages = ["preact", "yaml", "zod"];
 
 /** @returns the path of the archive. */
 export function buildClient(output: string): string {

@@ -1,0 +1,105 @@
+import { visible } from "../base/foreign-text.ts";
+import { parseGoDuration } from "../base/go-values.ts";
+import type { Change, ComposeOptions } from "../deploy/mod.ts";
+import type { Command, ParsedArguments } from "./command.ts";
+import { dockerApi } from "./docker-api.ts";
+import { endpointOf } from "./endpoint.ts";
+import { partsOf } from "./option-values.ts";
+import { print, printLine, table } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
+
+const defaultTimeoutMs = 600_000;
+
+export const deployCommand: Command = {
+  name: "deploy",
+  summary: "Build a compose project, run it on the swarm, and wait until it is healthy",
+  details: `Run it in the project's folder, on a manager or with one in DOCKER_HOST. It needs docker compose.
+If a service fails, its last log lines are printed, the services are rolled back, and the exit status is 1.`,
+  options: {
+    file: {
+      short: "f",
+      value: "FILE",
+      about: "a compose file (default: as docker compose finds it)",
+      isRepeated: true,
+    },
+    "project-name": { short: "p", value: "NAME", about: "the stack's name (default: the project's)" },
+    profile: { value: "NAME", about: "also deploy the services of this profile", isRepeated: true },
+    "env-file": { value: "FILE", about: "a file with variables (default .env)", isRepeated: true },
+    "dry-run": { about: "build, and list the changes without making them" },
+    json: { about: "print JSON", requires: ["dry-run"] },
+    "no-build": { about: "use the images that the manager has" },
+    pull: { about: "update services whose tags name newer images in their registries" },
+    prune: { about: "remove the stack's services that the project does not have" },
+    timeout: {
+      value: "TIME",
+      about: "how long the services may take to become healthy (default 10m)",
+      takes: { expected: "a time such as 90s or 5m", fits: (text) => (parseGoDuration(text) ?? 0) > 0 },
+    },
+  },
+  example: "weft deploy --dry-run",
+  run: async (given, signal) => {
+    // Other commands do not need this module and its libraries.
+    const deploy = await import("../deploy/mod.ts");
+    const compose = composeOptionsOf(given);
+    const stack = deploy.translateProject(await deploy.readProject(compose, signal), deploy.readLocalPath);
+    if (stack.services.length + stack.refusals.length === 0)
+      throw new Error("the project has no services to deploy: check --profile");
+    const api = dockerApi(signal);
+    // This fails on dockerd, which has neither the events nor the labels that a deployment needs.
+    const httpStatus = () => callWeft("GET /weft/http", {}, signal);
+    await httpStatus();
+    const refusals = [...stack.refusals, ...deploy.checkStack(stack, await deploy.observeSwarm(api, stack.name))];
+    if (refusals.length > 0) {
+      const lines = refusals.map(({ owner, key, text }) => `\n  ${visible(`${owner}, ${key}: ${text}`)}`);
+      throw new Error(`cannot deploy ${stack.name}; nothing was changed:${lines.join("")}`);
+    }
+    const built = stack.services.filter(({ image }) => image.source === "build").map(({ name }) => name);
+    if (built.length > 0 && !given.has("no-build")) await deploy.buildImages(built, compose, signal);
+
+    const swarm = await deploy.observeSwarm(api, stack.name);
+    const images = await deploy.resolveImages(api, { stack, services: swarm.services, shouldPull: given.has("pull") });
+    const deployment = { stack, images, shouldPrune: given.has("prune") };
+    const changes = deploy.planChanges(deployment, swarm);
+    const notes = stack.notes.map(({ owner, key, text }) => `${visible(`Note: ${owner}, ${key}: ${text}`)}\n`);
+    print(
+      `${notes.join("")}${formatChanges(changes)}`,
+      { stack: stack.name, notes: stack.notes, changes },
+      given.has("json"),
+    );
+    if (given.has("dry-run")) return 0;
+
+    const timeoutMs = parseGoDuration(given.value("timeout") ?? "") ?? defaultTimeoutMs;
+    const report = (line: string) => printLine(visible(line));
+    await deploy.rollOut({ ...deployment, changes, api, timeoutMs, report }, signal).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+      throw new Error("interrupted; changes that have begun go on. Run weft deploy again to finish");
+    });
+    const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus());
+    process.stdout.write(`The stack ${stack.name} is running.\n${table(addresses.map((row) => row.map(visible)))}`);
+    return 0;
+  },
+};
+
+function composeOptionsOf({ value }: ParsedArguments): ComposeOptions {
+  const all = (option: string) => partsOf(value(option) ?? "");
+  // On a host with weftd, the docker command's current context may be another daemon.
+  const { socketPath } = endpointOf(process.env);
+  const host = socketPath?.startsWith("//") === false && {
+    DOCKER_HOST: `unix://${socketPath}`,
+    DOCKER_CONTEXT: undefined,
+  };
+  return {
+    files: all("file"),
+    envFiles: all("env-file"),
+    profiles: all("profile"),
+    projectName: value("project-name"),
+    environment: { ...process.env, ...host },
+  };
+}
+
+function formatChanges(changes: readonly Change[]): string {
+  const detailOf = ({ action, fields = [] }: Change) =>
+    action === "keep" ? "it is not in the project; --prune removes it" : fields.join(", ");
+  const rows = changes.map((change) => [change.action, change.kind, visible(change.name), detailOf(change)]);
+  return `${table(rows)}${changes.every(({ action }) => action === "keep") ? "Nothing changes.\n" : ""}`;
+}

@@ -1,0 +1,114 @@
+// Runs `docker compose`, which reads the files with their variables, profiles and includes, and builds the images.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { text } from "node:stream/consumers";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
+import type { Project } from "./model.ts";
+import { parseProject } from "./parse.ts";
+
+export interface ComposeOptions {
+  readonly files: readonly string[];
+  readonly envFiles: readonly string[];
+  readonly profiles: readonly string[];
+  readonly projectName: string | undefined;
+  /** It names the daemon that builds. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+}
+
+type Invocation = ComposeOptions & { readonly cwd?: string };
+
+const requirement = "weft deploy needs the docker command with its plugin compose";
+const usualFiles = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+
+/** @throws {EngineError} with compose's message. */
+export async function readProject(options: ComposeOptions, signal: AbortSignal): Promise<Project> {
+  const config = async (invocation: Invocation, ...args: readonly string[]) => {
+    const { code, stdout, stderr } = await compose(["config", ...args], invocation, signal);
+    if (code === 0) return { stdout, stderr };
+    const hasCompose = (await compose(["version"], options, signal)).code === 0;
+    if (!hasCompose) throw new EngineError("unsupported", requirement);
+    throw new EngineError("invalid", `docker compose cannot read the project: ${stderr.trim()}`);
+  };
+  const resolved = await config(options, "--format=json");
+  // These are warnings, for example about variables that are not set.
+  process.stderr.write(resolved.stderr);
+  // Without resolution compose looks for env_file in the current directory. `${PWD}/x` counts as a relative path too.
+  const inProject = { ...options, cwd: projectDirectory(options), environment: { ...options.environment, PWD: "." } };
+  const unresolved = await config(inProject, "--format=json", "--no-path-resolution");
+  const project = parseProject({ resolved: resolved.stdout, unresolved: unresolved.stdout });
+  const names = [...project.secrets.values(), ...project.configs.values()].flatMap((file) => file.environment ?? []);
+  const isExported = names.every((name) => getOwn(options.environment, name) !== undefined);
+  // The compose of Debian 13 lacks the option. Its users are asked to export the variable.
+  const listing = isExported ? "" : (await compose(["config", "--environment"], options, signal)).stdout;
+  const variables = names.flatMap((name) => {
+    const value = getOwn(options.environment, name) ?? findVariable(listing, name);
+    return value === undefined ? [] : [[name, value] as const];
+  });
+  return { ...project, variables: new Map(variables) };
+}
+
+function projectDirectory({ files: [first], environment }: ComposeOptions): string {
+  if (first !== undefined) return dirname(resolve(first));
+  if (environment["COMPOSE_FILE"]) return ".";
+  for (let directory = resolve("."); directory !== dirname(directory); directory = dirname(directory)) {
+    if (usualFiles.some((name) => existsSync(join(directory, name)))) return directory;
+  }
+  return ".";
+}
+
+function argumentsOf({ files, envFiles, profiles, projectName }: ComposeOptions): readonly string[] {
+  return [
+    "compose",
+    ...files.map((file) => `--file=${resolve(file)}`),
+    ...envFiles.map((file) => `--env-file=${resolve(file)}`),
+    ...profiles.map((profile) => `--profile=${profile}`),
+    ...(projectName === undefined ? [] : [`--project-name=${projectName}`]),
+  ];
+}
+
+/** Compose lists variables in sorted order, without quotes. So a value goes on until a line begins with a later name. */
+function findVariable(listing: string, name: string): string | undefined {
+  const lines = listing.replace(/\n$/, "").split("\n");
+  const start = lines.findIndex((line) => line.startsWith(`${name}=`));
+  if (start < 0) return undefined;
+  const isNext = (line: string, index: number) => index > start && /^[\w.-]+=/.test(line) && line > `${name}=`;
+  const end = lines.findIndex(isNext);
+  return lines
+    .slice(start, end < 0 ? undefined : end)
+    .join("\n")
+    .slice(name.length + 1);
+}
+
+/** Builds the images of these services. The user sees the progress on standard error. */
+export async function buildImages(
+  services: readonly string[],
+  options: ComposeOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const child = spawn("docker", [...argumentsOf(options), "build", "--", ...services], {
+    env: options.environment,
+    stdio: ["ignore", process.stderr, process.stderr],
+    signal,
+  });
+  const [code] = await once(child, "close");
+  if (code !== 0) throw new EngineError("invalid", "the build failed; nothing was deployed");
+}
+
+async function compose(words: readonly string[], invocation: Invocation, signal: AbortSignal) {
+  const child = spawn("docker", [...argumentsOf(invocation), ...words], {
+    cwd: invocation.cwd,
+    env: invocation.environment,
+    stdio: ["ignore", "pipe", "pipe"],
+    signal,
+  });
+  try {
+    const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "close")]);
+    return { code, stdout, stderr };
+  } catch (cause) {
+    signal.throwIfAborted();
+    throw new EngineError("unsupported", `cannot run docker: ${messageOf(cause)}; ${requirement}`, { cause });
+  }
+}

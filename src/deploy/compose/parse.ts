@@ -1,0 +1,92 @@
+import * as z from "zod";
+import { getOwn } from "../../base/records.ts";
+import {
+  type Finding,
+  fileSchema,
+  networkSchema,
+  type Project,
+  projectSchema,
+  serviceSchema,
+  volumeSchema,
+} from "./model.ts";
+import { adviceFor } from "./unsupported-keys.ts";
+
+export interface ComposeOutput {
+  /** The output of `docker compose config --format json`. */
+  readonly resolved: string;
+  /** The same with `--no-path-resolution`, which shows the paths that were relative. */
+  readonly unresolved: string;
+}
+
+/** Parses a project. Keys that are not supported become refusals, and the rest of their object is still read. Pure. */
+export function parseProject({ resolved, unresolved }: ComposeOutput): Omit<Project, "variables"> {
+  const refusals: Finding[] = [];
+  const parse = <T>(schema: z.ZodType<T>, { owner, value }: { readonly owner: string; readonly value: unknown }) => {
+    const { data, error } = schema.safeParse(value);
+    if (error === undefined) return data;
+    refusals.push(...error.issues.flatMap((issue) => findingsOf(owner, issue)));
+    return schema.safeParse(withoutUnknownKeys(value, error.issues)).data;
+  };
+  const parseAll = <T>(kind: string, schema: z.ZodType<T>, entries: Readonly<Record<string, unknown>> = {}) =>
+    new Map(
+      Object.entries(entries).flatMap(([name, value]) => {
+        const parsed = parse(schema, { owner: `${kind} ${name}`, value });
+        return parsed === undefined ? [] : [[name, parsed] as const];
+      }),
+    );
+  const project = parse(projectSchema, { owner: "the project", value: decode(resolved) }) ?? {};
+  return {
+    name: project.name ?? "",
+    services: parseAll("service", serviceSchema, project.services),
+    networks: parseAll("network", networkSchema, project.networks),
+    volumes: parseAll("volume", volumeSchema, project.volumes),
+    secrets: parseAll("secret", fileSchema, project.secrets),
+    configs: parseAll("config", fileSchema, project.configs),
+    localPaths: findLocalPaths(decode(resolved), decode(unresolved)),
+    refusals,
+  };
+}
+
+/** Compose doubles each dollar sign, so that its output is a compose file again. */
+function decode(output: string): unknown {
+  return JSON.parse(output.replaceAll("$$", "$"));
+}
+
+function findingsOf(owner: string, issue: z.core.$ZodIssue): readonly Finding[] {
+  const path = issue.path.filter((part) => typeof part === "string");
+  if (issue.code !== "unrecognized_keys") return [{ owner, key: path.join("."), text: issue.message }];
+  return issue.keys.map((last) => {
+    const key = [...path, last].join(".");
+    return { owner, key, text: adviceFor(key) };
+  });
+}
+
+function withoutUnknownKeys(value: unknown, issues: readonly z.core.$ZodIssue[]): unknown {
+  const copy = structuredClone(value);
+  for (const issue of issues) {
+    if (issue.code !== "unrecognized_keys") continue;
+    const holder = issue.path.reduce<unknown>((inner, key) => Reflect.get(Object(inner), key), copy);
+    for (const key of issue.keys) Reflect.deleteProperty(Object(holder), key);
+  }
+  return copy;
+}
+
+const mountSources = z.object({
+  services: z
+    .record(z.string(), z.object({ volumes: z.array(z.object({ source: z.string().default("") })).default([]) }))
+    .default({}),
+});
+
+function findLocalPaths(resolved: unknown, unresolved: unknown): ReadonlyMap<string, string> {
+  const written = mountSources.parse(unresolved).services;
+  return new Map(
+    Object.entries(mountSources.parse(resolved).services).flatMap(([name, { volumes }]) =>
+      volumes.flatMap(({ source }, index) => {
+        const relative = getOwn(written, name)?.volumes[index]?.source ?? source;
+        return relative === source || relative.startsWith("/")
+          ? []
+          : [[source, relative.replaceAll("\\", "/")] as const];
+      }),
+    ),
+  );
+}

@@ -1,0 +1,30 @@
+import type { HttpStatus } from "../../api/contract/mod.ts";
+import type { SwarmState } from "./observe.ts";
+
+/** Lists where the stack's services can be reached, as rows of service and address. Pure. */
+export function listAddresses(
+  { services, manager }: SwarmState,
+  http: HttpStatus,
+): readonly (readonly [string, string])[] {
+  const host = manager.address.includes(":") ? `[${manager.address}]` : manager.address;
+  return services
+    .toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1))
+    .flatMap(({ Spec: { Name: name }, Endpoint }) => {
+      const routes = http.routes
+        .filter(({ service }) => service === name)
+        .map(({ route, certificate, fault }) => {
+          const problem = fault || (http.isEnabled ? "" : "run 'weft http enable'");
+          return problem === ""
+            ? `${/ days?\b/.test(certificate) ? "https" : "http"}://${route}`
+            : `${route} is not served: ${problem}`;
+        });
+      const ports = (Endpoint?.Ports ?? []).map(({ PublishedPort, TargetPort, Protocol, PublishMode }) => {
+        const protocol = Protocol === "tcp" ? "" : `/${Protocol}`;
+        if (PublishMode !== "host") return `${host}:${PublishedPort}${protocol}, and at every other node`;
+        return PublishedPort
+          ? `port ${PublishedPort}${protocol} of each task's node`
+          : `see 'docker service ps ${name}' for port ${TargetPort}`;
+      });
+      return [...routes, ...ports].map((address) => [name, address] as const);
+    });
+}

@@ -1,0 +1,50 @@
+// The part of Docker's API that a deployment uses, with the fields that it reads.
+import type { Labels, Port, ServiceSpec, TaskTemplate } from "../stack/model.ts";
+
+/** Every method throws an `EngineError` with the daemon's message. Responses are not made safe for a terminal. */
+export interface DockerApi {
+  call<Response>(method: "GET" | "POST" | "DELETE", path: string, body?: object): Promise<Response>;
+  bytes(path: string): Promise<Buffer>;
+  /** Resolves when the daemon has begun to send events. The stream has an element for each. */
+  events(path: string): Promise<AsyncIterable<unknown> & Disposable>;
+}
+
+export interface Service {
+  readonly ID: string;
+  readonly Version: { readonly Index: number };
+  readonly Spec: ServiceSpec;
+  readonly PreviousSpec?: ServiceSpec;
+  readonly Endpoint?: { readonly Ports?: readonly Port[] };
+  readonly UpdateStatus?: { readonly State?: string; readonly Message?: string };
+  readonly JobStatus?: { readonly JobIteration?: { readonly Index?: number } };
+  readonly ServiceStatus?: { readonly DesiredTasks: number };
+}
+
+export interface Task {
+  readonly ID: string;
+  readonly ServiceID: string;
+  readonly CreatedAt: string;
+  readonly Slot?: number;
+  readonly NodeID?: string;
+  readonly Spec: TaskTemplate;
+  readonly DesiredState: string;
+  readonly Status: { readonly State: string; readonly Err?: string };
+  readonly JobIteration?: { readonly Index?: number };
+}
+
+export interface Network {
+  readonly Id: string;
+  readonly Name: string;
+  readonly Scope: string;
+  readonly Labels?: Labels | null;
+}
+
+/** A secret or a config. */
+export interface StoredFile {
+  readonly ID: string;
+  readonly Spec: { readonly Name: string; readonly Labels?: Labels };
+}
+
+export function withFilters(path: string, filters: Readonly<Record<string, readonly string[]>>): string {
+  return `${path}${path.includes("?") ? "&" : "?"}filters=${encodeURIComponent(JSON.stringify(filters))}`;
+}

@@ -1,0 +1,164 @@
+// Compares a stack with the swarm. Pure.
+import type { Finding } from "../compose/model.ts";
+import {
+  type FileKind,
+  isJob,
+  localImageLabel,
+  type ServiceSpec,
+  type Stack,
+  type StackService,
+  stackLabel,
+} from "../stack/model.ts";
+import { differences } from "./differences.ts";
+import type { Service } from "./docker-api.ts";
+import type { SwarmState } from "./observe.ts";
+import { progressOf } from "./progress.ts";
+import type { Images } from "./resolve-images.ts";
+
+export interface Change {
+  /** `run` repeats a job that has not completed. `keep` is for a service that the project does not have any more. */
+  readonly action: "create" | "update" | "run" | "remove" | "keep";
+  readonly kind: FileKind | "network" | "service";
+  readonly name: string;
+  /** The fields of an update. */
+  readonly fields?: readonly string[];
+}
+
+export interface Deployment {
+  readonly stack: Stack;
+  readonly images: Images;
+  /** Whether services that the project does not have are removed. */
+  readonly shouldPrune: boolean;
+}
+
+/** The settings of a network that a swarm cannot change. */
+const fixedNetworkFields = ["Internal", "Attachable", "EnableIPv6"];
+
+/** Finds what keeps the stack from being deployed into this swarm. */
+export function checkStack(stack: Stack, swarm: SwarmState): readonly Finding[] {
+  const missing = stack.externals.flatMap(({ kind, name }) => {
+    if ((kind === "network" ? findNetwork(swarm, name)?.Id : findFile(swarm, kind, name)) !== undefined) return [];
+    const command =
+      kind === "network" ? `docker network create -d overlay ${name}` : `docker ${kind} create ${name} FILE`;
+    return {
+      owner: `${kind} ${name}`,
+      key: "external",
+      text: `the swarm does not have it; create it with: ${command}`,
+    };
+  });
+  const conflicts = stack.networks.flatMap((wanted) => {
+    const owner = `network ${wanted.Name}`;
+    const found = swarm.networks.find(({ Name }) => Name === wanted.Name);
+    if (found === undefined) return [];
+    if (found.Scope !== "swarm") {
+      return {
+        owner,
+        key: "name",
+        text: "the manager has a local network of this name: run 'docker compose down' there",
+      };
+    }
+    const fields = networkDifferences(wanted, found);
+    const text = `a swarm cannot change this: give the network another name, or run 'docker stack rm ${stack.name}' first`;
+    return fields.length === 0 ? [] : { owner, key: fields.join(", "), text };
+  });
+  const modes = stack.services.flatMap(({ name, spec }) => {
+    const [deployed] = Object.keys(findService(swarm, spec.Name)?.Spec.Mode ?? spec.Mode);
+    if (deployed === undefined || deployed in spec.Mode) return [];
+    const text = `a swarm cannot change it from ${deployed}: run 'docker service rm ${spec.Name}' first`;
+    return { owner: `service ${name}`, key: "mode", text };
+  });
+  return [...missing, ...conflicts, ...modes];
+}
+
+/** The daemon adds options and subnets, so only those of the project are compared. */
+function networkDifferences(wanted: Stack["networks"][number], found: object): readonly string[] {
+  const actual = new Map(Object.entries(found));
+  const isIncluded = (part: unknown, whole: unknown): boolean => {
+    if (Array.isArray(part))
+      return part.every((item) => Array.isArray(whole) && whole.some((other) => isIncluded(item, other)));
+    if (typeof part !== "object" || part === null) return part === undefined || part === whole;
+    return Object.entries(part).every(([key, value]) => isIncluded(value, Reflect.get(Object(whole), key)));
+  };
+  const { [stackLabel]: _, ...Labels } = wanted.Labels;
+  return Object.entries({ ...wanted, Labels })
+    .filter(([key, value]) =>
+      fixedNetworkFields.includes(key) ? (value ?? false) !== actual.get(key) : !isIncluded(value, actual.get(key)),
+    )
+    .map(([key]) => key);
+}
+
+export function planChanges({ stack, images, shouldPrune }: Deployment, swarm: SwarmState): readonly Change[] {
+  const networks = stack.networks.filter(({ Name }) => findNetwork(swarm, Name) === undefined);
+  const files = stack.files.filter(({ kind, spec }) => findFile(swarm, kind, spec.Name) === undefined);
+  const orphans = swarm.services.filter(({ Spec }) => !stack.services.some(({ spec }) => spec.Name === Spec.Name));
+  return [
+    ...networks.map(({ Name }) => ({ action: "create", kind: "network", name: Name }) as const),
+    ...files.map(({ kind, spec }) => ({ action: "create", kind, name: spec.Name }) as const),
+    ...stack.services.flatMap((service) => changeOf(specFor(service, { swarm, images }), swarm) ?? []),
+    ...orphans.map(
+      ({ Spec }) => ({ action: shouldPrune ? "remove" : "keep", kind: "service", name: Spec.Name }) as const,
+    ),
+  ];
+}
+
+function changeOf(spec: ServiceSpec, swarm: SwarmState): Change | undefined {
+  const subject = { kind: "service", name: spec.Name } as const;
+  const deployed = findService(swarm, spec.Name);
+  if (deployed === undefined) return { action: "create", ...subject };
+  const fields = differences(spec, deployed.Spec);
+  if (fields.length > 0) return { action: "update", ...subject, fields };
+  // Without an update, tasks that have failed for good or a paused rollout would stay as they are.
+  const { kind } = progressOf(deployed, { tasks: swarm.tasks, isUpdated: true, ignored: new Set() });
+  const isStuck = kind === "failed" && (isJob(spec) || deployed.UpdateStatus?.State !== "rollback_completed");
+  return isStuck ? { action: "run", ...subject } : undefined;
+}
+
+/** The complete spec of a service. Objects that do not exist yet have an empty id. */
+export function specFor(
+  service: StackService,
+  { swarm, images }: { readonly swarm: SwarmState; readonly images: Images },
+): ServiceSpec {
+  const { spec, secrets, configs } = service;
+  const { ContainerSpec, Networks = [], Placement } = spec.TaskTemplate;
+  const deployed = findService(swarm, spec.Name)?.Spec.TaskTemplate;
+  const node =
+    deployed?.Placement?.Constraints?.find((one) => one.startsWith("node.id==")) ?? `node.id==${swarm.manager.id}`;
+  const { reference = service.image.name, platform } = images.get(service.name) ?? {};
+  const TaskTemplate = {
+    ...spec.TaskTemplate,
+    ContainerSpec: {
+      ...ContainerSpec,
+      Image: reference,
+      Secrets: secrets.map(({ name, target }) => ({
+        SecretID: findFile(swarm, "secret", name) ?? "",
+        SecretName: name,
+        File: target,
+      })),
+      Configs: configs.map(({ name, target }) => ({
+        ConfigID: findFile(swarm, "config", name) ?? "",
+        ConfigName: name,
+        File: target,
+      })),
+    },
+    Networks: Networks.map((one) => ({ ...one, Target: findNetwork(swarm, one.Target)?.Id ?? one.Target })),
+    Placement: {
+      ...Placement,
+      ...(platform && { Platforms: [platform] }),
+      ...(service.isBoundToHost && { Constraints: [node] }),
+    },
+    ForceUpdate: deployed?.ForceUpdate ?? 0,
+  };
+  return { ...spec, Labels: { ...spec.Labels, ...(platform && { [localImageLabel]: "local" }) }, TaskTemplate };
+}
+
+export function findService({ services }: Pick<SwarmState, "services">, name: string): Service | undefined {
+  return services.find(({ Spec }) => Spec.Name === name);
+}
+
+function findNetwork({ networks }: SwarmState, name: string) {
+  return networks.find(({ Name, Scope }) => Name === name && (Scope === "swarm" || name === "host"));
+}
+
+function findFile({ files }: SwarmState, kind: FileKind, name: string): string | undefined {
+  return files[kind].find(({ Spec }) => Spec.Name === name)?.ID;
+}

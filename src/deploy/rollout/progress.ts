@@ -1,0 +1,78 @@
+import { isJob } from "../stack/model.ts";
+import { differences } from "./differences.ts";
+import type { Service, Task } from "./docker-api.ts";
+
+export type Progress =
+  | { readonly kind: "ready"; readonly text: string }
+  | { readonly kind: "starting"; readonly text: string; readonly task: Task | undefined }
+  /** Its tasks fail again and again. It may still recover when another service is ready. */
+  | { readonly kind: "crashing"; readonly text: string; readonly task: Task | undefined }
+  | { readonly kind: "failed"; readonly text: string; readonly task: Task | undefined };
+
+interface Observation {
+  readonly tasks: readonly Task[];
+  /** Whether the service's `UpdateStatus` is about this deployment. */
+  readonly isUpdated: boolean;
+  /** The tasks that had ended before the deployment. Their failures do not count. */
+  readonly ignored: ReadonlySet<string>;
+}
+
+const maxFailuresInSlot = 3;
+
+/** Says how far a service is with its current spec. Pure. */
+export function progressOf(service: Service, { tasks, isUpdated, ignored }: Observation): Progress {
+  const { Spec: spec, UpdateStatus: update } = service;
+  const own = tasks
+    .filter(({ ServiceID }) => ServiceID === service.ID)
+    .sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
+  const { Condition: restart = "any", MaxAttempts: maxAttempts = 0 } = spec.TaskTemplate.RestartPolicy ?? {};
+  const mayComplete = isJob(spec) || restart !== "any";
+  const hasFailed = ({ ID, Status }: Task) =>
+    !ignored.has(ID) &&
+    (["failed", "rejected"].includes(Status.State) || (Status.State === "complete" && !mayComplete));
+  if (isUpdated && /^(?:paused|rollback)/.test(update?.State ?? "")) {
+    const task = own.findLast(hasFailed);
+    return { kind: "failed", text: task === undefined ? (update?.Message ?? "") : reasonOf(task), task };
+  }
+
+  const current = own.filter((task) => isCurrent(task, service));
+  const slots = [...Map.groupBy(current, ({ Slot, NodeID }) => Slot ?? NodeID).values()];
+  const isRunning = ({ DesiredState, Status }: Task) => DesiredState === "running" && Status.State === "running";
+  const isDone = (task: Task) => (task.Status.State === "complete" && mayComplete) || (isRunning(task) && !isJob(spec));
+  const { done = [], open = [] } = Object.groupBy(slots, (slot) => (slot.some(isDone) ? "done" : "open"));
+  const wanted = wantedTasks(service, slots.length);
+  const hasOutdated = !isJob(spec) && own.some((task) => !current.includes(task) && task.Status.State === "running");
+  const count = `${done.length}/${wanted}`;
+  if (done.length >= wanted && !hasOutdated)
+    return { kind: "ready", text: isJob(spec) ? "complete" : `${count} running` };
+
+  const failures = open.map((slot) => slot.filter(hasFailed)).sort((a, b) => b.length - a.length)[0] ?? [];
+  const failure = failures.at(-1);
+  if (failure !== undefined) {
+    const isFinal = restart === "none" || (maxAttempts > 0 && failures.length > maxAttempts);
+    if (isFinal || failures.length >= maxFailuresInSlot) {
+      return { kind: isFinal ? "failed" : "crashing", text: reasonOf(failure), task: failure };
+    }
+  }
+  const task = failure ?? open[0]?.at(-1);
+  const detail =
+    failure === undefined ? (task?.Status.Err ?? task?.Status.State) : `restarting after: ${reasonOf(failure)}`;
+  return { kind: "starting", text: detail === undefined ? count : `${count}, ${detail}`, task };
+}
+
+/** A change of the placement alone keeps the tasks that meet it. */
+function isCurrent(task: Task, { Spec: spec, JobStatus: job }: Service): boolean {
+  if (isJob(spec)) return (task.JobIteration?.Index ?? 0) === (job?.JobIteration?.Index ?? 0);
+  return differences(task.Spec, spec.TaskTemplate).every((field) => field === "Placement");
+}
+
+/** A global service that has no task yet is not ready. */
+function wantedTasks({ Spec: { Mode: mode }, ServiceStatus: status }: Service, slotCount: number): number {
+  const count = mode.Replicated?.Replicas ?? mode.ReplicatedJob?.TotalCompletions;
+  return count ?? Math.max("GlobalJob" in mode ? slotCount : (status?.DesiredTasks ?? 0), 1);
+}
+
+function reasonOf({ Status }: Task): string {
+  const ended = 'the task has ended with status 0; if it is meant to run once, give it restart: "no"';
+  return Status.State === "complete" ? ended : (Status.Err ?? Status.State);
+}

@@ -1,0 +1,114 @@
+// A stack in the shapes of Docker's API. Objects name each other by name; `rollout/` puts in the ids.
+import type { LocalPath } from "../compose/local-paths.ts";
+import type { Finding, Project } from "../compose/model.ts";
+
+/** The labels that `docker stack deploy` sets, by which `docker stack ps` and `rm` find a stack's objects. */
+export const stackLabel = "com.docker.stack.namespace";
+export const imageLabel = "com.docker.stack.image";
+export const localImageLabel = "weft.image";
+/** Marks the secrets and configs that a deployment may remove when no service uses them. */
+export const generatedLabel = "weft.deploy";
+
+export type Labels = Readonly<Record<string, string>>;
+/** Fields that a deployment passes on without reading them. */
+type Fields = Readonly<Record<string, unknown>>;
+
+export interface Mount extends Fields {
+  readonly Type: string;
+  readonly Target: string;
+  readonly ReadOnly?: boolean | undefined;
+}
+
+interface FileTarget {
+  readonly Name: string;
+  readonly UID: string;
+  readonly GID: string;
+  readonly Mode: number;
+}
+
+export interface FileReference {
+  readonly name: string;
+  readonly target: FileTarget;
+}
+
+export interface ContainerSpec extends Fields {
+  readonly Image?: string;
+  readonly Labels?: Labels;
+  readonly TTY?: boolean | undefined;
+  readonly Healthcheck?: (Fields & { readonly Test?: readonly string[] | undefined }) | undefined;
+  readonly Secrets?: readonly { readonly SecretID: string; readonly SecretName: string; readonly File: FileTarget }[];
+  readonly Configs?: readonly { readonly ConfigID: string; readonly ConfigName: string; readonly File: FileTarget }[];
+}
+
+export interface TaskTemplate extends Fields {
+  readonly ContainerSpec: ContainerSpec;
+  readonly RestartPolicy?: Fields & { readonly Condition?: string; readonly MaxAttempts?: number | undefined };
+  readonly Placement?: Fields & {
+    readonly Constraints?: readonly string[] | undefined;
+    readonly Platforms?: readonly { readonly Architecture: string; readonly OS: string }[];
+  };
+  readonly Networks?: readonly (Fields & { readonly Target: string })[];
+  readonly ForceUpdate?: number;
+}
+
+export interface Port extends Fields {
+  readonly Protocol: string;
+  readonly TargetPort: number;
+  readonly PublishedPort?: number | undefined;
+  readonly PublishMode: string;
+}
+
+export interface ServiceSpec extends Fields {
+  readonly Name: string;
+  readonly Labels: Labels;
+  readonly Mode: Fields & {
+    readonly Replicated?: { readonly Replicas: number };
+    readonly ReplicatedJob?: Fields & { readonly TotalCompletions: number };
+  };
+  readonly TaskTemplate: TaskTemplate;
+}
+
+export interface StackService {
+  /** Its name in the compose file. */
+  readonly name: string;
+  readonly spec: ServiceSpec;
+  readonly secrets: readonly FileReference[];
+  readonly configs: readonly FileReference[];
+  readonly image: { readonly name: string; readonly source: "build" | "manager" | "registry" | "any" };
+  /** The services that must be ready before it is created or updated. */
+  readonly dependencies: readonly string[];
+  /** Whether it mounts paths of a host and names no node, so that it must stay where it first ran. */
+  readonly isBoundToHost: boolean;
+}
+
+export type FileKind = "secret" | "config";
+
+/** Its name contains a hash of its data, so that a change is a new object, and the previous spec stays valid. */
+export interface StackFile {
+  readonly kind: FileKind;
+  readonly spec: Fields & { readonly Name: string };
+}
+
+export interface Stack {
+  readonly name: string;
+  readonly services: readonly StackService[];
+  readonly networks: readonly (Fields & { readonly Name: string; readonly Driver: string; readonly Labels: Labels })[];
+  readonly files: readonly StackFile[];
+  readonly externals: readonly { readonly kind: FileKind | "network"; readonly name: string }[];
+  /** Keys that work in another way than with compose. */
+  readonly notes: readonly Finding[];
+  readonly refusals: readonly Finding[];
+}
+
+/** The input of a translation, and the lists that it adds to. */
+export interface Translation {
+  readonly project: Project;
+  readonly readPath: (path: string) => LocalPath;
+  readonly files: Map<string, StackFile>;
+  readonly refuse: (key: string, text: string) => void;
+  readonly note: (key: string, text: string) => void;
+}
+
+export function isJob({ Mode }: Pick<ServiceSpec, "Mode">): boolean {
+  return "ReplicatedJob" in Mode || "GlobalJob" in Mode;
+}

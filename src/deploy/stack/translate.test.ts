@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { stackOf } from "../testing.ts";
+
+const file = (text: string, name = "") => ({ name, data: Buffer.from(text), isExecutable: false });
+const bind = (source: string, more = {}) => ({ type: "bind", source, target: "/in", ...more });
+const volume = { type: "volume", source: "data", target: "/data" };
+const volumes = { data: { name: "shop_data" } };
+
+function web(service: object, ...rest: readonly [project?: object, paths?: Parameters<typeof stackOf>[1]]) {
+  const stack = stackOf({ services: { web: { image: "nginx", ...service } }, ...rest[0] }, rest[1]);
+  const [only] = stack.services;
+  assert.ok(only);
+  return { ...stack, ...only, refused: stack.refusals.map(({ key, text }) => `${key}: ${text}`).join("\n") };
+}
+
+test("every key that a swarm cannot follow is refused in one run, with its service and advice", () => {
+  const service = {
+    privileged: true,
+    brand_new: 1,
+    "x-note": 1,
+    network_mode: "service:vpn",
+    deploy: { resources: { reservations: { devices: [] } } },
+  };
+  const { refusals } = web(service, { models: {} });
+  assert.deepEqual(
+    new Set(refusals.map(({ owner, key }) => `${owner} ${key}`)),
+    new Set([
+      "the project models",
+      "service web privileged",
+      "service web brand_new",
+      "service web deploy.resources.reservations.devices",
+      "service web network_mode",
+    ]),
+  );
+  assert.match(web(service).refused, /privileged: .*cap_add.*weft\.egress=service:vpn/s);
+});
+
+test("a port for one address never becomes public", () => {
+  for (const host_ip of ["127.0.0.1", "127.0.0.53", "::1"]) {
+    const { spec, notes } = web({ ports: [{ target: 80, published: "8080", host_ip }] });
+    assert.deepEqual(spec["EndpointSpec"], { Mode: "vip", Ports: [] });
+    assert.match(notes[0]?.text ?? "", /weft forward shop_web 8080:80$/);
+  }
+  assert.match(web({ ports: [{ target: 80, host_ip: "192.0.2.1" }] }).refused, /not only at 192\.0\.2\.1/);
+});
+
+test("a service with a volume keeps it and is stopped before its replacement starts", () => {
+  const { spec } = web({ volumes: [volume] }, { volumes });
+  assert.equal(spec.Labels["weft.volumes"], "keep");
+  assert.partialDeepStrictEqual(spec["UpdateConfig"], { Order: "stop-first" });
+  assert.partialDeepStrictEqual(web({}).spec["UpdateConfig"], { Order: "start-first" });
+  assert.match(web({ volumes: [volume], scale: 2 }, { volumes }).refused, /cannot share shop_data/);
+  const nfs = { data: { name: "shop_data", driver_opts: { type: "nfs" } } };
+  assert.equal(web({ volumes: [volume], scale: 2 }, { volumes: nfs }).refused, "");
+});
+
+test("paths of the project become configs or a volume, and paths of a host tie the service to it", () => {
+  const paths = {
+    "/project/a.conf": { kind: "file", file: file("a") },
+    "/project/conf": { kind: "directory", files: [file("b", "sub/b.conf")] },
+  } as const;
+  const mounting = (...mounts: readonly object[]) => web({ volumes: mounts }, {}, paths);
+  assert.deepEqual(
+    mounting(bind("./a.conf")).configs.map(({ target }) => target.Name),
+    ["/in"],
+  );
+  assert.deepEqual(
+    mounting(bind("./conf", { read_only: true })).configs.map(({ target }) => target.Name),
+    ["/in/sub/b.conf"],
+  );
+  assert.match(mounting(bind("./conf")).refused, /add :ro/);
+  assert.match(mounting(bind("./none", { read_only: true })).refused, /does not exist/);
+  assert.match(mounting(bind("./data"), bind("./data/sub")).refused, /overlaps/);
+  assert.equal(mounting(bind("./data")).spec.Labels["weft.volumes"], "keep");
+  assert.deepEqual(
+    [mounting(bind("/srv")).isBoundToHost, mounting(bind("/etc/localtime")).isBoundToHost],
+    [true, false],
+  );
+});
+
+test("different paths of the project give different volumes", () => {
+  const sources = ["./a/b", "./a_b", "./a-b", "./a.b", "./a b"];
+  const { spec } = web({ volumes: sources.map((source) => bind(source)) });
+  const names = JSON.stringify(spec).match(/"Source":"[^"]+"/g);
+  assert.equal(new Set(names).size, sources.length);
+});
+
+test("other data gives a secret another name", () => {
+  const nameFor = (text: string) =>
+    web(
+      { secrets: [{ source: "key" }] },
+      { secrets: { key: { name: "shop_key", file: "./key" } } },
+      { "/project/key": { kind: "file", file: file(text) } },
+    ).secrets[0]?.name;
+  assert.equal(nameFor("one"), nameFor("one"));
+  assert.notEqual(nameFor("one"), nameFor("two"));
+});
+
+test("labels for policy and routes move to the service", () => {
+  const { spec } = web({ labels: { "weft.allow.from": "app", "traefik.enable": "true", team: "a" } });
+  assert.partialDeepStrictEqual(spec.Labels, { "weft.allow.from": "app", "traefik.enable": "true" });
+  assert.deepEqual(spec.TaskTemplate.ContainerSpec.Labels, { team: "a", "com.docker.stack.namespace": "shop" });
+});
+
+test("a service whose completion is awaited becomes a job that is not restarted", () => {
+  const depends_on = { migrate: { condition: "service_completed_successfully" }, gone: { required: false } };
+  const [migrate, app] = stackOf({ services: { migrate: { image: "a" }, app: { image: "a", depends_on } } }).services;
+  assert.deepEqual(migrate?.spec.Mode, { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } });
+  assert.equal(migrate?.spec.TaskTemplate.RestartPolicy?.Condition, "none");
+  assert.deepEqual(app?.dependencies, ["migrate"]);
+});

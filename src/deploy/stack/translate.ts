@@ -1,0 +1,166 @@
+import { getOwn } from "../../base/records.ts";
+import type { LocalPath } from "../compose/local-paths.ts";
+import type { ComposeService, Finding, Project } from "../compose/model.ts";
+import { translateContainer } from "./container.ts";
+import { translateFiles } from "./files.ts";
+import {
+  imageLabel,
+  isJob,
+  type Labels,
+  type Mount,
+  type Stack,
+  type StackFile,
+  type StackService,
+  stackLabel,
+  type Translation,
+} from "./model.ts";
+import { translateMounts } from "./mounts.ts";
+import { translateAttachments, translateNetwork, translatePorts } from "./networks.ts";
+import { modeOf, placementOf, replicasOf, resourcesOf, restartPolicyOf, updateConfigOf } from "./scheduling.ts";
+
+/** Compose has these labels on containers. In a swarm they only work on services. */
+const serviceLabelPattern = /^(?:weft\.|com\.docker\.lb\.|com\.docker\.ucp\.mesh\.|traefik\.)/;
+const volumesLabel = "weft.volumes";
+/** Every node has these files, and a task does not care whose it gets. */
+const commonPaths = new Set(["/etc/localtime", "/etc/timezone"]);
+
+/** Makes the stack that means the same as the project. It may only be deployed if it has no refusals. */
+export function translateProject(project: Project, readPath: (path: string) => LocalPath): Stack {
+  const notes: Finding[] = [];
+  const refusals = [...project.refusals];
+  const files = new Map<string, StackFile>();
+  const translationFor = (owner: string): Translation => ({
+    project,
+    readPath,
+    files,
+    refuse: (key, text) => refusals.push({ owner, key, text }),
+    note: (key, text) => notes.push({ owner, key, text }),
+  });
+  const services = [...project.services].map(([name, service]) =>
+    translateService({ name, service }, translationFor(`service ${name}`)),
+  );
+  const networks = [...project.networks].flatMap(([name, network]) =>
+    network.external === true ? [] : translateNetwork(network, translationFor(`network ${name}`)),
+  );
+  const declared = [
+    ["network", project.networks],
+    ["secret", project.secrets],
+    ["config", project.configs],
+  ] as const;
+  const externals = declared.flatMap(([kind, all]) =>
+    [...all.values()].flatMap(({ name = "", external }) => (external === true ? { kind, name } : [])),
+  );
+  return { name: project.name, services, networks, files: [...files.values()], externals, notes, refusals };
+}
+
+function translateService(
+  named: { readonly name: string; readonly service: ComposeService },
+  translation: Translation,
+): StackService {
+  const { name, service } = named;
+  const { project, refuse } = translation;
+  const { deploy = {}, logging } = service;
+  const serviceName = `${project.name}_${name}`;
+  if (!/^[a-zA-Z0-9](?:[\w-]{0,61}[a-zA-Z0-9])?$/.test(serviceName)) {
+    refuse("name", `${serviceName} is no valid name in a swarm: use up to 63 letters, digits, - and _`);
+  }
+  const isAwaited = project.services
+    .values()
+    .some((other) => getOwn(other.depends_on, name)?.condition === "service_completed_successfully");
+  const Mode = modeOf(service, { isAwaited });
+  const { mounts, configs } = translateMounts(named, translation);
+  const { attachments, labels: addressLabels } = translateAttachments(named, translation);
+  const Ports = translatePorts({ serviceName, service }, translation);
+  const { moved = [], kept = [] } = Object.groupBy(Object.entries(service.labels ?? {}), ([key]) =>
+    serviceLabelPattern.test(key) ? "moved" : "kept",
+  );
+  const labels = { ...addressLabels, ...Object.fromEntries(moved), ...deploy.labels };
+  const image = imageOf(named, project);
+  // Two tasks must not have the same data, port or place at once. All others are replaced without a gap.
+  const isExclusive =
+    mounts.some(({ Type, ReadOnly }) => Type !== "tmpfs" && ReadOnly !== true) ||
+    Ports.some(({ PublishMode }) => PublishMode === "host") ||
+    service.network_mode === "host" ||
+    deploy.placement?.max_replicas_per_node !== undefined;
+  const order = isExclusive ? "stop-first" : "start-first";
+  const updates = !isJob({ Mode }) && {
+    UpdateConfig: updateConfigOf(deploy.update_config, order),
+    RollbackConfig: updateConfigOf(deploy.rollback_config, order),
+  };
+  const spec = {
+    Name: serviceName,
+    Labels: {
+      ...volumeLabels({ service, mounts, labels }, translation),
+      ...labels,
+      [stackLabel]: project.name,
+      [imageLabel]: image.name,
+    },
+    Mode,
+    ...updates,
+    EndpointSpec: { Mode: deploy.endpoint_mode ?? "vip", Ports },
+    TaskTemplate: {
+      ContainerSpec: {
+        ...translateContainer(service, translation),
+        Labels: { ...Object.fromEntries(kept), [stackLabel]: project.name },
+        Mounts: mounts,
+      },
+      Networks: attachments,
+      Resources: resourcesOf(service),
+      RestartPolicy: restartPolicyOf(service, { isJob: isJob({ Mode }) }),
+      Placement: placementOf(service),
+      LogDriver: logging && { Name: logging.driver, Options: logging.options },
+    },
+  };
+  const hasHostPaths = mounts.some((mount) => mount.Type === "bind" && !commonPaths.has(String(mount["Source"])));
+  const isPlaced = deploy.mode?.startsWith("global") === true || deploy.placement?.constraints !== undefined;
+  const isBoundToHost = (hasHostPaths || service.network_mode === "host") && !isPlaced;
+  if (isBoundToHost) {
+    const text =
+      "it uses its host, so it stays on the manager of its first deployment; deploy.placement.constraints chooses another node";
+    translation.note(hasHostPaths ? "volumes" : "network_mode", text);
+  }
+  return {
+    name,
+    spec,
+    secrets: translateFiles("secret", service, translation),
+    configs: [...translateFiles("config", service, translation), ...configs],
+    image,
+    dependencies: Object.keys(service.depends_on ?? {}).filter((other) => project.services.has(other)),
+    isBoundToHost,
+  };
+}
+
+function imageOf({ name, service }: Parameters<typeof translateService>[0], project: Project): StackService["image"] {
+  const { image = `${project.name}-${name}`, build, pull_policy: policy } = service;
+  if (policy === "always" && service.image !== undefined) return { name: image, source: "registry" };
+  if (build !== undefined) return { name: image, source: "build" };
+  return { name: image, source: policy === "never" ? "manager" : "any" };
+}
+
+/** With compose a volume has its data wherever the container runs. In a swarm the task must wait for the volume's node. */
+function volumeLabels(
+  {
+    service,
+    mounts,
+    labels,
+  }: { readonly service: ComposeService; readonly mounts: readonly Mount[]; readonly labels: Labels },
+  { project, refuse }: Translation,
+): Labels {
+  const remote = [...project.volumes.values()].filter(
+    ({ driver = "local", driver_opts: options }) =>
+      driver !== "local" || /^(?:nfs4?|cifs|tmpfs)$/.test(options?.["type"] ?? ""),
+  );
+  const names = mounts
+    .flatMap((mount) => (mount.Type === "volume" ? String(mount["Source"]) : []))
+    .filter((name) => !remote.some((volume) => volume.name === name));
+  const isFree = getOwn(labels, volumesLabel) !== undefined || service.deploy?.mode?.startsWith("global") === true;
+  if (names.length === 0 || isFree) return {};
+  const shared = names.find((name) => !name.includes(".Task.Slot"));
+  if (shared !== undefined && replicasOf(service) > 1) {
+    refuse(
+      "volumes",
+      `replicas on several nodes cannot share ${shared}: put {{.Task.Slot}} into the volume's name, or set the label ${volumesLabel}=ignore`,
+    );
+  }
+  return { [volumesLabel]: "keep" };
+}
