@@ -60,6 +60,27 @@ export function dialManager(address: string, trust: Trust): ManagerConnection {
   };
 }
 
+/** HTTP/2's default of 64 KiB for each round trip would limit a download to 1.3 MB/s at 50 ms. */
+const downloadWindowBytes = 8 * 1024 * 1024;
+
+/** Like `dialManager`, for large responses. */
+export function dialManagerForDownloads(address: string, trust: Trust): ManagerConnection {
+  const options = { ...tlsOptions(trust), settings: { initialWindowSize: downloadWindowBytes }, maxSessionMemory: 256 };
+  const sessions = new Http2SessionManager(`https://${address}`, pings, options);
+  const sessionManager = {
+    authority: sessions.authority,
+    notifyResponseByteRead: sessions.notifyResponseByteRead.bind(sessions),
+    async request(...request: Parameters<Http2SessionManager["request"]>) {
+      const stream = await sessions.request(...request);
+      stream.session?.setLocalWindowSize(downloadWindowBytes);
+      return stream;
+    },
+  };
+  // With gzip, the manager would need a tenth of a second of CPU for each megabyte.
+  const transport = createGrpcTransport({ baseUrl: sessions.authority, sessionManager, acceptCompression: [] });
+  return { transport, close: () => sessions.abort() };
+}
+
 /** The HTTP/2 connection behind `dialManager`. */
 export function managerSessions(address: string, trust: Trust): Http2SessionManager {
   return new Http2SessionManager(`https://${address}`, pings, tlsOptions(trust));

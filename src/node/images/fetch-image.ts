@@ -3,7 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { retry } from "../../base/retry.ts";
 import type { ImageReader, Images } from "../../engine/mod.ts";
-import { dialManager, type ManagerRoute, trustOf } from "../../swarm/connection.ts";
+import { dialManagerForDownloads, type ManagerRoute, trustOf } from "../../swarm/connection.ts";
 import { ServiceImages } from "../../wire/gen/images_pb.ts";
 
 export interface FetchOptions {
@@ -28,7 +28,7 @@ export async function fetchImage(
   const tryAll = async () => {
     const reasons: string[] = [];
     for (const { address, own } of managers()) {
-      const connection = dialManager(address, trustOf(own));
+      const connection = dialManagerForDownloads(address, trustOf(own));
       const client = createClient(ServiceImages, connection.transport);
       const read: ImageReader = async function* ({ digest, offset }, until) {
         for await (const { data } of client.read({ imageId: id, digest, offset: BigInt(offset) }, { signal: until }))
