@@ -159,7 +159,7 @@ export const textTargets: readonly Target[] = [
     samples: [
       'a {{- .ID -}} {{/* b */}}{{join "-" (index .ContainerLabels `a`) (join (split .Name ".") "\\n") 1 .Name}}',
       '{{range $k, $v := .ContainerLabels}}{{if eq $k "a" "b"}}{{continue}}{{else if not $v}}{{break}}{{end}}{{$v | js}}{{end}}',
-      '{{define "t"}}{{with $x := or . 3}}{{template "t" (slice $x 1)}}{{end}}{{end}}{{block "b" .Name}}{{template "t" .}}{{end}}',
+      '{{define "t"}}{{with $x := or . ""}}{{template "t" (slice $x 1)}}{{end}}{{end}}{{block "b" .Name}}{{template "t" .}}{{end}}',
       `{{$s := json .}}{{range 9}}{{$s = printf "%-5[1]s %#[2]x %.*[4]e" $s '\\n' 3 1.5}}{{end}}{{pad (title $s) 1 2 | len}}`,
     ],
     words: ["{{", "}}", "(print ", "/*", "*/", "{{range 999999}}", "{{end}}", "$s ", "%999999s", " | "],
