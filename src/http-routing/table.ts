@@ -221,7 +221,8 @@ function backendOf(members: readonly [Member, ...Member[]], sources: () => Clien
     ...(lists.length > 0 && { clients: { lists, ...sourcesFor(lists.flat(), sources) } }),
     ...(middlewares !== undefined && { chain: { middlewares, sources: sourcesFor(ranges, sources) } }),
   };
-  const key = keyOf([targets, options, stripped, ...Object.values(limits)]);
+  // A refusal by HAProxy must name the right service, also for a backend without tasks.
+  const key = keyOf([targets.length > 0 ? targets : service.id, options, stripped, ...Object.values(limits)]);
   return { key, serviceId: service.id, targets, options, stripped, cookie: "weft_route", ...limits };
 }
 

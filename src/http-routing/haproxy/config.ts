@@ -115,6 +115,7 @@ export function configText(
   const slots = Array.from({ length: layout.slots }, (_, index) => slotName(index));
   const section = (name: string, lines: readonly string[]) =>
     [`backend ${name}`, ...[...lines, ...serversOf(name)].map((line) => `  ${line}`)].join("\n");
+  const own = [...layout.own].map(([name, backend]) => ({ name, backend, ...chainRules(backend) }));
   return [
     head(layout, generation),
     ...(passesTls(layout) ? [passingFrontend(layout)] : []),
@@ -123,13 +124,10 @@ export function configText(
     ...slots.map((name) => section(name, [])),
     ...(hasCallees(layout) ? [callsFrontend(layout.callSocket)] : []),
     ...([...layout.own.values()].some(({ callee }) => callee?.outside !== undefined) ? [resolversSection] : []),
-    ...[...layout.own].flatMap(([name, backend]) => {
-      const { lines, sections } = chainRules(backend);
-      return [
-        section(name, ownLines(backend, lines, { ...layout, socket: ownSocket(layout, generation) })),
-        ...sections,
-      ];
-    }),
+    ...own.map(({ name, backend, lines }) =>
+      section(name, ownLines(backend, lines, { ...layout, socket: ownSocket(layout, generation) })),
+    ),
+    ...new Set(own.flatMap(({ sections }) => sections)),
     "",
   ].join("\n");
 }

@@ -4,7 +4,7 @@ import type { Backend } from "../table.ts";
 import { ownName } from "./backend-names.ts";
 import { listedClients } from "./client-rules.ts";
 import { escaped } from "./conditions.ts";
-import { userList } from "./passwords.ts";
+import { userList, userListName } from "./passwords.ts";
 import { aclLines, replaced, verbatim, word } from "./quote.ts";
 import { maxConnections } from "./waiting.ts";
 
@@ -233,14 +233,14 @@ function passwordRules(passwords: Passwords, step: Step): Rules {
   const identity = rulesOf({ kind: "drop-identity", names: userHeader === undefined ? [] : [userHeader] }, step);
   return {
     request: [
-      `http-request lua.check_password ${step.number} ${step.id} if { req.fhdr(authorization) -m found }`,
+      `http-request lua.check_password ${step.number} ${userListName(passwords)} if { req.fhdr(authorization) -m found }`,
       ...answer(step, 429, "{ var(txn.busy) -m found }", "hdr retry-after 10"),
       ...answer(step, 401, `!${hasPassed(step)}`, `hdr www-authenticate ${challenge}`),
       ...(identity.request ?? []),
       ...(userHeader === undefined ? [] : [`http-request set-header ${word(userHeader)} %[var(txn.user)]`]),
       ...(removesHeader ? ["http-request del-header authorization"] : []),
     ],
-    sections: [userList(step.id, passwords)],
+    sections: [userList(passwords)],
   };
 }
 

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import type { Passwords } from "../middlewares.ts";
 import { word } from "./quote.ts";
 
@@ -9,16 +10,25 @@ export const maxRounds = 200_000;
 export function hashMs(hash: string): number | undefined {
   const [, cost] = /^\$2[abxy]\$(0[4-9]|[1-3]\d)\$[./A-Za-z\d]{53}$/.exec(hash) ?? [];
   if (cost !== undefined) return Number(cost) > maxCost ? undefined : 2 ** Number(cost) * 0.07;
-  const sha = /^\$[56]\$(?:rounds=(\d+)\$)?[./A-Za-z\d]{1,16}\$[./A-Za-z\d]{43,86}$/.exec(hash);
+  const sha = /^\$[56]\$(?:rounds=([1-9]\d{3,})\$)?[./A-Za-z\d]{1,16}\$[./A-Za-z\d]{43,86}$/.exec(hash);
   if (sha !== null) return Number(sha[1]) > maxRounds ? undefined : Number(sha[1] ?? 5000) * 0.0015;
   if (/^\$(apr1|1)\$[!-#%-~]{0,8}\$[./A-Za-z\d]{22}$/.test(hash)) return 3;
   return /^\{SHA\}[+/A-Za-z\d]{27}=$/.test(hash) ? 0.1 : undefined;
 }
 
+/** HAProxy computes each hash of a list once when it starts. */
+export const maxListMs = 5000;
+
+/** Routes with the same users share their list, and the passwords that were found right. */
+export function userListName({ users }: Passwords): string {
+  return `users_${createHash("sha256").update(JSON.stringify(users)).digest("hex").slice(0, 32)}`;
+}
+
 /** The section with the users whose hashes the C library checks. It knows neither `$apr1$` nor `{SHA}`. Pure. */
-export function userList(name: string, { users }: Passwords): string {
-  const known = users.filter(([, hash]) => /^\$[256]/.test(hash));
-  return [`userlist ${name}`, ...known.map(([user, hash]) => `  user ${word(user)} password ${word(hash)}`)].join("\n");
+export function userList(passwords: Passwords): string {
+  const known = passwords.users.filter(([, hash]) => /^\$[256]/.test(hash));
+  const lines = known.map(([user, hash]) => `  user ${word(user)} password ${word(hash)}`);
+  return [`userlist ${userListName(passwords)}`, ...lines].join("\n");
 }
 
 /** The settings of a middleware for the script. */
@@ -31,7 +41,7 @@ export function passwordsForScript({ users }: Passwords): unknown {
 
 /**
  * A Lua action for HAProxy that checks a request's password. A hash stops its thread, so right passwords are
- * remembered, and all others wait for their turn: hashes get at most a fifth of a thread's time, those of one route
+ * remembered, and all others wait for their turn: hashes get at most a fifth of a thread's time, those of one list
  * half of that, and those of one client half again. Who would wait for more than 10 seconds is refused.
  */
 export const passwordsScript = `local right, right_count = {}, 0

@@ -31,7 +31,7 @@ export function readRefusal(
   const alerts = [...output.matchAll(new RegExp(`\\[[^\\]\\s]*${files.config}:(\\d+)\\] ?: (.*)`, "g"))];
   for (const [, line = "", reason = ""] of alerts) {
     const section = lines.slice(0, Number(line)).findLast((text) => /^\S/.test(text)) ?? "";
-    const [, slot = section.replace(/^backend /, "")] = / # (\S+)$/.exec(lines[Number(line) - 1] ?? "") ?? [];
+    const [, slot = section.replace(/^backend /, "")] = / # ([\w-]+)$/.exec(lines[Number(line) - 1] ?? "") ?? [];
     const service = served.serviceOf(slot);
     const certificate = served.certificates.find((id) => reason.includes(`/${id}.pem`));
     if (service !== undefined) services.set(service, reason);

@@ -1,5 +1,5 @@
 // Values that Traefik's labels for middlewares and our own have in common.
-import { hashMs, maxCost, maxRounds } from "../haproxy/passwords.ts";
+import { hashMs, maxCost, maxListMs, maxRounds } from "../haproxy/passwords.ts";
 import type { ErrorPages, Header, Middleware, Passwords, RateLimit } from "../middlewares.ts";
 import { LabelError, parseHeaderName, parseList, parseNumber, parseText } from "./values.ts";
 
@@ -17,6 +17,12 @@ export function parseUsers(label: string, text: string): Passwords["users"] {
     );
   });
   if (users.length === 0) throw new LabelError(label, "has no user");
+  if (users.reduce((sum, [, hash]) => sum + (hashMs(hash) ?? 0), 0) > maxListMs) {
+    throw new LabelError(
+      label,
+      "these hashes would delay each start of HAProxy: use a lower cost, or a sign-in service",
+    );
+  }
   return [...new Map(users)];
 }
 

@@ -86,6 +86,7 @@ test("a middleware that cannot be followed closes its route, and the label is na
     ["m.basicauth.usersfile=/users", /do not have Traefik's files/],
     ["m.basicauth.users=ann:secret", /^(?!.*secret).*the hash of ann is not bcrypt/],
     [`m.basicauth.users=ann:$2y$13$${"a".repeat(53)}`, /up to cost 12/],
+    [`m.basicauth.users=${`ann:$2y$12$${"a".repeat(53)},`.repeat(18)}`, /would delay each start/],
     ["m.ipallowlist.sourcerange=10.0.0.0/33", /is not an address/],
     ["m.ipallowlist.ipstrategy.depth=1", /sourcerange: is missing/],
     ["m.forwardauth.address=http://auth/", /no service on an overlay network has the name or alias auth/],

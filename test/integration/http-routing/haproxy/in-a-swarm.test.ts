@@ -22,7 +22,7 @@ const application = script("who", 'echo; echo "hello $HTTP_REMOTE_USER"');
 test("a sign-in in front of a service", { skip: process.getuid?.() === 0 ? false : "needs root" }, async () => {
   await withLab("whttpauth", 2, async (lab) => {
     await formSwarm(lab);
-    await weft(lab, 1, "http", "enable");
+    await weft(lab, 1, "http", "enable", "--traefik-labels");
     await untilProxiesRun(lab);
     for (const network of ["front", "back"]) await lab.ok(1, "network", "create", "-d", "overlay", network);
     const ask = (number: number, ...more: readonly string[]) =>
@@ -88,5 +88,23 @@ test("a sign-in in front of a service", { skip: process.getuid?.() === 0 ? false
     );
     for (const user of ["bob", "eve"]) await answers(new RegExp(`^hello ${user} 200$`), "-u", `${user}:${password}`);
     await answers(/^401$/, "-u", "bob:wrong");
+
+    // Traefik's labels name a middleware that another service defines. Clients keep their address through the mesh.
+    const added = (...texts: readonly string[]) => texts.flatMap((text) => ["--label-add", `traefik.http.${text}`]);
+    const list = (range: string) =>
+      lab.ok(1, "service", "update", "-d", ...added(`middlewares.office.ipallowlist.sourcerange=${range}`), "auth");
+    await list("192.0.2.0/24");
+    await update(
+      ...["weft.http.users", "com.docker.lb.hosts"].flatMap((label) => ["--label-rm", label]),
+      ...added("routers.admin.rule=Host(`admin.example.com`) && !Path(`/x`)", "routers.admin.middlewares=office,sso"),
+      ...added(
+        "middlewares.sso.forwardauth.address=http://auth/cgi-bin/verify",
+        "middlewares.sso.forwardauth.authresponseheaders=Remote-User",
+      ),
+      ...added("services.admin.loadbalancer.server.port=80"),
+    );
+    await answers(/^403$/, ...signedIn);
+    await list(`${lab.host(1).address}/24`);
+    await answers(/^hello ann 200$/, ...signedIn);
   });
 });

@@ -4,10 +4,12 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { Agent, get, type IncomingMessage } from "node:http";
+import { connect as connectHttp2, type IncomingHttpStatusHeader, type OutgoingHttpHeaders } from "node:http2";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { Refusal } from "../../../../src/http-routing/haproxy/refusal.ts";
 import { hasNoHaproxy } from "../../../../src/http-routing/haproxy/testing.ts";
 import { eventually } from "../../../support/lab.ts";
 import { labelled } from "./cases.ts";
@@ -216,6 +218,11 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
     assert.deepEqual(new Set(await four({ url: "a.example/", headers: signedIn })), new Set(["200 b", "200 c"]));
   });
 
+  await t.test("a rule that only HAProxy refuses is traced to its service", async () => {
+    const refused = site.serve({ a: own("a.example"), b: own("b.example", { rule: "PathRegexp(`a{70000}`)" }) });
+    await assert.rejects(refused, (error) => error instanceof Refusal && [...error.services.keys()].join() === "b");
+  });
+
   await t.test("every format of htpasswd is checked", async () => {
     const users = Object.entries(hashes).filter(([name]) => name !== "costly" && name !== "long");
     const odd = `o'"#%[x] é`;
@@ -296,6 +303,34 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
       "200 b",
       "200 c",
     ]);
+  });
+
+  await t.test("clients of HTTP/2 get the same answers", async () => {
+    const limit = [
+      "routers.a.rule=Host(`secure.example`)",
+      "routers.a.middlewares=m",
+      "middlewares.m.buffering.maxrequestbodybytes=10",
+    ];
+    await serve({ a: { ...labelled("a", ...limit), "weft.http.auth": auth } });
+    const session = connectHttp2(`https://127.0.0.1:${site.ports.https}`, {
+      servername: "secure.example",
+      rejectUnauthorized: false,
+    });
+    const statusOf = async (headers: OutgoingHttpHeaders, body?: string) => {
+      const stream = session.request({ ":authority": "secure.example", ...headers }, { endStream: body === undefined });
+      if (body !== undefined) stream.end(body);
+      const [answer] = (await once(stream.resume(), "response")) as [IncomingHttpStatusHeader];
+      return answer[":status"];
+    };
+    const post = { ...signedIn, ":method": "POST" };
+    const statuses = await Promise.all([
+      statusOf({}),
+      statusOf({ ":path": "/x/../y", cookie: ["a=1", "session=good"] }),
+      statusOf({ ...signedIn, ":path": "/x/..%2Fy" }),
+      statusOf({ ...post, "content-length": 1 }, "1"),
+      statusOf(post, "of unknown size"),
+    ]).finally(() => session.destroy());
+    assert.deepEqual(statuses, [401, 200, 400, 200, 411]);
   });
 
   await t.test("a task that fails its health check gets no requests", async () => {
