@@ -54,14 +54,17 @@ test("a proxy of release 0.2.0 serves through an upgrade, and the next one needs
   const serves = (name: string) =>
     host.until(`curl -s -m 5 -o /dev/null -w '%{http_code}' -H 'Host: ${name}' http://${host.address}/passwd`, "200");
   const proxy = () => host.ok("docker ps -q --filter name=weft-http");
-  const crash = `kill -9 $(docker top $(docker ps -q --filter name=weft-http) -o pid,comm | awk '$2 == "haproxy" { print $1 }')`;
+  const crash = async () => {
+    const supervisor = await host.ok(`docker inspect -f '{{.State.Pid}}' ${(await proxy()).trim()}`);
+    await host.ok(`kill -9 $(pgrep -x haproxy -P ${supervisor.trim()})`);
+  };
   await serves("one.example");
   const before = await proxy();
 
   await install(host, current, "--no-install-recommends");
   await host.ok("docker service update -q --label-add com.docker.lb.hosts=two.example site");
   await serves("two.example");
-  await host.ok(crash);
+  await crash();
   await serves("two.example");
   assert.equal(await proxy(), before);
 
@@ -69,7 +72,7 @@ test("a proxy of release 0.2.0 serves through an upgrade, and the next one needs
   await serves("two.example");
   const after = await proxy();
   assert.notEqual(after, before);
-  await host.ok(crash);
+  await crash();
   await serves("two.example");
   assert.equal(await proxy(), after);
 });

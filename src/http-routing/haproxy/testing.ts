@@ -14,7 +14,7 @@ import { files } from "./config.ts";
 import type { ConnectionLimits } from "./connection-limits.ts";
 import { Haproxy } from "./haproxy.ts";
 import { defaultSettings, type ProxySettings } from "./settings.ts";
-import { statusSuffixes, supervisorArguments } from "./supervisor.ts";
+import { gracefulSignal, statusSuffixes, supervisorArguments } from "./supervisor.ts";
 
 export const hasNoHaproxy = existsSync("/usr/sbin/haproxy") ? false : "needs haproxy";
 
@@ -26,6 +26,8 @@ export interface TestProxy extends AsyncDisposable {
   open(settings?: Partial<ProxySettings>, connectionLimits?: ConnectionLimits): Haproxy;
   /** How often HAProxy has ended by itself. */
   lost(): number;
+  /** Sends the container's stop signal. Resolves with the supervisor's exit code. */
+  stop(): Promise<number | null>;
 }
 
 export async function startTestProxy(): Promise<TestProxy> {
@@ -38,6 +40,7 @@ export async function startTestProxy(): Promise<TestProxy> {
   const child = spawn(process.execPath, supervisorArguments(programPath("haproxy-supervisor"), { config, sockets }), {
     stdio: ["ignore", "inherit", "inherit"],
   });
+  const ended = new Promise<number | null>((resolve) => child.once("exit", resolve));
   let lost = 0;
   const root = openSync("/", "r");
   const folder = new InsideDirectory(root, directory);
@@ -64,8 +67,11 @@ export async function startTestProxy(): Promise<TestProxy> {
         },
       }),
     lost: () => lost,
+    stop: () => {
+      child.kill(gracefulSignal);
+      return ended;
+    },
     [Symbol.asyncDispose]: async () => {
-      const ended = new Promise((resolve) => child.once("exit", resolve));
       child.kill("SIGTERM");
       await ended;
       folder[Symbol.dispose]();

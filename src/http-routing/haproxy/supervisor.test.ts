@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { hasNoHaproxy, startTestProxy } from "./testing.ts";
+import { httpRequest, servedBy, startTestTask } from "./testing-tasks.ts";
+
+const never = new AbortController().signal;
+
+test("a proxy that stops answers the requests that it has begun", { skip: hasNoHaproxy }, async () => {
+  await using task = await startTestTask("one", "127.0.0.2");
+  await using proxy = await startTestProxy();
+  const haproxy = proxy.open();
+  await haproxy.serve(servedBy({ "a.example": [task] }), never);
+  const response = httpRequest(proxy.port, "a.example", "/held");
+  await task.held;
+  const stopped = proxy.stop();
+  // HAProxy closes its admin socket when it has received the signal.
+  while ((await haproxy.info(never).catch(() => "")) !== "") await sleep(10);
+  task.release();
+  assert.equal((await response).task, "one");
+  assert.equal(await stopped, 0);
+});
+
+test("a proxy that has no routes yet stops at once", { skip: hasNoHaproxy }, async () => {
+  await using proxy = await startTestProxy();
+  assert.equal(await proxy.stop(), 0);
+});
