@@ -17,15 +17,7 @@ async function top(call: Call, modules: ApiModules): Promise<Reply> {
   const record = modules.containers.find(call.params["id"] ?? "");
   const pids = new Set(await modules.containers.usage.pids(record.id));
   const args = (call.query.text("ps_args") || "-ef").split(/\s+/);
-  let output: string;
-  try {
-    output = (await run("ps", args, { maxBuffer: 16 * 1024 * 1024, signal: call.gone })).stdout;
-  } catch (cause) {
-    // compat: the message is the first line of the errors that ps prints.
-    const [output = ""] = String((cause as { readonly stderr?: unknown }).stderr ?? "").split("\n");
-    throw new EngineError("internal", `ps: ${output === "" ? messageOf(cause) : output}`, { cause });
-  }
-  const processes = selectProcesses(output, pids);
+  const processes = selectProcesses(await runPs(args, pids, call.gone), pids);
   modules.events.publish({
     type: "container",
     action: "top",
@@ -35,6 +27,20 @@ async function top(call: Call, modules: ApiModules): Promise<Reply> {
     timeMs: modules.clock.wall().getTime(),
   });
   return json(processes);
+}
+
+/** The output of `ps`, which has at least these processes if the arguments allow it. */
+export async function runPs(args: readonly string[], pids: ReadonlySet<number>, signal: AbortSignal): Promise<string> {
+  const ps = (...more: readonly string[]) => run("ps", [...args, ...more], { maxBuffer: 16 * 1024 * 1024, signal });
+  try {
+    // compat: without -q, arguments such as `-o pid,comm` would select only root's processes. ps refuses -q with some
+    // options, such as `f`.
+    return (await ps(`-q${[...pids].sort((a, b) => a - b).join()}`).catch(() => ps())).stdout;
+  } catch (cause) {
+    // compat: the message is the first line of the errors that ps prints.
+    const [output = ""] = String((cause as { readonly stderr?: unknown }).stderr ?? "").split("\n");
+    throw new EngineError("internal", `ps: ${output === "" ? messageOf(cause) : output}`, { cause });
+  }
 }
 
 /**
