@@ -22,6 +22,8 @@ interface Waiting {
 }
 
 const idleMs = 30_000;
+/** A thread takes 25 MB, and about this long to start. So work waits that long for one that is there. */
+const startMs = 300;
 
 /** Threads for the files of all builds. They start when there is work, and end when there has been none for a while. */
 export class FilesThreads implements AsyncDisposable {
@@ -32,9 +34,11 @@ export class FilesThreads implements AsyncDisposable {
   /** The threads that wait for clients. They don't count, because a slow client must not hold up other builds. */
   #receiving = 0;
   #closing: NodeJS.Timeout | undefined;
+  #growing: NodeJS.Timeout | undefined;
 
   async [Symbol.asyncDispose](): Promise<void> {
     clearTimeout(this.#closing);
+    clearTimeout(this.#growing);
     for (const { done } of this.#waiting.splice(0)) done.reject(new Error("weftd stops"));
     await Promise.all([...this.#all].map((worker) => worker.terminate()));
   }
@@ -71,9 +75,27 @@ export class FilesThreads implements AsyncDisposable {
   }
 
   #next(): void {
-    if (this.#waiting.length === 0) return;
-    const worker = this.#idle.pop() ?? this.#start();
-    if (worker === undefined) return;
+    this.#assignAll(() => this.#idle.pop() ?? (this.#all.size === 0 ? this.#start() : undefined));
+    if (this.#waiting.length === 0) {
+      clearTimeout(this.#growing);
+      this.#growing = undefined;
+      return;
+    }
+    this.#growing ??= setTimeout(() => {
+      this.#growing = undefined;
+      this.#assignAll(() => this.#start());
+    }, startMs);
+  }
+
+  #assignAll(findThread: () => Worker | undefined): void {
+    while (this.#waiting.length > 0) {
+      const worker = findThread();
+      if (worker === undefined) return;
+      this.#assign(worker);
+    }
+  }
+
+  #assign(worker: Worker): void {
     const { task, done, onBytes } = this.#waiting.shift() as Waiting;
     const onError = (error: unknown) => {
       this.#forget(worker);
