@@ -76,3 +76,35 @@ test("a proxy of release 0.2.0 serves through an upgrade, and the next one needs
   await serves("two.example");
   assert.equal(await proxy(), after);
 });
+
+test("an upgrade lists the routes that Traefik's settings would open or close, and leaves them", async () => {
+  await using hosts = await BootedHosts.open("traefik");
+  const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
+  const host = await hosts.boot("one", "trixie");
+  await host.apt("install --no-install-recommends haproxy curl");
+  await host.ok("systemctl disable --now haproxy");
+  await install(host, released, "--no-install-recommends");
+  await importToolbox(host);
+  await host.ok(`docker swarm init --advertise-addr ${host.address}; weft http enable --traefik-labels`);
+  await host.ok(`docker network create -d overlay web; docker network create -d overlay data`);
+  const create = `docker service create -q --no-resolve-image --network web`;
+  const flags = "'--providers.swarm.constraints=Label(`zone`, `public`)' --entrypoints.web.address=:80";
+  await host.ok(`${create} -d --name traefik --replicas 0 -p 8080:80 traefik ${flags}`);
+  for (const [zone, more] of [["inner", ""], ["public", "--network data"]]) {
+    const labels = `-l zone=${zone} -l 'traefik.http.routers.${zone}.rule=Host(\`${zone}.example\`)' -l weft.port.http=80`;
+    await host.ok(`${create} --name ${zone} ${more} --init ${labels} toolbox httpd -f -h /etc`);
+  }
+  await host.ok("weft http enable --entrypoint web=80");
+  const status = (name: string) => `curl -s -m 5 -o /dev/null -w '%{http_code}' -H 'Host: ${name}.example' http://${host.address}/passwd`;
+  const both = `${status("inner")}; ${status("public")}`;
+  await host.until(both, "200503");
+
+  const output = await install(host, current, "--no-install-recommends");
+  assert.match(output, /inner\.example.*closes.*constraints.*\npublic\.example.*served \(new\)/);
+  assert.match(output, /run: weft http enable --traefik-labels/);
+  assert.match(await host.ok("weft doctor || true"), /WEFT630/);
+  await host.until(both, "200503");
+  await host.ok("weft http enable --traefik-labels");
+  await host.until(both, "503200");
+  assert.doesNotMatch(await host.ok("weft doctor || true"), /WEFT63/);
+});

@@ -3,7 +3,7 @@ import { getOwn } from "../../base/records.ts";
 import type { LabelProblem } from "../model.ts";
 import { whyIgnored } from "../traefik-settings/constraints.ts";
 import type { TraefikEntryPoint, TraefikSettings } from "../traefik-settings/model.ts";
-import { defaultRuleOf } from "../traefik-settings/templates.ts";
+import { defaultRuleOf, normalized } from "../traefik-settings/templates.ts";
 import { type Listening, type PlacedEntryPoint, placeEntryPoints } from "./entry-points.ts";
 import { type Labels, namesOf, type Protocol, SharedNames, traefikLabels, traefikLinks } from "./traefik-names.ts";
 import { hasTls } from "./traefik-service.ts";
@@ -92,7 +92,7 @@ export class TraefikView {
   #addDefaultRules(own: Map<string, string>, { name, labels }: Labelled): readonly LabelProblem[] {
     const template = this.#traefik.provider?.defaultRule;
     const named = namesOf(own, "http.routers");
-    const routers = named.length === 0 && namesOf(own, "http.services").length === 1 ? [name.toLowerCase()] : named;
+    const routers = named.length === 0 && namesOf(own, "http.services").length === 1 ? [normalized(name).toLowerCase()] : named;
     const without = routers.filter((router) => !own.get(`http.routers.${router}.rule`));
     if (template === undefined || without.length === 0) return [];
     try {

@@ -23,6 +23,7 @@ export function parseFlags(args: readonly string[]): Options {
     const name = flag.toLowerCase();
     const isValueNext = given === undefined && args[at + 1]?.startsWith("-") === false;
     const value = given ?? (isValueNext ? args[++at] : undefined) ?? "true";
+    // Traefik may keep only the last of such flags. All middlewares together open less.
     const before = name.endsWith(".middlewares") ? options.get(name) : undefined;
     options.set(name, before === undefined ? value : `${before},${value}`);
   }
@@ -51,7 +52,9 @@ export function parseFile(file: SettingsFile): Options {
     if (path.length > maxDepth || options.size > maxOptions) {
       throw new SettingsError(`${file.name} has more than ${maxOptions} settings or ${maxDepth} levels`);
     }
-    if (Array.isArray(value) && value.some(isSection)) {
+    // Joined with commas, a regular expression with a comma would become two wider ones.
+    const isRegex = /regex$/i.test(path.at(-1) ?? "");
+    if (Array.isArray(value) && value.some((one) => isSection(one) || (isRegex && String(one).includes(",")))) {
       for (const [index, one] of value.entries()) add(path.with(-1, `${path.at(-1)}[${index}]`), one);
     } else if (!isSection(value) || Array.isArray(value)) {
       const name = path.join(".").toLowerCase();
@@ -76,7 +79,7 @@ function documentOf({ name, text }: SettingsFile): unknown {
   if (text.length > maxFileLength) throw new SettingsError(`${name} is larger than ${maxFileLength / 1024} KiB`);
   const isToml = /\.toml$/i.test(name);
   try {
-    const content = text.replace(/^\ufeff/, "");
+    const content = text.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
     return isToml
       ? parseToml(content, { integersAsBigInt: true })
       : parseYaml(content, { merge: true, logLevel: "error" });

@@ -16,7 +16,7 @@ const maxSteps = 100_000;
 
 /** Traefik's `normalize`, and those of Sprig's functions for texts that settings commonly use. */
 const functions: Readonly<Record<string, TemplateFunction>> = {
-  normalize: ofTexts(([text = ""]) => text.match(/[\p{L}\p{N}]+/gu)?.join("-") ?? ""),
+  normalize: ofTexts(([text = ""]) => normalized(text)),
   default: ofTexts(([fallback = "", text = ""]) => text || fallback),
   lower: ofTexts(([text = ""]) => text.toLowerCase()),
   upper: ofTexts(([text = ""]) => text.toUpperCase()),
@@ -31,9 +31,14 @@ const functions: Readonly<Record<string, TemplateFunction>> = {
   },
 };
 
+/** Traefik's form of a service's name: `shop_web` becomes `shop-web`. */
+export function normalized(name: string): string {
+  return name.match(/[\p{L}\p{N}]+/gu)?.join("-") ?? "";
+}
+
 /** The rule of a service's routers that have none. Pure. @throws if the template cannot be run. */
 export function defaultRuleOf(template: string, name: string, labels: Readonly<Record<string, string>>): string {
-  return expand(template, () => struct("Service", { Name: name.replace(/^\//, ""), Labels: stringMap(labels) }));
+  return expand(template, () => struct("Service", { Name: normalized(name), Labels: stringMap(labels) }));
 }
 
 /**
