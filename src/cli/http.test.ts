@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { HttpStatus } from "../api/mod.ts";
 import { type Command, parseArguments } from "./command.ts";
-import { formatEnabled, formatStatus, formatStoppedRoutes, httpCommands, settingsOf } from "./http.ts";
+import { formatEnabled, formatPreview, formatStatus, formatStoppedRoutes, httpCommands, settingsOf } from "./http.ts";
 
 const route = { route: "a.example/", service: "shop", running: 2, wanted: 2, certificate: "-", leadsTo: "", fault: "" };
 const status: HttpStatus = {
@@ -113,4 +113,18 @@ test("a restart lists only the routes whose entry point is unknown", () => {
     formatStoppedRoutes({ ...status, routes: [{ ...route, fault, faultCode }] });
   assert.match(withCode("in other words", "unknown-entry-point"), /in other words/);
   assert.equal(withCode(fault, ""), "");
+});
+
+test("a dry run and an upgrade list routes with what happens to them", () => {
+  const routes = [
+    { route: "a.example/", service: "a", effect: "opens", reason: "" },
+    { route: "b.example/", service: "b", effect: "closes", reason: "it is inner" },
+  ];
+  const table =
+    "ROUTE        SERVICE   RESULT\na.example/   a         served (new)\nb.example/   b         not served (closes): it is inner\n";
+  assert.equal(formatPreview({ routes, notes: ["Read it."] }), `${table}Read it.\nNothing was changed.\n`);
+  assert.equal(
+    formatStoppedRoutes({ ...status, pending: [{ command: "weft http enable", notes: [], routes }] }),
+    `HTTP routes are served as before the upgrade, and should change:\n${table}When all nodes are upgraded, run: weft http enable\n`,
+  );
 });

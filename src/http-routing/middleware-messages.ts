@@ -64,5 +64,6 @@ export const middlewareMessage: z.ZodType<Middleware> = z.discriminatedUnion("ki
   kind("add-prefix", { prefix: text }),
   kind("replace-path", replacement),
   kind("body-limit", { maxBytes: countField }),
+  kind("tls-1.3", {}),
   kind("closed", {}),
 ]);

@@ -21,6 +21,8 @@ export type Middleware =
   | ({ readonly kind: "replace-path" } & Replacement)
   /** Refuses requests whose body is larger, or of unknown size. */
   | { readonly kind: "body-limit"; readonly maxBytes: number }
+  /** Refuses requests that came by an earlier version of TLS. */
+  | { readonly kind: "tls-1.3" }
   /** Answers 503. */
   | { readonly kind: "closed" };
 

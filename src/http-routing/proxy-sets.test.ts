@@ -37,10 +37,19 @@ function setUp() {
     }
   };
   const follow = (more: Partial<TraefikSettings>) =>
-    set("proxies", create(ServiceSchema, { spec: withRules(spec, { traefik: { provider, definitions: {}, ...more } }) }));
+    set(
+      "proxies",
+      create(ServiceSchema, { spec: withRules(spec, { traefik: { provider, definitions: {}, ...more } }) }),
+    );
   const put = (id: string, networks: readonly string[], labels: object) => {
     const task = { networks: networks.map((target) => ({ target })) };
-    set(id, create(ServiceSchema, { id, spec: { annotations: { name: id, labels: { "weft.port.http": "80", ...labels } }, task } }));
+    set(
+      id,
+      create(ServiceSchema, {
+        id,
+        spec: { annotations: { name: id, labels: { "weft.port.http": "80", ...labels } }, task },
+      }),
+    );
   };
   follow({});
   return { set, follow, put, entriesOf: (id: string) => sent.get(id)?.entries ?? [] };
@@ -70,7 +79,14 @@ test("for Traefik's labels the label comes first, then its default network, then
     put("shop", [...networks], { ...traefik, ...(label && { "traefik.docker.network": label }) });
     return entriesOf("shop")[0]?.network;
   };
-  const results = [chosen("abcd", "c"), chosen("abcd"), chosen("abc"), chosen("abc", "x"), chosen("abc", "a"), chosen("a")];
+  const results = [
+    chosen("abcd", "c"),
+    chosen("abcd"),
+    chosen("abc"),
+    chosen("abc", "x"),
+    chosen("abc", "a"),
+    chosen("a"),
+  ];
   assert.deepEqual(results, ["c", "d", "b", "b", undefined, undefined]);
 });
 
@@ -81,7 +97,7 @@ test("routes follow a change of the settings, and close when the proxies' servic
   assert.deepEqual(entriesOf("shop"), []);
   follow({ entryPoints: { secure } });
   assert.equal(entriesOf("shop")[0]?.needsTls, true);
-  follow({ entryPoints: { secure }, strictTls: { default: true } });
+  follow({ entryPoints: { secure }, tlsDemands: { default: "certificate" } });
   assert.deepEqual(entriesOf("shop"), []);
   follow({});
   assert.equal(entriesOf("shop").length, 1);
@@ -92,7 +108,10 @@ test("routes follow a change of the settings, and close when the proxies' servic
 test("an entry point's middleware closes routes while no service that Traefik reads defines it", () => {
   const { follow, put, entriesOf } = setUp();
   const middleware = { "traefik.http.middlewares.up.redirectscheme.scheme": "https" };
-  const settings = { provider: { ...provider, constraints: "!Label(`zone`, `inner`)" }, entryPoints: { secure: { ...secure, middlewares: ["up"] } } };
+  const settings = {
+    provider: { ...provider, constraints: "!Label(`zone`, `inner`)" },
+    entryPoints: { secure: { ...secure, middlewares: ["up"] } },
+  };
   follow(settings);
   put("shop", ["front"], traefik);
   assert.equal(entriesOf("shop").length, 0);

@@ -2,7 +2,8 @@ import type { Secret, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import { certificatesOf, encodeCertificate, encodeService, isCertificate } from "./node-messages.ts";
 import { settingsOfProxy } from "./proxy-service.ts";
-import { isRouted, namesConsumed, namesProvided, namesSecrets, readService, type SwarmFacts } from "./service.ts";
+import { isRouted, namesSecrets, readService, type SwarmFacts } from "./service.ts";
+import { namesConsumed, namesProvided } from "./service-links.ts";
 import { swarmFacts } from "./swarm-facts.ts";
 
 /** The swarm's objects, as the leading manager knows them. */

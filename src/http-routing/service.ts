@@ -6,20 +6,25 @@ import { PortConfig_Protocol } from "../wire/gen/swarm_types_pb.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { Caller } from "./labels/callees.ts";
 import { withClients } from "./labels/clients.ts";
-import { hasDockerLb, namesCertificate, readDockerLb } from "./labels/docker-lb.ts";
-import type { Listening } from "./labels/entry-points.ts";
-import { hasHrm, readHrm } from "./labels/hrm.ts";
-import type { NetworkRule, ServiceFacts } from "./labels/target.ts";
-import { hasTraefik, readTraefik } from "./labels/traefik.ts";
-import { type SharedNames, traefikLinks } from "./labels/traefik-names.ts";
-import type { AppliedLabels, TraefikView } from "./labels/traefik-view.ts";
+import { namesCertificate, readDockerLb } from "./labels/docker-lb.ts";
+import { readHrm } from "./labels/hrm.ts";
+import type { ServiceFacts } from "./labels/target.ts";
+import { hasTraefik } from "./labels/traefik.ts";
 import { parseCluster } from "./labels/values.ts";
 import { readDrainMs, readWeftLabels } from "./labels/weft.ts";
 import { withOwnLabels } from "./labels/weft-entries.ts";
 import type { Entry, EntryOptions, LabelProblem, Reading, RoutedService } from "./model.ts";
 import { certificateLabel } from "./node-messages.ts";
-import { changedPeer, networksOf, peersOf } from "./peers.ts";
-import { type ProxySet, proxySet, proxySetOf, setByTraefik } from "./proxy-sets.ts";
+import { networksOf, peersOf } from "./peers.ts";
+import {
+  clusterLabel,
+  hasDockerLabels,
+  networkRuleOf,
+  readTraefikAs,
+  type Serving,
+  type ServingFacts,
+  servingOf,
+} from "./serving.ts";
 
 export interface ReadService {
   /** The service for the proxies. It has no entries if its labels cannot be followed. */
@@ -29,22 +34,10 @@ export interface ReadService {
   readonly consumed: ReadonlySet<string>;
 }
 
-export interface NetworkFacts {
-  readonly name: string;
-  readonly driver: string;
-}
-
 /** The objects of the swarm that labels can name. */
-export interface SwarmFacts {
-  /** A swarm network by its id. */
-  readonly networkOf: (id: string) => NetworkFacts | undefined;
+export interface SwarmFacts extends ServingFacts {
   /** A secret by its name. */
   readonly secretOf: (name: string) => NamedSecret | undefined;
-  /** The names in all services' Traefik labels, as a set of proxies sees them. */
-  readonly traefikNames: (view?: TraefikView) => SharedNames;
-  readonly proxySets: () => readonly ProxySet[];
-  /** The number of services with routes on a network. */
-  readonly routedOn: (id: string) => number;
   /** All services, by the names under which middlewares find them. */
   readonly servicesByLink: () => ReadonlyMap<string, readonly Service[]>;
 }
@@ -67,50 +60,6 @@ export function isRouted(service: Service, proxies?: readonly ProxySettings[]): 
 /** Whether the service's labels name secrets, so that the service has to be read again when secrets change. Cheap. */
 export function namesSecrets(service: Service): boolean {
   return namesCertificate(service.spec?.annotations?.labels ?? {});
-}
-
-/** The names by which other services' labels may affect this service. Cheap. */
-export function namesConsumed(service: Service): readonly string[] {
-  if (!isRouted(service)) return [];
-  const labels = service.spec?.annotations?.labels ?? {};
-  const networks = networksOf(service);
-  return [
-    ...traefikLinks(labels).consumed,
-    ...(hasTraefik(labels) || networks.length > 1 ? [setsLink] : []),
-    ...(networks.length > 1 ? networks.map(networkLink) : []),
-  ];
-}
-
-const setsLink = "sets of proxies";
-
-function networkLink(id: string): string {
-  return `network ${id}`;
-}
-
-/** The names of a service that decide the routes of all others: as a set of proxies, or by its networks. */
-function swarmLinks(before: Service | undefined, after: Service | undefined): readonly string[] {
-  const [old = "", next = ""] = [before, after].map((one) => {
-    const { settings, rules } = (one && proxySetOf(one)) ?? {};
-    return settings && JSON.stringify([settings, rules]);
-  });
-  const [left, joined] = [before, after].map((one) => new Set(one && isRouted(one) ? networksOf(one) : []));
-  return [
-    ...(old === next ? [] : [setsLink]),
-    ...[...(left?.symmetricDifference(joined ?? left) ?? [])].map(networkLink),
-  ];
-}
-
-/** The names by which a change of one service's labels may affect other services. Cheap. */
-export function namesProvided(before: Service | undefined, after: Service | undefined): readonly string[] {
-  const labelsOf = (service: Service | undefined) => service?.spec?.annotations?.labels ?? {};
-  const [old, next] = [labelsOf(before), labelsOf(after)];
-  // Any label may decide whether Traefik's constraints let the others count.
-  const isSame = JSON.stringify(old) === JSON.stringify(next);
-  return [
-    ...(isSame ? [] : [...traefikLinks(old).provided, ...traefikLinks(next).provided]),
-    ...swarmLinks(before, after),
-    ...changedPeer(before, after),
-  ];
 }
 
 /**
@@ -178,57 +127,6 @@ function readLabels({ facts, peers }: Caller, serving: Serving): ReadLabels {
   } catch (error) {
     return { entries: [], faults: [...problems, ...requested.map((entry) => problemOf(entry, messageOf(error)))] };
   }
-}
-
-const clusterLabel = "com.docker.lb.service_cluster";
-
-/** The proxies that serve a service. */
-interface Serving {
-  readonly cluster: string;
-  /** Set if its routes are in Traefik's labels. */
-  readonly traefik?: TraefikReading;
-}
-
-interface TraefikReading extends AppliedLabels {
-  readonly listening: Listening | undefined;
-  readonly names: SharedNames;
-}
-
-function servingOf(service: Service, swarm: SwarmFacts, proxies: readonly ProxySettings[]): Serving {
-  const { name = "", labels = {} } = service.spec?.annotations ?? {};
-  if (hasDockerLabels(labels)) return { cluster: labels[clusterLabel] ?? "" };
-  const set = setOf(service, swarm);
-  const cluster = set?.settings.cluster ?? labels[clusterLabel] ?? "";
-  const settings = proxies.find((one) => one.cluster === cluster);
-  const view = (set ?? (settings && proxySet(settings, undefined)))?.view;
-  const applied = view?.apply({ name, labels }) ?? { labels, faults: [] };
-  return { cluster, traefik: { ...applied, listening: view?.listening ?? settings, names: swarm.traefikNames(view) } };
-}
-
-function hasDockerLabels(labels: Readonly<Record<string, string>>): boolean {
-  return hasDockerLb(labels) || hasHrm(labels);
-}
-
-/** The set that the service's label names, else the one whose Traefik serves it, else the first. */
-function setOf(service: Service, { proxySets, networkOf }: SwarmFacts): ProxySet | undefined {
-  const labels = service.spec?.annotations?.labels ?? {};
-  const cluster = labels[clusterLabel];
-  const networks = networksOf(service).flatMap((id) => networkOf(id)?.name ?? []);
-  const chosen =
-    cluster !== undefined || hasDockerLabels(labels) ? undefined : setByTraefik(proxySets(), { labels, networks });
-  return chosen ?? proxySets().find(({ settings }) => settings.cluster === (cluster ?? ""));
-}
-
-function readTraefikAs({ facts, peers }: Caller, { labels, faults, listening, names }: TraefikReading): Reading {
-  const reading = readTraefik({ ...facts, labels }, listening, names, peers);
-  return { ...reading, faults: [...faults, ...reading.faults] };
-}
-
-function networkRuleOf(service: Service, swarm: SwarmFacts): NetworkRule | undefined {
-  const { rules } = setOf(service, swarm) ?? {};
-  const { routedOn } = swarm;
-  if (hasDockerLabels(service.spec?.annotations?.labels ?? {})) return rules && { routedOn };
-  return rules?.traefik && { routedOn, traefik: rules.traefik };
 }
 
 function problemOf({ hosts, path }: Entry, reason: string): LabelProblem {

@@ -13,12 +13,18 @@ import { entryFormatter, parseEntry } from "../../src/engine/logs/entry.ts";
 import { expandTag } from "../../src/engine/logs/tag.ts";
 import { exampleSubject } from "../../src/engine/logs/testing.ts";
 import { defaultSettings } from "../../src/http-routing/haproxy/settings.ts";
+import {
+  decodeRules,
+  defaultTraefik,
+  encodeRules,
+  readTraefikSettings,
+  SettingsError,
+} from "../../src/http-routing/mod.ts";
 import { decodeService, encodeService } from "../../src/http-routing/node-messages.ts";
 import { proxyService } from "../../src/http-routing/proxy-service.ts";
 import { withRules } from "../../src/http-routing/proxy-sets.ts";
 import { readService } from "../../src/http-routing/service.ts";
 import { swarmFacts } from "../../src/http-routing/swarm-facts.ts";
-import { defaultTraefik } from "../../src/http-routing/traefik-settings/model.ts";
 import { formatRules, parseRules } from "../../src/network/mod.ts";
 import { ServiceSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
 import { decodeChunked } from "../../src/wire/http/hijack.ts";
@@ -189,6 +195,21 @@ export const textTargets: readonly Target[] = [
       if (entry === undefined) return;
       for (const value of Object.values(entry.attrs ?? {})) assert.equal(typeof value, "string");
       assert.equal(parseEntry(entryFormatter(entry.stream, "", entry.attrs)(entry.log))?.log, entry.log);
+    },
+  },
+  {
+    name: "traefik-settings",
+    samples: [
+      "entryPoints:\n  web: &a { address: ':80', http: { middlewares: [b@file], tls: {} } }\n  c: *a\nproviders:\n  swarm:\n    constraints: '!Label(`a`, `b`) && LabelRegex(`c`, `d+`)'",
+      '[http.middlewares.b.chain]\nmiddlewares = ["{{ lower "C" }}"]\n[tls.options.default]\nminVersion = "VersionTLS13"',
+    ],
+    words: ["__proto__", "<<: *a", "[[", "{{", "("],
+    refusals: [SettingsError],
+    parse(input) {
+      const text = input.toString();
+      const files = [{ name: text.startsWith("[") ? "a.toml" : "a.yml", text }];
+      const { settings: traefik } = readTraefikSettings({ files, before: defaultTraefik });
+      assert.equal(decodeRules(encodeRules({ traefik })).traefik?.unknown, undefined);
     },
   },
   {

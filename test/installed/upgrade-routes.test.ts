@@ -90,12 +90,16 @@ test("an upgrade lists the routes that Traefik's settings would open or close, a
   const create = `docker service create -q --no-resolve-image --network web`;
   const flags = "'--providers.swarm.constraints=Label(`zone`, `public`)' --entrypoints.web.address=:80";
   await host.ok(`${create} -d --name traefik --replicas 0 -p 8080:80 traefik ${flags}`);
-  for (const [zone, more] of [["inner", ""], ["public", "--network data"]]) {
+  for (const [zone, more] of [
+    ["inner", ""],
+    ["public", "--network data"],
+  ]) {
     const labels = `-l zone=${zone} -l 'traefik.http.routers.${zone}.rule=Host(\`${zone}.example\`)' -l weft.port.http=80`;
     await host.ok(`${create} --name ${zone} ${more} --init ${labels} toolbox httpd -f -h /etc`);
   }
   await host.ok("weft http enable --entrypoint web=80");
-  const status = (name: string) => `curl -s -m 5 -o /dev/null -w '%{http_code}' -H 'Host: ${name}.example' http://${host.address}/passwd`;
+  const status = (name: string) =>
+    `curl -s -m 5 -o /dev/null -w '%{http_code}' -H 'Host: ${name}.example' http://${host.address}/passwd`;
   const both = `${status("inner")}; ${status("public")}`;
   await host.until(both, "200503");
 

@@ -71,6 +71,9 @@ function rulesOf(middleware: Middleware, step: Step): Rules {
   switch (middleware.kind) {
     case "closed":
       return { request: answer(step, 503, "{ always_true }", "hdr x-weft-route closed") };
+    case "tls-1.3":
+      // The handshake is for a name, whose routes may differ.
+      return { request: answer(step, 403, "{ ssl_fc } !{ ssl_fc_protocol -m str TLSv1.3 }") };
     case "forward-auth":
       return {
         request: [`http-request lua.forward_auth ${number}`, ...answer(step, 500, `!${hasPassed(step)}`)],

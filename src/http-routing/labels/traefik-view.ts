@@ -2,7 +2,7 @@ import { messageOf } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import type { LabelProblem } from "../model.ts";
 import { whyIgnored } from "../traefik-settings/constraints.ts";
-import type { TraefikEntryPoint, TraefikSettings } from "../traefik-settings/model.ts";
+import type { TlsDemand, TraefikEntryPoint, TraefikSettings } from "../traefik-settings/model.ts";
 import { defaultRuleOf, normalized } from "../traefik-settings/templates.ts";
 import { type Listening, type PlacedEntryPoint, placeEntryPoints } from "./entry-points.ts";
 import { type Labels, namesOf, type Protocol, SharedNames, traefikLabels, traefikLinks } from "./traefik-names.ts";
@@ -92,7 +92,8 @@ export class TraefikView {
   #addDefaultRules(own: Map<string, string>, { name, labels }: Labelled): readonly LabelProblem[] {
     const template = this.#traefik.provider?.defaultRule;
     const named = namesOf(own, "http.routers");
-    const routers = named.length === 0 && namesOf(own, "http.services").length === 1 ? [normalized(name).toLowerCase()] : named;
+    const routers =
+      named.length === 0 && namesOf(own, "http.services").length === 1 ? [normalized(name).toLowerCase()] : named;
     const without = routers.filter((router) => !own.get(`http.routers.${router}.rule`));
     if (template === undefined || without.length === 0) return [];
     try {
@@ -181,16 +182,18 @@ export class TraefikView {
     const options = hasOwnTls ? router.get("tls.options") || "default" : point?.tlsOptions;
     if (options === undefined) return copy;
     copy.set("tls", "true");
+    const demand = this.#demandOf(options);
     // The reader refuses a router with TLS options, and keeps its requests from other routers.
-    if (this.#isStrict(options)) copy.set("tls.options", options);
+    if (demand === undefined || demand === "certificate") copy.set("tls.options", options);
     else copy.delete("tls.options");
+    if (demand === "tls-1.3") copy.set("tls.only13", "true");
     return copy;
   }
 
-  /** Options that are unknown count as strict. */
-  #isStrict(options: string): boolean {
-    const { strictTls } = this.#traefik;
-    if (options === "default") return getOwn(strictTls, options) === true;
-    return !options.endsWith("@file") || getOwn(strictTls, options.slice(0, -"@file".length).toLowerCase()) !== false;
+  /** Undefined for options that are unknown. */
+  #demandOf(options: string): TlsDemand | undefined {
+    const { tlsDemands } = this.#traefik;
+    if (options === "default") return getOwn(tlsDemands, options) ?? "nothing";
+    return options.endsWith("@file") ? getOwn(tlsDemands, options.slice(0, -"@file".length).toLowerCase()) : undefined;
   }
 }

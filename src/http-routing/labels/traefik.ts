@@ -177,12 +177,16 @@ function reachOf(router: Router, rule: string, proxies: Listening): Reach {
 
 /** The labels that release 0.2.0 did not follow. */
 const newerLabels =
-  /^http\.(routers\.[^.]+\.(priority|rulesyntax|observability\..+)|services\.[^.]+\.loadbalancer\.(healthcheck\..+|responseforwarding\.flushinterval|sticky|sticky\.cookie\.(maxage|path)))$/;
+  /^http\.(routers\.[^.]+\.(priority|rulesyntax|tls\.only13|observability\..+)|services\.[^.]+\.loadbalancer\.(healthcheck\..+|responseforwarding\.flushinterval|sticky|sticky\.cookie\.(maxage|path)))$/;
 
 function destinationOf(router: string, scope: Scope): Destination {
   const { facts, labels } = scope;
   const own = `http.routers.${router}`;
-  const middlewares = readMiddlewares(`traefik.${own}.middlewares`, labels.get(`${own}.middlewares`), scope);
+  const middlewares: readonly Middleware[] = [
+    // `TraefikView` sets this label for TLS options of Traefik's files.
+    ...(labels.has(`${own}.tls.only13`) ? [{ kind: "tls-1.3" } as const] : []),
+    ...readMiddlewares(`traefik.${own}.middlewares`, labels.get(`${own}.middlewares`), scope),
+  ];
   checkChain(middlewares);
   const service = namesFrom(labels.get(`${own}.service`))[0] === noop ? noop : serviceOf(labels, router);
   refuseOthers(new Map([...labels].filter(([label]) => !newerLabels.test(label))), router, service);

@@ -6,7 +6,8 @@ import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { ProxySettings } from "../haproxy/settings.ts";
 import { isCertificate } from "../node-messages.ts";
 import { isProxyTask, settingsOfProxy } from "../proxy-service.ts";
-import { type NetworkFacts, readService } from "../service.ts";
+import { readService } from "../service.ts";
+import type { NetworkFacts } from "../serving.ts";
 import { swarmFacts } from "../swarm-facts.ts";
 import {
   accountOf,

@@ -1,7 +1,7 @@
-import type { TraefikSettings } from "./model.ts";
+import type { TlsDemand, TraefikSettings } from "./model.ts";
 import { listOf, type Options, sectionsOf } from "./options.ts";
 
-export interface FileSettings extends Required<Pick<TraefikSettings, "definitions" | "strictTls">> {
+export interface FileSettings extends Required<Pick<TraefikSettings, "definitions" | "tlsDemands">> {
   /** The names of routers that lead elsewhere than to a service of the swarm. */
   readonly otherRouters: readonly string[];
 }
@@ -30,7 +30,7 @@ export function readFileProvider(files: readonly Options[]): FileSettings {
       ...labelsOf("http.routers", ours),
       ...labelsOf("http.services", urls),
     ]),
-    strictTls: Object.fromEntries(named("tls.options").map(([name, own]) => [name, isStrict(own)])),
+    tlsDemands: Object.fromEntries(named("tls.options").map(([name, own]) => [name, demandOf(own)])),
     otherRouters: [...others, ...named("tcp.routers"), ...named("udp.routers")].map(([name]) => name),
   };
 }
@@ -48,10 +48,11 @@ function qualified(option: string, value: string): string {
     .join();
 }
 
-function isStrict(options: Options): boolean {
+function demandOf(options: Options): TlsDemand {
   const type = options.get("clientauth.clientauthtype") ?? "";
   const checksClients = type === "" ? options.has("clientauth.cafiles") : !/^(No|Request)ClientCert$/.test(type);
-  return checksClients || options.get("minversion") === "VersionTLS13";
+  if (checksClients) return "certificate";
+  return options.get("minversion") === "VersionTLS13" ? "tls-1.3" : "nothing";
 }
 
 /**

@@ -18,9 +18,13 @@ export interface TraefikSettings {
    * `traefik.http.middlewares.secure@file.headers.stsseconds`.
    */
   readonly definitions: Readonly<Record<string, string>>;
-  /** The file provider's TLS options by name: whether they refuse clients that the proxies would accept. */
-  readonly strictTls?: Readonly<Record<string, boolean>>;
+  /** The file provider's TLS options, by name. */
+  readonly tlsDemands?: Readonly<Record<string, TlsDemand>>;
 }
+
+const tlsDemands = ["nothing", "tls-1.3", "certificate"] as const;
+/** The most that TLS options demand of a client, beyond what the proxies always do. */
+export type TlsDemand = (typeof tlsDemands)[number];
 
 /** The service of the swarm that ran Traefik. */
 export interface TraefikService {
@@ -91,7 +95,7 @@ export const traefikMessage = messageOf<TraefikSettings>({
     )
     .exactOptional(),
   definitions: textMap,
-  strictTls: z.record(z.string(), z.boolean()).exactOptional(),
+  tlsDemands: z.record(z.string(), z.enum(tlsDemands)).exactOptional(),
 });
 
 /** Settings that cannot be read. The message quotes no value that may be a credential. */

@@ -16,7 +16,11 @@ function serviceWith(value: Container, labels = {}) {
 
 function fromService(container: Container, { labels = {}, before = defaultTraefik, text = "" } = {}) {
   const configs = [create(ConfigSchema, { id: "c", spec: { data: Buffer.from(text) } })];
-  return readTraefikSettings({ traefik: { service: serviceWith(container, labels), networks: [], configs }, files: [], before });
+  return readTraefikSettings({
+    traefik: { service: serviceWith(container, labels), networks: [], configs },
+    files: [],
+    before,
+  });
 }
 
 function fromFiles(...texts: readonly string[]) {
@@ -27,8 +31,17 @@ const args = ["--providers.swarm", "--providers.file.directory=/rules"];
 const at = (name: string) => ({ case: "file", value: { name } }) as const;
 
 test("Traefik is known by its image or flags, and programs for it are not", () => {
-  const images = ["traefik", "traefik:v3@sha256:0", "r.example:5000/library/traefik:2", "traefik/whoami", "a/traefik-manager"];
-  assert.deepEqual(images.map((image) => runsTraefik(serviceWith({ image }))), [true, true, true, false, false]);
+  const images = [
+    "traefik",
+    "traefik:v3@sha256:0",
+    "r.example:5000/library/traefik:2",
+    "traefik/whoami",
+    "a/traefik-manager",
+  ];
+  assert.deepEqual(
+    images.map((image) => runsTraefik(serviceWith({ image }))),
+    [true, true, true, false, false],
+  );
   assert.ok(runsTraefik(serviceWith({ image: "own", args })));
 });
 
@@ -53,7 +66,9 @@ test("a file provider's configs replace earlier files, and files that cannot be 
   const { settings: before } = fromFiles("http: { middlewares: { old: { compress: } } }");
   const text = "http: { middlewares: { next: { compress: {} } } }";
   const container = { args, configs: [{ configId: "c", target: at("/rules/a.yml") }] };
-  assert.deepEqual(fromService(container, { before, text }).settings.definitions, { "traefik.http.middlewares.next@file.compress": "true" });
+  assert.deepEqual(fromService(container, { before, text }).settings.definitions, {
+    "traefik.http.middlewares.next@file.compress": "true",
+  });
   const mounted = fromService({ ...container, mounts: [{ target: "/rules/more" }] }, { before, text });
   assert.deepEqual(mounted.settings.definitions, { "traefik.http.middlewares.old@file.compress": "true" });
   assert.match(mounted.notes.join(), /Cannot read all files/);
@@ -61,19 +76,26 @@ test("a file provider's configs replace earlier files, and files that cannot be 
 
 test("the middlewares of Traefik's own service are kept if Traefik reads its labels", () => {
   const labels = { "traefik.http.middlewares.a.compress": "true", "traefik.http.routers.b.rule": "Host(`b`)" };
-  assert.deepEqual(fromService({ args }, { labels }).settings.service?.middlewares, { "traefik.http.middlewares.a.compress": "true" });
+  assert.deepEqual(fromService({ args }, { labels }).settings.service?.middlewares, {
+    "traefik.http.middlewares.a.compress": "true",
+  });
   const hidden = fromService({ args: ["--providers.swarm.exposedByDefault=false"] }, { labels });
   assert.deepEqual(hidden.settings.service?.middlewares, {});
 });
 
-test("TLS options are strict if they ask for a client's certificate", () => {
+test("TLS options are kept as what they demand of clients", () => {
   const { settings } = fromFiles(`tls:
   options:
     usual: { minVersion: VersionTLS12 }
-    asking: { clientAuth: { clientAuthType: RequestClientCert } }
+    asking: { minVersion: VersionTLS13, clientAuth: { clientAuthType: RequestClientCert } }
     default: { clientAuth: { caFiles: [ca.pem] } }
     any: { clientAuth: { clientAuthType: RequireAnyClientCert } }`);
-  assert.deepEqual(settings.strictTls, { usual: false, asking: false, default: true, any: true });
+  assert.deepEqual(settings.tlsDemands, {
+    usual: "nothing",
+    asking: "tls-1.3",
+    default: "certificate",
+    any: "certificate",
+  });
 });
 
 test("a byte order mark and other systems' line ends change nothing", () => {
@@ -97,7 +119,14 @@ test("invalid files are refused with the reason", () => {
 });
 
 test("constraints that Weft might read differently from Traefik are refused", () => {
-  const texts = ["tag==web", "Label(`a`)", "Label(`a`, `b`) and", "LabelRegex(`a`, `\\pL`)", "LabelRegex(`a`, `[[:alpha:]]`)", "(".repeat(3000)];
+  const texts = [
+    "tag==web",
+    "Label(`a`)",
+    "Label(`a`, `b`) and",
+    "LabelRegex(`a`, `\\pL`)",
+    "LabelRegex(`a`, `[[:alpha:]]`)",
+    "(".repeat(3000),
+  ];
   for (const text of texts) assert.throws(() => parseConstraints(text), /constraints/, text);
   assert.equal(parseConstraints("!LabelRegex(`a`, `b`)")({ a: "a".repeat(300) }), false);
   assert.equal(parseConstraints("Label(`constructor`, ``)")({}), true);

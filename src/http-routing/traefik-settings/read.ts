@@ -119,7 +119,7 @@ function providedFiles(
     }
   });
   if (problems.length === 0) return provided;
-  const isKept = Object.keys({ ...kept.definitions, ...kept.strictTls }).length > 0;
+  const isKept = Object.keys({ ...kept.definitions, ...kept.tlsDemands }).length > 0;
   const result = isKept
     ? "They stay as they were read earlier."
     : "Routers that name their middlewares are closed, and their TLS options and routers are unknown.";

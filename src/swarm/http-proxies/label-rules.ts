@@ -163,5 +163,5 @@ export async function removeSavedRules(control: ServiceRecords & ServiceChanges,
 
 /** Whether the settings say more than the labels do. */
 export function isFromTraefik(settings: TraefikSettings | undefined): boolean {
-  return settings !== undefined && (settings.provider ?? settings.unknown ?? settings.strictTls) !== undefined;
+  return settings !== undefined && (settings.provider ?? settings.unknown ?? settings.tlsDemands) !== undefined;
 }

@@ -24,7 +24,9 @@ function lineOf(rule: string, entryPoint: string, isTls: boolean, middlewares: s
 /** The routers that get requests on the two entry points which the proxies replace. */
 function linesOfTraefik(routers: TraefikRouters): string[] {
   const redirects = Object.values(routers).filter(({ service }) => service === "noop@internal");
-  const working = Object.values(routers).filter(({ status, service }) => status !== "disabled" && !service.endsWith("@internal"));
+  const working = Object.values(routers).filter(
+    ({ status, service }) => status !== "disabled" && !service.endsWith("@internal"),
+  );
   return working.flatMap(({ rule, using, tls, middlewares, priority = 0 }) =>
     using
       .filter((name) => name.startsWith("web"))
@@ -34,8 +36,13 @@ function linesOfTraefik(routers: TraefikRouters): string[] {
 }
 
 function viewOf({ args = [], env = [], files = {} }: Case): TraefikView {
-  const configs = Object.entries(files).map(([id, text]) => create(ConfigSchema, { id, spec: { data: Buffer.from(text) } }));
-  const references = configs.map(({ id }) => ({ configId: id, target: { case: "file" as const, value: { name: id } } }));
+  const configs = Object.entries(files).map(([id, text]) =>
+    create(ConfigSchema, { id, spec: { data: Buffer.from(text) } }),
+  );
+  const references = configs.map(({ id }) => ({
+    configId: id,
+    target: { case: "file" as const, value: { name: id } },
+  }));
   const container = { args: [...args], env: [...env], configs: references };
   const ports = [80, 443, 9000].map((port) => ({ targetPort: port, publishedPort: port }));
   const spec = { endpoint: { ports }, task: { runtime: { case: "container" as const, value: container } } };
@@ -51,7 +58,9 @@ function linesOfWeft(view: TraefikView): string[] {
     const get = (label: string) => labels.get(`http.routers.${name}.${label}`) ?? "";
     const isDefined = (one: string) => [...labels.keys()].some((label) => label.startsWith(`http.middlewares.${one}.`));
     if (!namesFrom(get("middlewares")).every(isDefined) || get("tls.options") !== "") return [];
-    return namesFrom(get("entrypoints")).map((point) => lineOf(get("rule"), point, get("tls") === "true", get("middlewares")));
+    return namesFrom(get("entrypoints")).map((point) =>
+      lineOf(get("rule"), point, get("tls") === "true", get("middlewares")),
+    );
   });
 }
 
@@ -65,7 +74,10 @@ if (process.env["WEFT_ASK_TRAEFIK"] === "1") {
     if (given.version === major) answers.set(name, sorted(linesOfTraefik(await askTraefik(given, services))));
   }
   const texts = Object.keys(cases).map((name) => [`## ${name}`, ...(answers.get(name) ?? [])].join("\n"));
-  writeFileSync(answersFile, `# The routers of Traefik 2 and 3: rule, entry point, TLS, middlewares.\n${texts.join("\n")}\n`);
+  writeFileSync(
+    answersFile,
+    `# The routers of Traefik 2 and 3: rule, entry point, TLS, middlewares.\n${texts.join("\n")}\n`,
+  );
 }
 
 for (const [name, given] of Object.entries(cases)) {

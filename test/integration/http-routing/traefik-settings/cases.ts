@@ -16,7 +16,10 @@ export interface LabelledService {
 function service(name: string, router: Readonly<Record<string, string>>, others: object = {}): LabelledService {
   const labels = Object.entries(router).map(([label, value]) => [`traefik.http.routers.${name}.${label}`, value]);
   const port = { [`traefik.http.services.${name}.loadbalancer.server.port`]: "80" };
-  return { name: `my_${name}`, labels: { "traefik.enable": "true", ...Object.fromEntries(labels), ...port, ...others } };
+  return {
+    name: `my_${name}`,
+    labels: { "traefik.enable": "true", ...Object.fromEntries(labels), ...port, ...others },
+  };
 }
 
 function named(name: string, router: Readonly<Record<string, string>> = {}, others: object = {}): LabelledService {
@@ -48,7 +51,11 @@ export const services: readonly LabelledService[] = [
 ];
 
 const api = ["--api.insecure", "--entrypoints.traefik.address=:8080", "--global.checknewversion=false"];
-const ports = ["--entrypoints.web.address=:80", "--entryPoints.websecure.address=:443", "--entrypoints.office.address=:9000"];
+const ports = [
+  "--entrypoints.web.address=:80",
+  "--entryPoints.websecure.address=:443",
+  "--entrypoints.office.address=:9000",
+];
 const third = [...api, ...ports, "--providers.swarm.endpoint=ENDPOINT"];
 const second = [...api, ...ports, "--providers.docker.endpoint=ENDPOINT", "--providers.docker.swarmMode"];
 
@@ -122,26 +129,49 @@ export const cases: Readonly<Record<string, Case>> = {
   "flags end at an empty word": { version: 3, args: [...third, "", "--providers.swarm.exposedByDefault=false"] },
   "constraints with operators": {
     version: 3,
-    args: [...third, "--providers.swarm.constraints=LabelRegex(`zone`, `(?i)^outer`) || !(LabelRegex(`zone`, `\\d`) && !Label(`team`, `Blue`)) && Label(`team`, ``)"],
+    args: [
+      ...third,
+      "--providers.swarm.constraints=LabelRegex(`zone`, `(?i)^outer`) || !(LabelRegex(`zone`, `\\d`) && !Label(`team`, `Blue`)) && Label(`team`, ``)",
+    ],
   },
   "middlewares and TLS of an entry point": {
     version: 3,
-    args: [...third, "--entrypoints.websecure.http.middlewares=zip,hidden@swarm", "--entrypoints.websecure.http.tls.certresolver="],
+    args: [
+      ...third,
+      "--entrypoints.websecure.http.middlewares=zip,hidden@swarm",
+      "--entrypoints.websecure.http.tls.certresolver=",
+    ],
   },
   "a redirect with a low priority": {
     version: 3,
-    args: [...third, "--entrypoints.web.http.redirections.entrypoint.to=websecure", "--entrypoints.web.http.redirections.entrypoint.priority=100"],
+    args: [
+      ...third,
+      "--entrypoints.web.http.redirections.entrypoint.to=websecure",
+      "--entrypoints.web.http.redirections.entrypoint.priority=100",
+    ],
   },
   "a default entry point": { version: 3, args: [...third, "--entrypoints.office.asDefault"] },
   "a default rule": {
     version: 3,
-    args: [...third, '--providers.swarm.defaultRule=Host(`{{ trimPrefix "my-" .Name }}.{{ lower (default "all" (index .Labels "team")) }}.example`)'],
+    args: [
+      ...third,
+      '--providers.swarm.defaultRule=Host(`{{ trimPrefix "my-" .Name }}.{{ lower (default "all" (index .Labels "team")) }}.example`)',
+    ],
   },
   variables: {
     version: 3,
     env: [
-      ...["GLOBAL_CHECKNEWVERSION=false", "API_INSECURE=true", "ENTRYPOINTS_TRAEFIK_ADDRESS=:8080", "ENTRYPOINTS_WEB_ADDRESS=:80"],
-      ...["ENTRYPOINTS_WEB_HTTP_MIDDLEWARES=zip", "PROVIDERS_SWARM_ENDPOINT=ENDPOINT", "PROVIDERS_SWARM_EXPOSEDBYDEFAULT=false"],
+      ...[
+        "GLOBAL_CHECKNEWVERSION=false",
+        "API_INSECURE=true",
+        "ENTRYPOINTS_TRAEFIK_ADDRESS=:8080",
+        "ENTRYPOINTS_WEB_ADDRESS=:80",
+      ],
+      ...[
+        "ENTRYPOINTS_WEB_HTTP_MIDDLEWARES=zip",
+        "PROVIDERS_SWARM_ENDPOINT=ENDPOINT",
+        "PROVIDERS_SWARM_EXPOSEDBYDEFAULT=false",
+      ],
     ].map((one) => `TRAEFIK_${one}`),
   },
   "flags hide variables": { version: 3, args: third, env: ["TRAEFIK_PROVIDERS_SWARM_EXPOSEDBYDEFAULT=false"] },

@@ -7,18 +7,22 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
-import { eventually, scaledTimeout, withLab } from "../../../support/lab.ts";
+import { command, eventually, scaledTimeout, withLab } from "../../../support/lab.ts";
 
 const settings = `
 entryPoints:
   public:
     address: ":8000"
     http: { middlewares: [cut@file] }
+  secure:
+    address: ":8001"
+    http: { middlewares: [cut@file], tls: {} }
 providers:
   swarm: { constraints: "Label(\`zone\`, \`public\`)" }
   file: { directory: /rules }
 `;
-const rules = '[http.middlewares.cut.stripPrefix]\nprefixes = ["/app"]\n';
+const rules =
+  '[http.middlewares.cut.stripPrefix]\nprefixes = ["/app"]\n[tls.options.default]\nminVersion = "VersionTLS13"\n';
 
 test("the proxies take over from Traefik", { skip: process.getuid?.() === 0 ? false : "needs root" }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "weft-traefik-"));
@@ -29,12 +33,19 @@ test("the proxies take over from Traefik", { skip: process.getuid?.() === 0 ? fa
     await formSwarm(lab);
     const answers = async (port: number, host: string, expected: RegExp, path = "/app/index.html") => {
       const url = `http://${lab.host(1).address}:${port}${path}`;
-      await eventually(`${host} answers ${expected}`, scaledTimeout(120_000), async () => expected.test(await requestFrom(lab, url, host)));
+      await eventually(`${host} answers ${expected}`, scaledTimeout(120_000), async () =>
+        expected.test(await requestFrom(lab, url, host)),
+      );
     };
     for (const name of ["front", "back"]) await lab.ok(1, "network", "create", "-d", "overlay", name);
     await lab.ok(1, "config", "create", "settings", `${directory}/traefik.yml`);
-    const own = ["--config", "source=settings,target=/etc/traefik/traefik.yml", "--mount", "source=rules,target=/rules"];
-    const place = ["--replicas", "0", "--network", "front", "-p", "80:8000"];
+    const own = [
+      "--config",
+      "source=settings,target=/etc/traefik/traefik.yml",
+      "--mount",
+      "source=rules,target=/rules",
+    ];
+    const place = ["--replicas", "0", "--network", "front", "-p", "80:8000", "-p", "443:8001"];
     await lab.ok(1, "service", "create", "-d", "--no-resolve-image", "--name", "edge", ...own, ...place, "traefik:v3");
     const networks = ["--network", "back", "--network", "front"];
     for (const zone of ["public", "inner"]) {
@@ -51,7 +62,18 @@ test("the proxies take over from Traefik", { skip: process.getuid?.() === 0 ? fa
     assert.doesNotMatch(await lab.ok(1, "service", "ls"), /weft-http/);
     await assert.rejects(weft(lab, 1, "http", "enable", "--traefik-labels"), /Before you remove it/);
 
-    await weft(lab, 1, "http", "enable", "--traefik-file", `${directory}/rules.toml`, "--http", "8081", "--https", "8444");
+    await weft(
+      lab,
+      1,
+      "http",
+      "enable",
+      "--traefik-file",
+      `${directory}/rules.toml`,
+      "--http",
+      "8081",
+      "--https",
+      "8444",
+    );
     await untilProxiesRun(lab);
     await answers(8081, "public.example", /^public 200$/);
     await answers(8081, "plain.example", /^plain 200$/, "/");
@@ -62,6 +84,29 @@ test("the proxies take over from Traefik", { skip: process.getuid?.() === 0 ? fa
     await weft(lab, 1, "http", "enable", "--http", "80", "--https", "443");
     await answers(80, "public.example", /^public 200$/);
     await answers(80, "inner.example", /503$/);
+
+    const pem = `${directory}/certificate.pem`;
+    const names = ["-subj", "/CN=public.example", "-addext", "subjectAltName=DNS:public.example"];
+    const made = await command([
+      "openssl",
+      "req",
+      "-x509",
+      "-newkey",
+      "rsa:2048",
+      "-nodes",
+      ...names,
+      "-keyout",
+      pem,
+      "-out",
+      pem,
+    ]);
+    assert.equal(made.code, 0, made.output);
+    await lab.ok(1, "secret", "create", "--label", "weft.http.cert=", "certificate", pem);
+    const to = ["--cacert", pem, "--resolve", `public.example:443:${lab.host(1).address}`];
+    const byTls = (version: string) =>
+      requestFrom(lab, "https://public.example/app/", "public.example", ...to, "--tls-max", version);
+    await eventually("HTTPS is served", scaledTimeout(60_000), async () => (await byTls("1.3")) === "public 200");
+    assert.equal(await byTls("1.2"), "403");
 
     // Labels and settings count at once, without new proxies.
     await lab.ok(1, "service", "update", "-d", "--label-add", "zone=public", "inner");

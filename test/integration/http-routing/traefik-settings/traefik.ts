@@ -32,11 +32,15 @@ export async function askTraefik(given: Case, services: readonly LabelledService
   await using stack = new AsyncDisposableStack();
   const directory = await mkdtemp(join(tmpdir(), "weft-traefik-"));
   stack.defer(() => rm(directory, { recursive: true }));
-  const docker = stack.use(createServer(({ url = "" }, response) => response.end(JSON.stringify(answerTo(url, services)))));
+  const docker = stack.use(
+    createServer(({ url = "" }, response) => response.end(JSON.stringify(answerTo(url, services)))),
+  );
   await once(docker.listen(`${directory}/docker.sock`), "listening");
   const address = `127.84.${process.pid % 250}.1`;
   const filled = (text: string) =>
-    text.replace(/(?<=[="]):(\d+)\b/g, (_, port) => `${address}:${Number(port) + 20_000}`).replace(/\bENDPOINT\b/g, `unix://${directory}/docker.sock`);
+    text
+      .replace(/(?<=[="]):(\d+)\b/g, (_, port) => `${address}:${Number(port) + 20_000}`)
+      .replace(/\bENDPOINT\b/g, `unix://${directory}/docker.sock`);
   for (const [name, text] of Object.entries(given.files ?? {})) {
     await mkdir(dirname(join(directory, name)), { recursive: true });
     await writeFile(join(directory, name), filled(text));
@@ -62,9 +66,11 @@ export async function askTraefik(given: Case, services: readonly LabelledService
 }
 
 function answerTo(url: string, services: readonly LabelledService[]): unknown {
-  if (url.includes("/services")) return services.map(({ name, labels }) => ({ ID: name, Spec: { Name: name, Labels: labels } }));
+  if (url.includes("/services"))
+    return services.map(({ name, labels }) => ({ ID: name, Spec: { Name: name, Labels: labels } }));
   if (url.includes("/networks")) return [{ Id: "n", Name: "front" }];
   const attachment = { Network: { ID: "n" }, Addresses: ["127.0.0.1/8"] };
-  if (url.includes("/tasks")) return [{ ID: "t", Slot: 1, Status: { State: "running" }, NetworksAttachments: [attachment] }];
+  if (url.includes("/tasks"))
+    return [{ ID: "t", Slot: 1, Status: { State: "running" }, NetworksAttachments: [attachment] }];
   return { ApiVersion: "1.44" };
 }
