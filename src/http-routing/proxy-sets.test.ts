@@ -123,6 +123,18 @@ test("an entry point's middleware closes routes while no service that Traefik re
   assert.equal(entriesOf("shop").length, 1);
 });
 
+test("a router that two services define differently is closed for both, as in Traefik", () => {
+  const { set, put, entriesOf } = setUp();
+  const counts = () => [entriesOf("shop").length, entriesOf("copy").length];
+  put("shop", ["front"], traefik);
+  put("copy", ["front"], traefik);
+  assert.deepEqual(counts(), [1, 1]);
+  put("copy", ["front"], { "traefik.http.routers.a.rule": "Host(`b.example`)" });
+  assert.deepEqual(counts(), [0, 0]);
+  set("copy", undefined);
+  assert.deepEqual(counts(), [1, 0]);
+});
+
 test("no label can define a middleware of Traefik's files", () => {
   const { put, entriesOf } = setUp();
   const forged = { "traefik.http.middlewares.auth@file.redirectscheme.scheme": "https" };

@@ -15,6 +15,8 @@ export interface Router {
 interface Names {
   readonly labels: Labels;
   readonly defined: ReadonlySet<string>;
+  /** The routers for HTTP, such as `http.routers.web`, each with a text that is the same for equal routers. */
+  readonly routers: ReadonlyMap<string, string>;
   /** Routers by the service that they name although these labels do not define it. */
   readonly callers: ReadonlyMap<string, readonly string[]>;
   /** Middlewares that these labels name and do not define. */
@@ -64,7 +66,18 @@ function readNames(labels: Labels): Names {
     const [, router, protocol] = /^((http|tcp)\.routers\.[^.]+)\.entrypoints$/.exec(name) ?? [];
     return protocol === "http" || labels.has(`${router}.tls.passthrough`) ? namesFrom(value) : [];
   });
-  return { labels, defined, callers, borrowed, entryPoints };
+  return { labels, defined, routers: routersIn(labels), callers, borrowed, entryPoints };
+}
+
+function routersIn(labels: Labels): Names["routers"] {
+  const own = [...labels].filter(([label]) => label.startsWith("http.routers.")).sort(([a], [b]) => (a < b ? -1 : 1));
+  const [onlyService] = namesOf(labels, "http.services");
+  return new Map(
+    [...Map.groupBy(own, ([label]) => label.split(".", 3).join("."))].map(([name, entries]) => {
+      const others = entries.filter(([label]) => label !== `${name}.service`);
+      return [name, JSON.stringify([labels.get(`${name}.service`) ?? onlyService, others])];
+    }),
+  );
 }
 
 /** The names in a router's label, without the provider that may follow them (`@swarm`). */
@@ -93,12 +106,13 @@ export function traefikLinks(record: LabelRecord): {
   readonly provided: readonly string[];
   readonly consumed: readonly string[];
 } {
-  const { defined, callers, borrowed, entryPoints } = namesIn(record);
+  const { defined, routers, callers, borrowed, entryPoints } = namesIn(record);
   const calls = [...callers.keys()];
   const called = [...defined].filter((name) => name.includes(".services."));
   return {
     provided: [
       ...defined,
+      ...routers.keys(),
       ...calls.map((name) => `routers to ${name}`),
       ...(entryPoints.length > 0 ? ["entry points"] : []),
     ],
@@ -115,6 +129,7 @@ export function traefikLinks(record: LabelRecord): {
 export class SharedNames {
   readonly #defining = new Map<string, Names[]>();
   readonly #calling = new Map<string, Names[]>();
+  readonly #routers = new Map<string, Set<string>>();
   readonly entryPoints = new Set<string>();
 
   /** @param records the labels of all services. Those that Traefik leaves out do not count. */
@@ -124,8 +139,16 @@ export class SharedNames {
       if (truths.get(names.labels.get("enable") ?? "true") !== true) continue;
       for (const name of names.defined) add(this.#defining, name, names);
       for (const name of names.callers.keys()) add(this.#calling, name, names);
+      for (const [name, text] of names.routers)
+        this.#routers.set(name, (this.#routers.get(name) ?? new Set()).add(text));
       for (const name of names.entryPoints) this.entryPoints.add(name);
     }
+  }
+
+  /** Whether several services define a router or middleware differently, such as `http.routers.web`. */
+  isAmbiguous(name: string): boolean {
+    const isDefinedTwice = (this.#defining.get(name)?.length ?? 0) > 1;
+    return isDefinedTwice ? this.definitionOf(name).length === 0 : (this.#routers.get(name)?.size ?? 0) > 1;
   }
 
   /**

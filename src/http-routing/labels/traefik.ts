@@ -136,6 +136,7 @@ function readRouter(router: Router, proxies: Listening, scope: Omit<Scope, "labe
   let reach: Reach | undefined;
   try {
     reach = reachOf(router, rule, proxies);
+    if (proxies.traefik?.provider !== undefined) refuseAmbiguous(router, scope);
     return { ...router, rule, reach, destination: destinationOf(name, { ...scope, labels }) };
   } catch (error) {
     return {
@@ -144,6 +145,15 @@ function readRouter(router: Router, proxies: Listening, scope: Omit<Scope, "labe
       ...(reach !== undefined && { reach }),
       problem: routeProblem(rule || `router ${name}`, error),
     };
+  }
+}
+
+/** Traefik drops such names. Proxies that do not follow its settings give each service its own definition. */
+function refuseAmbiguous({ name, labels }: Router, { names, peers }: Omit<Scope, "labels">): void {
+  const own = `http.routers.${name}`;
+  for (const one of [own, ...namesFrom(labels.get(`${own}.middlewares`)).map((used) => `http.middlewares.${used}`)]) {
+    peers.consume(one);
+    if (names.isAmbiguous(one)) throw new Error(`several services define traefik.${one} differently: rename one`);
   }
 }
 
