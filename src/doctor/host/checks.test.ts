@@ -112,6 +112,7 @@ const healthy: HostReadings = {
   volumeRemarks: [],
   serviceVolumes: [{ ...dbVolume, state: "pending" }],
   missingFiles: complete,
+  pendingRoutes: [],
   workloads: { nowMs: 0, nodes: [], services: [], tasks: [], containers: [] },
   peers: [],
   programs: { missing: [], replaced: [] },
@@ -134,6 +135,8 @@ const encrypted = (extra: Partial<EncryptedNetwork>): Partial<HostReadings> => (
 });
 
 const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, what: RegExp])[] = [
+  ["WEFT630", pendingRoute("closes"), /without Traefik's settings/],
+  ["WEFT631", pendingRoute("opens"), /could be served/],
   [
     "WEFT103",
     { nameservers: { addresses: [parseIp("172.18.0.53"), parseIp("10.0.1.53")], askedBy: "host" } },
@@ -402,3 +405,8 @@ describe("diagnoseHost()", () => {
     assert.deepEqual(diagnoseHost([now, now]).findings, []);
   });
 });
+
+function pendingRoute(effect: "opens" | "closes"): Partial<HostReadings> {
+  const routes = [{ route: "a.example/", service: "a", effect, reason: "" }];
+  return { pendingRoutes: [{ command: "weft http enable", notes: [], routes }] };
+}

@@ -44,6 +44,7 @@ export function isSettingsFile(name: string): boolean {
 const maxFileLength = 256 * 1024;
 /** With YAML's aliases a short file can have any size and depth. */
 const [maxOptions, maxDepth] = [20_000, 20];
+const maxBrackets = 100;
 
 /** Parses YAML or TOML. Pure. @throws {SettingsError} */
 export function parseFile(file: SettingsFile): Options {
@@ -77,6 +78,7 @@ function isSection(value: unknown): value is object {
 function documentOf({ name, text }: SettingsFile): unknown {
   if (!isSettingsFile(name)) throw new SettingsError(`${name} does not end with .yml, .yaml or .toml`);
   if (text.length > maxFileLength) throw new SettingsError(`${name} is larger than ${maxFileLength / 1024} KiB`);
+  if (nestingOf(text) > maxBrackets) throw new SettingsError(`${name} has too many brackets that are not closed`);
   const isToml = /\.toml$/i.test(name);
   try {
     const content = text.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
@@ -90,6 +92,16 @@ function documentOf({ name, text }: SettingsFile): unknown {
       `${name} is not valid ${isToml ? "TOML" : "YAML"}${line === undefined ? "" : ` in line ${line}`}`,
     );
   }
+}
+
+/** The YAML parser takes seconds for thousands of open brackets. Those in strings count too. */
+function nestingOf(text: string): number {
+  let [depth, deepest] = [0, 0];
+  for (const [bracket] of text.matchAll(/[[\]{}]/g)) {
+    depth = "[{".includes(bracket) ? depth + 1 : Math.max(0, depth - 1);
+    deepest = Math.max(deepest, depth);
+  }
+  return deepest;
 }
 
 /** The options below a name, without that name. */

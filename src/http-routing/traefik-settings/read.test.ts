@@ -113,6 +113,7 @@ test("invalid files are refused with the reason", () => {
     [['http: { middlewares: { a: { ipAllowList: { sourceRange: "{{ env "LAN" }}" } } } }'], /uses the variable LAN/],
     [["http: &a { b: *a }"], /20 levels/],
     [[["a0: &a0 [x]", ...levels].join("\n")], /not valid YAML/],
+    [["[".repeat(40_000)], /too many brackets/],
     [["#".repeat(300_000)], /larger than 256 KiB/],
   ];
   for (const [texts, message] of refused) assert.throws(() => fromFiles(...texts), message);
