@@ -1,7 +1,7 @@
 // Brings one combination up, and lets its event happen.
 import { eventually, scaledTimeout } from "../support/lab.ts";
 import { lookUp, type Query } from "./clients.ts";
-import { docker, type Hosts, type Role, roles, runIn } from "./hosts.ts";
+import { docker, type Host, type Hosts, nft, type Role, roles } from "./hosts.ts";
 import { multicastGroup, partnerName } from "./layout.ts";
 import { configureLinks, outsideNamespace } from "./outside.ts";
 import type { Scenario } from "./paths.ts";
@@ -42,7 +42,9 @@ export async function deploy(setup: Setup, cleanup: AsyncDisposableStack): Promi
   for (const { namespace } of Object.values(clients)) {
     for (const address of ["0.0.0.0", "::"]) servers.echo({ namespace, address });
   }
-  if (combination.egress === "service") await runIn((await taskOn("worker", names.vpn)).namespace, "nft", masquerade);
+  if (combination.egress === "service") {
+    await nft(hosts.worker, masquerade, (await taskOn("worker", names.vpn)).namespace);
+  }
   if (combination.labels === "added") await addLabels(hosts, setup);
   if (combination.tunnels === "on") await untilTunnelsFit(hosts, combination);
 
@@ -91,7 +93,7 @@ export async function causeEvent(deployment: Deployment): Promise<Deployment> {
       await Promise.all(roles.map((role) => hosts[role].restartDaemon()));
       return deployment;
     case "flush":
-      await Promise.all(roles.map((role) => flushRules(hosts[role].namespace)));
+      await Promise.all(roles.map((role) => flushRules(hosts[role])));
       return deployment;
     case "update": {
       await docker(hosts.manager, "service", "update", "--detach", "--force", layout.names.server);
@@ -101,9 +103,9 @@ export async function causeEvent(deployment: Deployment): Promise<Deployment> {
   }
 }
 
-async function flushRules(namespace: string): Promise<void> {
-  const tables = async () => new Set((await runIn(namespace, "nft", "list tables")).match(/\S+ weft\S*/g));
+async function flushRules(host: Host): Promise<void> {
+  const tables = async () => new Set((await nft(host, "list tables")).match(/\S+ weft\S*/g));
   const before = await tables();
-  await runIn(namespace, "nft", "flush ruleset");
+  await nft(host, "flush ruleset");
   await eventually("the tables are back", scaledTimeout(30_000), async () => before.isSubsetOf(await tables()));
 }

@@ -65,6 +65,11 @@ export function runIn(namespace: string, ...words: readonly string[]): Promise<s
   return succeeds(words.join(" "), () => command(["nsenter", `--net=${namespace}`, ...words]));
 }
 
+/** Runs the host's own nft, because an older one may crash at the tables that a newer one has made. */
+export function nft(host: Host, script: string, namespace = host.namespace): Promise<string> {
+  return runIn(namespace, `--root=${host.root}`, "nft", script);
+}
+
 /** Runs the lines as commands of `ip`. */
 export function ipBatch(namespace: string, lines: readonly string[]): Promise<string> {
   const input = `${lines.join("\n")}\n`;

@@ -54,7 +54,8 @@ export async function compareDoctor(deployment: Deployment): Promise<readonly st
   const ofKernel = deployment.combination.kernel === "user namespace" && "WEFT350";
   const onHosts = nodesOf(hosts).map(async (host) => {
     const { findings } = await request<DoctorReport>(host, "/weft/doctor");
-    const unexpected = findings.filter(({ code }) => !ofThisMachine.has(code) && code !== ofKernel);
+    // WEFT315 depends on the updates that the distribution has released since the host was made.
+    const unexpected = findings.filter(({ code }) => !ofThisMachine.has(code) && ![ofKernel, "WEFT315"].includes(code));
     return unexpected.map(
       ({ code, what, evidence }) => `weft doctor on ${host.address}: ${code} ${what} (${evidence.join("; ")})`,
     );

@@ -23,7 +23,7 @@ test("three unlike hosts, all managers", async (t) => {
   const all = [ubuntu, rhel, plain];
   const setUp = async (host: BootedHost, makeUnlike: typeof makeLikeRhel, file: RegExp) => {
     await makeUnlike(host, "haproxy wireguard-go");
-    assert.match(await host.ok("systemctl disable --now haproxy; sh dist/install.sh 2>&1"), file);
+    assert.match(await host.ok("systemctl mask --now haproxy; sh dist/install.sh 2>&1"), file);
     await importToolbox(host);
   };
   await Promise.all([
