@@ -40,13 +40,21 @@ export async function loadCipher(): Promise<void> {
 
 type Docker = (...args: readonly string[]) => Promise<string>;
 
-/** Joins a swarm. An engine stops waiting after 20 s and goes on in the background, which is what happens here. */
+export function initSwarm(manager: Docker, address: string): Promise<void> {
+  return enterSwarm(manager, ["init", "--advertise-addr", address]);
+}
+
 export async function joinSwarm(worker: Docker, manager: Docker, address: string): Promise<void> {
   const token = await manager("swarm", "join-token", "-q", "worker");
-  await worker("swarm", "join", "--token", token, `${address}:2377`).catch((error: Error) => {
+  await enterSwarm(worker, ["join", "--token", token, `${address}:2377`]);
+}
+
+/** An engine stops waiting after 20 s and goes on in the background, which is what happens here. */
+async function enterSwarm(node: Docker, words: readonly string[]): Promise<void> {
+  await node("swarm", ...words).catch((error: Error) => {
     if (!error.message.includes("Timeout was reached before node joined")) throw error;
   });
   await eventually("the node is in the swarm", scaledTimeout(20_000), async () => {
-    return (await worker("info", "-f", "{{.Swarm.LocalNodeState}}")) === "active";
+    return (await node("info", "-f", "{{.Swarm.LocalNodeState}}")) === "active";
   });
 }

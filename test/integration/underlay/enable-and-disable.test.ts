@@ -2,8 +2,9 @@
 import "../../support/etcd.ts";
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { marks } from "../../../src/kernel/mod.ts";
 import { type Dockerd, plugIn, withDockerd } from "../../support/dockerd.ts";
-import { must, weft } from "../../support/doctor.ts";
+import { found, must, weft } from "../../support/doctor.ts";
 import { Internet, publicAddress } from "../../support/internet.ts";
 import { command, eventually, restart, type TestLab, withLab } from "../../support/lab.ts";
 import {
@@ -158,6 +159,16 @@ u = s.socket(type=s.SOCK_DGRAM); u.bind((sys.argv[1], 7)); u.sendto(b"x", ("${ta
       });
     }
     assert.deepEqual(await wire.frames(), []);
+  });
+
+  await t.test("the doctor sees packets with the mark of encrypted networks that miss the tunnels", async () => {
+    const router = "$(ip route show default | cut -d' ' -f3)";
+    await eventually("the doctor finds them", 0, async () => {
+      const ping = lab.inHost(2, "sh", "-c", `ping -q -m ${marks.encrypt.value} -i 0.1 -w 10 ${router}`);
+      const [codes] = await Promise.all([found(lab, 2), ping]);
+      return codes.includes("WEFT704");
+    });
+    assert.ok(!(await found(lab, 2)).includes("WEFT704"));
   });
 
   await t.test("a host behind NAT becomes a manager, and answers for the swarm", async () => {
