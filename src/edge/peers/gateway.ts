@@ -68,8 +68,8 @@ export class Gateway implements AsyncDisposable {
 
   /** @throws {EngineError} `unsupported` if this host cannot be a gateway. */
   async publicKey(): Promise<string> {
+    requireHeaderWrites(this.#deps.kernel, "translate peers' addresses");
     checkWireGuard();
-    requireHeaderWrites(this.#deps.kernel, "be a gateway for peers");
     return (await this.#ownKey()).publicKey;
   }
 

@@ -41,8 +41,8 @@ export function underlayControl(parts: {
     here,
     async enable(request) {
       await administration.inspect();
-      checkWireGuard();
       checkTunnelSupport(parts.kernel);
+      checkWireGuard();
       await administration.enableUnderlay(request);
     },
     disable: () => administration.disableUnderlay(),

@@ -5,7 +5,7 @@ import { mostFeatures } from "../../connectivity/conditions.ts";
 import { hostsOfLab, request } from "../../connectivity/hosts.ts";
 import { testCombinations } from "../../connectivity/suite.ts";
 import { formSwarm } from "../../support/app-image.ts";
-import { found } from "../../support/doctor.ts";
+import { found, weft } from "../../support/doctor.ts";
 import { command, eventually, succeeds, withLab } from "../../support/lab.ts";
 
 // Older kernels forbid less.
@@ -54,6 +54,11 @@ test("a lab in a user namespace", async (t) => {
     await t.test("what the kernel forbids is refused, and the doctor names it", async () => {
       const refusal = /this host cannot have WireGuard tunnels: .* in a user namespace/;
       await assert.rejects(request(hosts.manager, "/weft/underlay/enable", {}), refusal);
+      const daemon = `DOCKER_HOST=unix://${socket}`;
+      await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
+      const { stderr } = await command(["env", daemon, ...weft, "peer", "add", "laptop", "--network", "cloth"]);
+      assert.match(stderr, /cannot be a gateway: .* in a user namespace/);
+      await lab.ok(1, "network", "rm", "cloth");
       assert.deepEqual(await found(lab, 1), ["WEFT350"]);
     });
 
