@@ -82,6 +82,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
         isRepeated: true,
       },
       "dry-run": { about: "list each route as served or not, and change nothing" },
+      json: { about: "print JSON", requires: ["dry-run"] },
       entrypoint: {
         value: "NAME=PORT,...",
         about: "the port, or ADDRESS:PORT, of each entry point that Traefik's labels name; '' for none",
@@ -108,7 +109,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
       if (["dry-run", "traefik-service", "traefik-file"].some(given.has)) {
         const preview = await callWeft("POST /weft/http/preview", { body }, signal);
         if (given.has("dry-run")) {
-          process.stdout.write(formatPreview(preview));
+          print(formatPreview(preview), preview, given.has("json"));
           return 0;
         }
       }
