@@ -31,8 +31,7 @@ test("three unlike hosts, all managers", async (t) => {
     setUp(rhel, makeLikeRhel, /installing .*\.rpm$/m),
     setUp(plain, removePackageManager, /installing .*\.tar\.gz$/m),
   ]);
-  await ubuntu.ok("ufw allow in on weft-wg");
-  await rhel.ok("firewall-cmd --permanent --zone=trusted --add-interface=weft-wg; firewall-cmd --reload");
+  await openFirewalls({ ubuntu, rhel });
   const untilComplete = async () => {
     for (const host of all) await host.until(voters, "Ready Leader\nReady Reachable\nReady Reachable");
   };
@@ -53,6 +52,16 @@ test("three unlike hosts, all managers", async (t) => {
     await testCombinations(inner, await hostsOf(rhel, plain, ubuntu), combinations);
   });
 });
+
+/** Opens what the manual names for tunnels, peers and relayed IPv6 clients. The published ports stay closed for IPv4. */
+async function openFirewalls({ ubuntu, rhel }: Readonly<Record<"ubuntu" | "rhel", BootedHost>>): Promise<void> {
+  await ubuntu.ok(`ufw allow in on weft-wg; ufw allow 51821/udp
+    for protocol in tcp udp; do ufw allow proto $protocol to ::/0 port 80,8000:9099; done`);
+  await rhel.ok(`firewall-cmd --permanent --zone=trusted --add-interface=weft-wg
+    firewall-cmd --permanent --add-port=51821/udp
+    firewall-cmd --permanent --add-rich-rule="rule family=ipv6 port port="{80,8000-9099}" protocol="{tcp,udp}" accept"
+    firewall-cmd --reload`);
+}
 
 async function hostsOf(manager: BootedHost, worker: BootedHost, other: BootedHost): Promise<Hosts> {
   const router = { namespace: namespacePath(await manager.router()), link: "bridge0" };
