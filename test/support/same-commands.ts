@@ -3,6 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { command } from "./lab.ts";
+import { openStatusRecorder } from "./status-recorder.ts";
 
 /**
  * Commands about one subject, one per line, which `sh` runs in order. `#` begins a remark. `$D` is a directory of the
@@ -11,13 +12,15 @@ import { command } from "./lab.ts";
 export interface Script {
   readonly name: string;
   readonly lines: string;
+  /** Whether the HTTP statuses of errors are compared too. */
+  readonly withStatuses?: boolean;
 }
 
 /** A difference that is natural, or where ours is better. */
 export interface Tolerated {
   /** Matches the commands in question; undefined for all. */
   readonly at?: RegExp;
-  /** Matches a differing line: `stdout | …`, `stderr | …`, `code | …`. */
+  /** Matches a differing line: `stdout | …`, `stderr | …`, `code | …`, `status | …`. */
   readonly line: RegExp;
   readonly why: string;
 }
@@ -56,10 +59,13 @@ async function runAll(scripts: readonly Script[], socket: string): Promise<reado
   const outcomes: Outcome[] = [];
   const directory = await mkdtemp(join(tmpdir(), "weft-same-"));
   try {
-    for (const { lines } of scripts) {
+    for (const { lines, withStatuses } of scripts) {
+      await using recorder = withStatuses === true ? await openStatusRecorder(socket) : undefined;
       for (const line of lines.split("\n").map((text) => text.trim())) {
         if (line === "" || line.startsWith("#")) continue;
-        outcomes.push({ line, said: await run(line, socket, directory) });
+        const said = await run(line, recorder?.socket ?? socket, directory);
+        const statuses = recorder?.take().map((status) => `status | ${status}`) ?? [];
+        outcomes.push({ line, said: [...said, ...statuses] });
       }
     }
   } finally {
@@ -93,6 +99,7 @@ function normal(text: string): string {
       .replace(/\b(?=[0-9a-f]*\d)[0-9a-f]{12}\b/g, "<short>")
       .replace(/\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?( ?(Z|[+-]\d\d:?\d\d))?( UTC)?/g, "<time>")
       .replace(/\b(About |Less than )?(an?|\d+) (seconds?|minutes?|hours?)( ago)?\b/g, "<while>")
+      .replace(/\bveth[0-9a-f]{7}\b/g, "veth")
       .replace(/\b([0-9a-f]{2}:){5}[0-9a-f]{2}\b/g, "<mac>")
       .replace(/\b(3[2-9]|[45]\d|6[0-5])\d{3}\b/g, "<port>")
   );

@@ -13,6 +13,8 @@ import { flagsOfHost, networkFlags, runFlags, serviceFlags, volumeFlags } from "
 import { script as images } from "./differential/images.ts";
 import { script as networks } from "./differential/networks.ts";
 import { script as ports } from "./differential/ports.ts";
+import { script as starts } from "./differential/starts.ts";
+import { logTags } from "./differential/templates.ts";
 import { tolerated } from "./differential/tolerated.ts";
 import { script as volumes } from "./differential/volumes.ts";
 
@@ -35,7 +37,7 @@ test("commands are answered by weftd as by dockerd 28", { timeout: 1_800_000 }, 
   await withDockerd({ name: "wcpdk28", version: "28" }, async (dockerd) => {
     await withLab("wcpdiff", 1, async (lab) => {
       const sockets = { theirs: dockerd.socket, ours: lab.host(1).socket };
-      for (const script of [...flagsOfHost, ports, networks, files, volumes, containers, images]) {
+      for (const script of [...flagsOfHost, starts, logTags, ports, networks, files, volumes, containers, images]) {
         await t.test(script.name, async () => {
           assert.deepEqual(await differences([script], sockets, tolerated), [], "dockerd's lines (-), and ours (+)");
         });

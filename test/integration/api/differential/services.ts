@@ -1,5 +1,6 @@
 import type { Script } from "../../../support/same-commands.ts";
 import { flagsOfServices, keysOfStacks } from "./flags.ts";
+import { secondConnect } from "./starts.ts";
 
 const curl = `curl -s --unix-socket \${DOCKER_HOST#unix://}`;
 const get = (path: string, method = "GET") => `${curl} -X ${method} 'http://x/v1.47${path}'`;
@@ -322,6 +323,7 @@ const end = `
 export const scripts: readonly Script[] = [
   { name: "swarm", lines: swarm },
   { name: "secrets and configs", lines: `${secretsAndConfigs}\n${objects}` },
+  secondConnect,
   { name: "refused services", lines: refused.join("\n") },
   { name: "services", lines: life },
   { name: "changes", lines: changes },

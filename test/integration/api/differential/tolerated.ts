@@ -48,6 +48,7 @@ const better: readonly Tolerated[] = [
   { at: /--network host --sysctl/, line: /not allowed in host network namespace/, why: "told by create" },
   { at: /--link-local-ip 10/, line: /invalid link local IP address/, why: "told by create" },
   { at: /--log-opt/, line: /stderr \| docker: Error/, why: "told by create" },
+  { at: /split \.Name/, line: /index out of range/, why: "our words for a wrong template; logs can be read" },
   { at: /--sysctl net\.nosuch/, line: /net.nosuch/, why: "written by us, not by the runtime" },
   { at: /--storage-opt/, line: /storage-opt is/, why: "the same, of another kind of storage" },
   { at: /--blkio-weight/, line: /./, why: "wrong also where the kernel has no such limit" },
