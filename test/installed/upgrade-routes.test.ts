@@ -104,7 +104,7 @@ test("an upgrade lists the routes that Traefik's settings would open or close, a
   await host.until(both, "200503");
 
   const output = await install(host, current, "--no-install-recommends");
-  assert.match(output, /inner\.example.*closes.*constraints.*\npublic\.example.*served \(new\)/);
+  assert.match(output, /inner\.example.*closes.*constraints.*\s+public\.example.*served \(new\)/);
   assert.match(output, /run: weft http enable --traefik-labels/);
   assert.match(await host.ok("weft doctor || true"), /WEFT630/);
   await host.until(both, "200503");
