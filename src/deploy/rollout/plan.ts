@@ -63,7 +63,7 @@ export function checkStack(stack: Stack, swarm: SwarmState): readonly Finding[] 
   });
   const modes = stack.services.flatMap(({ name, spec }) => {
     const [deployed] = Object.keys(findService(swarm, spec.Name)?.Spec.Mode ?? spec.Mode);
-    if (deployed === undefined || deployed in spec.Mode) return [];
+    if (deployed === undefined || Object.hasOwn(spec.Mode, deployed)) return [];
     const text = `a swarm cannot change it from ${deployed}: run 'docker service rm ${spec.Name}' first`;
     return { owner: `service ${name}`, key: "mode", text };
   });
