@@ -1,6 +1,7 @@
 import type { Script } from "../../../support/same-commands.ts";
 import { flagsOfServices, keysOfStacks } from "./flags.ts";
 import { secondConnect } from "./starts.ts";
+import { serviceTemplates } from "./templates.ts";
 
 const curl = `curl -s --unix-socket \${DOCKER_HOST#unix://}`;
 const get = (path: string, method = "GET") => `${curl} -X ${method} 'http://x/v1.47${path}'`;
@@ -323,6 +324,7 @@ const end = `
 export const scripts: readonly Script[] = [
   { name: "swarm", lines: swarm },
   { name: "secrets and configs", lines: `${secretsAndConfigs}\n${objects}` },
+  serviceTemplates,
   secondConnect,
   { name: "refused services", lines: refused.join("\n") },
   { name: "services", lines: life },
