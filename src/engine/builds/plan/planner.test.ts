@@ -332,3 +332,9 @@ describe("planBuild()", () => {
     assert.throws(() => planOf(later, { target: "0" }), { message });
   });
 });
+
+it("the order in which a client sends labels does not change the configuration", () => {
+  const configFor = (labels: Readonly<Record<string, string>>) =>
+    JSON.stringify(planOf("FROM scratch", { labels }).result);
+  assert.equal(configFor({ b: "2", a: "1" }), configFor({ a: "1", b: "2" }));
+});

@@ -57,7 +57,10 @@ export function planBuild(dockerfile: Dockerfile, request: PlanRequest): Planned
   if (request.hasAllStages === true) for (const { index } of dockerfile.stages) planner.visit(index);
   if (planner.missing.length > 0 || target.state === undefined) return { kind: "missing", images: planner.missing };
   const { config, author } = target.state.settings;
-  const Labels = { ...config.Labels, ...request.labels };
+  // Compose sends its labels in random order, which must not change the image's id.
+  const Labels = Object.fromEntries(
+    Object.entries({ ...config.Labels, ...request.labels }).sort(([a], [b]) => (a < b ? -1 : 1)),
+  );
   const result = { author, config: Object.keys(Labels).length === 0 ? config : { ...config, Labels } };
   let count = 0;
   const numbered = <T extends { readonly task: BuildTask }>(one: T): T => {
