@@ -13,7 +13,8 @@ import { hasTraefik } from "./labels/traefik.ts";
 import { parseCluster } from "./labels/values.ts";
 import { readDrainMs, readWeftLabels } from "./labels/weft.ts";
 import { withOwnLabels } from "./labels/weft-entries.ts";
-import type { Entry, EntryOptions, LabelProblem, Reading, RoutedService } from "./model.ts";
+import { hasSignIn } from "./labels/weft-middlewares.ts";
+import type { Entry, EntryOptions, LabelProblem, Match, Reading, RoutedService } from "./model.ts";
 import { certificateLabel } from "./node-messages.ts";
 import { networksOf, peersOf } from "./peers.ts";
 import {
@@ -125,8 +126,24 @@ function readLabels({ facts, peers }: Caller, serving: Serving): ReadLabels {
       faults: problems,
     };
   } catch (error) {
-    return { entries: [], faults: [...problems, ...requested.map((entry) => problemOf(entry, messageOf(error)))] };
+    // Otherwise the paths of a protected route would go to an open route of the same host name.
+    const guarded = requested.filter(({ middlewares }) => hasSignIn(labels) || middlewares !== undefined).map(matchOf);
+    const closed = [...guarded, ...readings.flatMap((reading) => reading.closed ?? [])];
+    const faults = [...problems, ...requested.map((entry) => problemOf(entry, messageOf(error)))];
+    return { entries: [], ...(closed.length > 0 && { closed }), faults };
   }
+}
+
+function matchOf({ hosts, path, isPartial, conditions, priority, needsTls, byTls }: Entry): Match {
+  return {
+    hosts,
+    path,
+    ...(isPartial && { isPartial }),
+    ...(conditions && { conditions }),
+    ...(priority !== undefined && { priority }),
+    ...(needsTls && { needsTls }),
+    ...(byTls && { byTls }),
+  };
 }
 
 function problemOf({ hosts, path }: Entry, reason: string): LabelProblem {

@@ -41,6 +41,14 @@ function read(
 const router = ["routers.r.rule=Host(`a.example`)", "routers.r.middlewares=m"];
 const hash = "{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=";
 
+test("an invalid label closes a route with a sign-in, and only drops an open one", () => {
+  const route = ["com.docker.lb.hosts=a.example", "com.docker.lb.context_root=/admin"];
+  for (const invalid of [["weft.http.users=ann:plain"], [`weft.http.users=ann:${hash}`, "weft.http.rate=x"]]) {
+    assert.deepEqual(read([...route, ...invalid]).service.closed, [{ hosts: ["a.example"], path: "/admin" }]);
+  }
+  assert.equal(read([...route, "weft.http.rate=x"]).service.closed, undefined);
+});
+
 test("host names and prefixes go into maps, and the rest of a rule becomes conditions", () => {
   const routes = (rule: string) =>
     matchesOf(parseRule("rule", rule), { isExact: false }).map(({ hosts, path, conditions = [] }) =>
@@ -143,7 +151,7 @@ test("a sign-in is found by name or alias, first on the service's own networks",
   ];
   const found = (name: string, ...others: readonly (typeof near)[]) => {
     const { service: routed, faults } = read(lines(name), others);
-    const [callee] = routed.entries[0]?.middlewares?.map(calleeOf) ?? [];
+    const callee = routed.entries[0]?.middlewares?.map(calleeOf).find((one) => one !== undefined);
     return faults[0]?.reason ?? Object.values(callee?.target ?? callee?.outside ?? {}).join();
   };
   assert.equal(found("auth", far, near), "a_auth,front,9091");

@@ -24,7 +24,14 @@ export const headerLabels = { request: `${prefix}request-header.`, response: `${
 /** The header in which tasks get the name of a user with a password. Authelia uses the same. */
 const userHeader = "remote-user";
 /** Authelia's, authentik's and oauth2-proxy's headers. */
-const usualIdentity = withUnderscores("^(remote-(user|groups|name|email)$|x-authentik-|x-auth-request-)");
+const usualIdentity = withUnderscores(
+  "^(remote-(user|groups|name|email)$|x-forwarded-(user|groups|email|preferred-username)$|x-authentik-|x-auth-request-)",
+);
+const signInLabels = [`${prefix}users`, `${prefix}auth`];
+
+export function hasSignIn(labels: Readonly<Record<string, string>>): boolean {
+  return signInLabels.some((label) => Object.hasOwn(labels, label));
+}
 
 /**
  * Reads Weft's own labels for middlewares. Their order is fixed: headers and error pages also apply to refusals,
@@ -62,6 +69,8 @@ export function readOwnMiddlewares(caller: Caller): readonly Middleware[] {
       return [{ kind: "error-pages", callee, path, statuses, rewrites: [] }];
     }),
     ...read("rate", rateLimit),
+    // Applications believe these, whichever of them the sign-in sets.
+    ...(hasSignIn(labels) ? [{ kind: "drop-identity", names: [], pattern: usualIdentity } as const] : []),
     ...read("users", (label, text) => [
       { kind: "passwords", users: parseUsers(label, text), realm: "restricted", userHeader, removesHeader: true },
     ]),

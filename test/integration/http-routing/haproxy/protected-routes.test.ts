@@ -282,14 +282,15 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
     });
     const url = "https://secure.example/x";
     const origin = "https://one.example";
-    const { headers, seen } = await ask({ url, headers: { ...signedIn, origin, "x-authentik-username": "root" } });
+    const forged = { "x-authentik-username": "root", "x-forwarded-user": "root" };
+    const { headers, seen } = await ask({ url, headers: { ...signedIn, origin, ...forged } });
     const got = ["strict-transport-security", "access-control-allow-origin", "x-out"].map((name) =>
       headers[name]?.join(),
     );
     assert.deepEqual(got, ["max-age=31536000; includeSubDomains", origin, "2"]);
     assert.deepEqual(
-      ["remote-user", "x-in", "x-authentik-username"].map((name) => seen?.headers[name]?.join()),
-      ["ann", "1", undefined],
+      ["remote-user", "x-in", ...Object.keys(forged)].map((name) => seen?.headers[name]?.join()),
+      ["ann", "1", undefined, undefined],
     );
     assert.equal(
       await outcome({ url: `OPTIONS ${url}`, headers: { origin, "access-control-request-method": "PUT" } }),
