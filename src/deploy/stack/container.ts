@@ -47,9 +47,9 @@ function commandOf({ entrypoint, command }: ComposeService) {
   return { Command: command?.length ? command : [""] };
 }
 
-/** A swarm expands Go templates in variables, and compose does not. Only those about the task keep that meaning. */
+/** A swarm expands Go templates in variables, and compose does not. Only plain fields of the task keep that meaning. */
 function quoteTemplates(value: string): string {
-  return /\{\{[^}]*\.(?:Service|Node|Task)\./.test(value) ? value : value.replaceAll("{{", '{{"{{"}}');
+  return value.replace(/\{\{(?! *\.(?:Service|Node|Task)\.[\w.]+ *\}\})/g, '{{"{{"}}');
 }
 
 const securityOptions = new Map<string, object>([

@@ -97,6 +97,11 @@ test("other data gives a secret another name", () => {
   assert.notEqual(nameFor("one"), nameFor("two"));
 });
 
+test("only a task's fields are templates in variables", () => {
+  const { spec } = web({ environment: { A: "{{.Task.Slot}} {{name}}" } });
+  assert.deepEqual(spec.TaskTemplate.ContainerSpec["Env"], ['A={{.Task.Slot}} {{"{{"}}name}}']);
+});
+
 test("labels for policy and routes move to the service", () => {
   const { spec } = web({ labels: { "weft.allow.from": "app", "traefik.enable": "true", team: "a" } });
   assert.partialDeepStrictEqual(spec.Labels, { "weft.allow.from": "app", "traefik.enable": "true" });
