@@ -63,6 +63,8 @@ export function prepareCoverage(): Readonly<Record<string, string>> {
   }
   return {
     WEFT_COVERAGE: coveragePaths.directory,
+    // npm gets the option too, and the machine's Node may be too old for it.
+    PATH: `${dirname(process.execPath)}:${process.env["PATH"]}`,
     NODE_OPTIONS: `${process.env["NODE_OPTIONS"] ?? ""} --import=${new URL("register.ts", import.meta.url)}`,
   };
 }
