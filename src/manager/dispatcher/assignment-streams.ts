@@ -32,6 +32,7 @@ export interface StreamReceiver {
 interface OpenStream {
   /** The unsent assignments for every node, by the id of their object; undefined if the agent takes none. */
   readonly shared: Map<string, AssignmentChange> | undefined;
+  readonly sent: WorkerAssignments;
   readonly dirty: Set<string>;
   /** The objects that may have to be sent to HTTP proxies. */
   readonly touched: Set<Touched>;
@@ -67,10 +68,10 @@ export class AssignmentStreams {
   async *stream(worker: StreamReceiver, until: AbortSignal): AsyncGenerator<AssignmentsMessage> {
     const { nodeId, isOurs, takesShared = false } = worker;
     const shared = takesShared ? new Map<string, AssignmentChange>() : undefined;
-    const stream: OpenStream = { shared, dirty: new Set(), touched: new Set(), wakeup: new Wakeup() };
+    const sent = new WorkerAssignments(nodeId);
+    const stream: OpenStream = { shared, sent, dirty: new Set(), touched: new Set(), wakeup: new Wakeup() };
     this.#add(nodeId, stream);
     try {
-      const sent = new WorkerAssignments(nodeId);
       let sequence = 0;
       const all = this.#objects.tasksOf("node", nodeId).map(({ id }) => id);
       const first = takesShared ? allSharedAssignments(this.#objects) : [];
@@ -92,7 +93,8 @@ export class AssignmentStreams {
   }
 
   #markTouched(one: Touched): void {
-    for (const { touched, wakeup } of [...this.#open.values()].flatMap((streams) => [...streams])) {
+    for (const { sent, touched, wakeup } of [...this.#open.values()].flatMap((streams) => [...streams])) {
+      if (!sent.hasProxy) continue;
       touched.add(one);
       wakeup.notify();
     }

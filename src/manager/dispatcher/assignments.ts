@@ -47,6 +47,11 @@ export class WorkerAssignments {
     this.#nodeId = nodeId;
   }
 
+  /** Without a proxy the node needs no routes. It gets all of them with its first one. */
+  get hasProxy(): boolean {
+    return this.#proxies.size > 0;
+  }
+
   /**
    * The changes that the worker needs for these tasks. Secrets and configs come before their tasks, and are removed
    * after them.
