@@ -189,7 +189,7 @@ test("what cannot be prepared is rejected, with the reason", async () => {
   noImage.stop.abort();
 });
 
-test("a rejected task reports when what it lacked is here: its image, and a directory of the host", async () => {
+test("a rejected task reports when what it lacked is here: its image, and a directory of the host", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "we-lacks-"));
   try {
     const source = join(directory, "a/b");
@@ -205,7 +205,10 @@ test("a rejected task reports when what it lacked is here: its image, and a dire
         throw new EngineError("not-found", "manifest unknown");
       };
     });
+    const listen = t.mock.method(fake.imageEvents, "listen");
     const { err } = await until(TaskState.REJECTED);
+    // By then the runner has found out what is missing.
+    await t.waitFor(() => assert.equal(listen.mock.callCount(), 1), { timeout: 60_000 });
     fake.load();
     mkdirSync(join(directory, "a"));
     await new Promise((resolve) => setImmediate(resolve));
