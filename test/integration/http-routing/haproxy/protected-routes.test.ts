@@ -336,14 +336,14 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
 
   await t.test("a task that fails its health check gets no requests", async () => {
     const services = { a: own("a.example", { health: "/health" }), b: own("a.example", { health: "/health" }) };
-    const onlyA = async () =>
-      (await Promise.all(["a.example/", "a.example/", "a.example/"].map(outcome))).every((one) => one === "200 a");
+    const outcomes = async () => new Set(await Promise.all(Array.from({ length: 3 }, () => outcome("a.example/"))));
+    const onlyA = new Set(["200 a"]);
     await serve(services);
-    await eventually("b is left out", 10_000, onlyA);
+    await eventually("b is left out", 10_000, async () => (await outcomes()).isSubsetOf(onlyA));
     const pid = await site.pid();
     await serve(services, ["a", "b"]);
     await serve(services);
-    assert.ok(await onlyA());
+    assert.deepEqual(await outcomes(), onlyA);
     assert.equal(await site.pid(), pid);
   });
 
