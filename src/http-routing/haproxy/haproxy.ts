@@ -12,7 +12,7 @@ import { certificatesText, type MapFile, type Maps, mapCommands, mapFiles, mapsO
 import { Processes } from "./processes.ts";
 import { readRefusal } from "./refusal.ts";
 import { scriptText } from "./script.ts";
-import { beginsDown, firstCheckMs, type ProxyServer, serverCommands } from "./server.ts";
+import { beginsDown, firstCheckMs, type ProxyServer, readyCommands, serverCommands } from "./server.ts";
 import type { ProxySettings } from "./settings.ts";
 
 export interface HaproxyOptions {
@@ -271,7 +271,8 @@ export class Haproxy {
     for (const task of tasks) {
       if (known.has(task.name)) continue;
       const server = `${slot}/${task.name}`;
-      if (await this.#draining.stays(server)) await this.#command(`set server ${server} state ready`, "", signal);
+      const resuming = readyCommands(server, { isDown: backend.options.healthCheck !== undefined });
+      if (await this.#draining.stays(server)) await this.#command(resuming.join(";"), "", signal);
       else await this.#addServer(slot, backend, task, signal);
       this.#servers.set(slot, known.set(task.name, task));
     }
@@ -285,6 +286,8 @@ export class Haproxy {
       await this.#command(serverCommands(slot, task, options).join(";"), registered, signal);
       // If this took longer, HAProxy may have missed the moment for its first check of the server.
       if (!beginsDown(options) || clock.now() - began < firstCheckMs) return;
+      // A health check is repeated in any case.
+      if (options.healthCheck !== undefined) return;
       if (attempt === maxAttempts) return await this.#command(`set server ${server} health up`, "", signal);
       await this.#command(`set server ${server} state maint;del server ${server}`, "Server deleted", signal);
     }

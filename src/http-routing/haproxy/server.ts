@@ -41,10 +41,14 @@ export function serverCommands(slot: string, task: ProxyServer, options: EntryOp
     // This comes before the server is enabled, otherwise the server gets no cookie.
     ...(hasCookie ? [`enable dynamic-cookie backend ${slot}`] : []),
     ...(isDown || outage !== undefined ? [`enable health ${server}`] : []),
-    // These commands leave no moment in which the server gets requests without a check.
-    ...(isDown ? [`set server ${server} state drain`, `set server ${server} health down`] : []),
-    `set server ${server} state ready`,
+    ...readyCommands(server, { isDown }),
   ];
+}
+
+/** The commands that end a server's maintenance. With `isDown` it gets no request before it has passed a check. Pure. */
+export function readyCommands(server: string, { isDown }: { readonly isDown: boolean }): readonly string[] {
+  const states = [...(isDown ? ["state drain", "health down"] : []), "state ready"];
+  return states.map((state) => `set server ${server} ${state}`);
 }
 
 /** The words after a server's address, in the configuration and in `add server`. Pure. */
