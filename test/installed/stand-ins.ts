@@ -24,7 +24,9 @@ export async function makeLikeRhel(host: BootedHost, packages = ""): Promise<voi
   const provided = "/bin/sh, containerd = 1.7, runc = 1.1, nftables, iproute, procps-ng, util-linux, shadow-utils";
   const more = "ca-certificates, libstdc++, glibc = 2.34, system-release, system-release(releasever) = 9";
   await installRpm(host, "base-system", `Provides: ${provided}, ${more}\n%description\n%files`);
-  host.write("/etc/sysctl.d/50-redhat.conf", "net.ipv4.conf.*.rp_filter = 1\n-net.ipv4.conf.all.rp_filter\n");
+  // With MPTCP, NetworkManager would loosen rp_filter on its interfaces.
+  const sysctls = ["net.ipv4.conf.*.rp_filter = 1", "-net.ipv4.conf.all.rp_filter", "-net.mptcp.enabled = 0"];
+  host.write("/etc/sysctl.d/50-redhat.conf", `${sysctls.join("\n")}\n`);
   const addresses = `ipv4.method manual ipv4.addresses ${host.address}/24 ipv4.gateway 10.77.0.1 ipv6.method ignore`;
   const profile = "/etc/NetworkManager/system-connections/eth0.nmconnection";
   await host.ok(`nmcli --offline connection add type ethernet ifname eth0 con-name eth0 ${addresses} >${profile}
