@@ -1,5 +1,6 @@
 // Managers of release 0.2.0 with Debian 12's etcd 3.4 are upgraded, go back, and move to the package's etcd.
 import assert from "node:assert/strict";
+import { basename } from "node:path";
 import { test } from "node:test";
 import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { checkWorkload, startWorkload } from "./docker-workload.ts";
@@ -53,7 +54,7 @@ test("managers keep their data", async (t) => {
     await one.ok("docker network create newer; docker run -d --network newer -v newer:/data --name newer toolbox");
     const before = await one.ok(containers);
     await install(one, released, options);
-    assert.match(await one.ok("weft version"), /23c88544/);
+    assert.match(await one.ok(state), /^Version: 0\.2\.0$/m);
     assert.equal(await one.ok(containers), before);
     await checkWorkload(one, "Weft");
     await checkRecords(one);
@@ -77,6 +78,7 @@ test("managers keep their data", async (t) => {
     ] as const) {
       const before = await host.ok(state);
       await assert.rejects(install(host, file, options), reason);
+      await assert.rejects(host.ok(`cd /opt; dpkg -i ${basename(file)}`), reason);
       assert.equal(await host.ok(state), before);
     }
   });
