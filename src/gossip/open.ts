@@ -351,6 +351,8 @@ class GossipEngine implements Gossip {
   }
 
   #unanswered({ address }: Endpoint): void {
+    // No later exchange with its own address would clear such a failure.
+    if (address === this.#node.config.advertise.address) return;
     const isAlive = this.members().some((member) => member.address === address && member.state === "alive");
     this.#problems.conversed(address, isAlive ? "failed" : "dead");
   }
