@@ -158,7 +158,7 @@ test("logs", async (t) => {
         [["--log-opt", "mode=fast"], /logger: logging mode not supported: fast/],
         [["--log-opt", "max-buffer-size=1m"], /max-buffer-size option is only supported with 'mode=non-blocking'/],
         [["--log-opt", "compress=true"], /compress cannot be true when max-file is less than 2 or max-size is not set/],
-        [["--log-opt", "tag={{json .}}"], /cannot expand/],
+        [["--log-opt", "tag={{nonsense .}}"], /cannot expand/],
       ];
       for (const [options, words] of refused) {
         const { code, stderr } = await lab.docker(1, "create", ...options, "toolbox");

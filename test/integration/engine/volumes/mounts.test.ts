@@ -84,8 +84,9 @@ test("mounts", async (t) => {
             "type=volume,src=vn,dst=/a,volume-subpath=../x",
           ],
           [/No such container: nocont/, "--volumes-from", "nocont"],
-          [/plugin "foo" not found/, "-v", "vn:/a", "--volume-driver", "foo"],
-          [/plugin "foo" not found/, "--mount", "type=volume,src=vn,dst=/a,volume-driver=foo"],
+          // dockerd answers 404 here, which the CLI takes for a missing image unless it may not pull.
+          [/plugin "foo" not found/, "--pull=never", "-v", "vn:/a", "--volume-driver", "foo"],
+          [/plugin "foo" not found/, "--pull=never", "--mount", "type=volume,src=vn,dst=/a,volume-driver=foo"],
           [/invalid option: "foo"/, "--mount", "type=volume,src=vn,dst=/a,volume-opt=foo=bar"],
           [/invalid tmpfs option \["foo" "1"\]/, "--tmpfs", "/a:foo=1"],
         ] as const) {

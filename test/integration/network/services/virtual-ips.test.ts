@@ -349,7 +349,7 @@ inOwnMachine(
       await t.test("avoid nodes that do not answer, unless there are no others", async () => {
         gossip.tell(remoteTask(99).endpointId, remoteTask(99));
         const slots = () =>
-          inside(client, "nft list map ip weft-services slots").match(/10\.9\.0\.5 \. \d+ : \S+/g) ?? [];
+          inside(client, "nft list map ip weft-services slots").match(/10\.9\.0\.5 \. \S+ : \S+/g) ?? [];
         await until(
           async () => slots().join(),
           (all) => all.includes("10.9.0.99"),
@@ -377,7 +377,7 @@ inOwnMachine(
       await t.test("do not notice that weftd starts again", async () => {
         const map = () =>
           inside(client, "nft list table ip weft-services")
-            .match(/10\.9\.0\.\d+ (\. \d+ )?: [^,}]+/g)
+            .match(/10\.9\.0\.\d+ (\. \S+ )?: [^,}]+/g)
             ?.sort();
         const before = map();
         assert.ok(before?.some((one) => one.includes("10.9.0.99")));
