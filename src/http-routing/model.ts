@@ -183,3 +183,6 @@ export interface Reading {
   readonly redirects?: readonly Redirect[];
   readonly faults: readonly LabelProblem[];
 }
+
+/** The label that names the tasks' HTTP port without publishing it. */
+export const namedPortLabel = "weft.port.http";

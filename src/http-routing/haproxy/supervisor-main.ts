@@ -101,7 +101,8 @@ class Supervisor {
     }
     if (code === null) this.#writeStatus("crashed", "");
     else if (code !== 0 && wasNewest) this.#reportRefusal();
-    // One that was killed may have told earlier ones to stop. One that refuses its configuration has not.
+    // A process that was killed may already have asked its predecessors to stop, so it is replaced even if they still
+    // run. One that refused its configuration has not asked them.
     if (code === null || this.#running.length === 0) this.#startAfter(restartMs);
   }
 

@@ -1,4 +1,5 @@
 import { getOwn } from "../../base/records.ts";
+import { namedPortLabel } from "../model.ts";
 import type { TraefikSettings } from "../traefik-settings/model.ts";
 import { LabelError, parsePort } from "./values.ts";
 
@@ -27,9 +28,6 @@ export interface SecretFacts {
   /** Whether the service may use the secret: the service has it, or its stack, or it is a certificate for everybody. */
   readonly isOpen: boolean;
 }
-
-/** The label that names a port without publishing it. */
-const namedPortLabel = "weft.port.http";
 
 /** The port in the label; without one, the port in `weft.port.http`, or else the only published port. */
 export function targetPort(facts: ServiceFacts, label: string, text = getOwn(facts.labels, label)): number {

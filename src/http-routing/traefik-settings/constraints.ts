@@ -1,5 +1,6 @@
 import { parseGoBool } from "../../base/go-values.ts";
 import { getOwn } from "../../base/records.ts";
+import { labelError } from "./label-errors.ts";
 import { SettingsError, type SwarmProvider } from "./model.ts";
 
 type Constraint = (labels: Readonly<Record<string, string>>) => boolean;
@@ -11,7 +12,9 @@ export function whyIgnored(labels: Readonly<Record<string, string>>, provider: S
     return "Traefik exposes only services with the label traefik.enable=true";
   }
   const { constraints } = provider;
-  return parseConstraints(constraints)(labels) ? undefined : `Traefik's constraints leave it out: ${constraints}`;
+  if (!parseConstraints(constraints)(labels)) return `Traefik's constraints leave it out: ${constraints}`;
+  const error = labelError(labels, provider);
+  return error && `Traefik leaves out the whole service: ${error}`;
 }
 
 const maxLength = 2000;

@@ -75,7 +75,10 @@ test("a file provider's configs replace earlier files, and files that cannot be 
 });
 
 test("the middlewares of Traefik's own service are kept if Traefik reads its labels", () => {
-  const labels = { "traefik.http.middlewares.a.compress": "true", "traefik.http.routers.b.rule": "Host(`b`)" };
+  const labels = {
+    "traefik.http.middlewares.a.compress": "true",
+    "traefik.http.services.b.loadbalancer.server.port": "80",
+  };
   assert.deepEqual(fromService({ args }, { labels }).settings.service?.middlewares, {
     "traefik.http.middlewares.a.compress": "true",
   });

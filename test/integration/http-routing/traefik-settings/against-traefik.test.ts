@@ -10,7 +10,7 @@ import { namesFrom } from "../../../../src/http-routing/labels/traefik-names.ts"
 import { TraefikView } from "../../../../src/http-routing/labels/traefik-view.ts";
 import { defaultTraefik, readTraefikSettings } from "../../../../src/http-routing/mod.ts";
 import { ConfigSchema, ServiceSchema } from "../../../../src/wire/gen/swarm_objects_pb.ts";
-import { type Case, cases, services } from "./cases.ts";
+import { type Case, cases, usualServices } from "./cases.ts";
 import { askTraefik, type TraefikRouters } from "./traefik.ts";
 
 const answersFile = new URL("answers.txt", import.meta.url);
@@ -51,7 +51,7 @@ function viewOf({ args = [], env = [], files = {} }: Case): TraefikView {
 }
 
 /** The routers that reach the reader of labels, without those that it refuses for unknown middlewares or TLS options. */
-function linesOfWeft(view: TraefikView): string[] {
+function linesOfWeft(view: TraefikView, { services = usualServices }: Case): string[] {
   const names = view.namesOf(services);
   const routers = services.flatMap((service) => names.routersOf(view.apply(service).labels, "http"));
   return routers.flatMap(({ name, labels }) => {
@@ -71,7 +71,8 @@ function sorted(lines: readonly string[]): string[] {
 if (process.env["WEFT_ASK_TRAEFIK"] === "1") {
   const major = Number(/Version:\s*v?(\d)/.exec(execFileSync("traefik", ["version"], { encoding: "utf8" }))?.[1]);
   for (const [name, given] of Object.entries(cases)) {
-    if (given.version === major) answers.set(name, sorted(linesOfTraefik(await askTraefik(given, services))));
+    if (given.version === major)
+      answers.set(name, sorted(linesOfTraefik(await askTraefik(given, given.services ?? usualServices))));
   }
   const texts = Object.keys(cases).map((name) => [`## ${name}`, ...(answers.get(name) ?? [])].join("\n"));
   writeFileSync(
@@ -84,6 +85,6 @@ for (const [name, given] of Object.entries(cases)) {
   test(`the same routers as in Traefik: ${name}`, () => {
     const expected = answers.get(name) ?? [];
     assert.notDeepEqual(expected, [], "the case is new: ask Traefik with WEFT_ASK_TRAEFIK=1");
-    assert.deepEqual(sorted(linesOfWeft(viewOf(given))), expected);
+    assert.deepEqual(sorted(linesOfWeft(viewOf(given), given)), expected);
   });
 }

@@ -6,6 +6,8 @@ export interface Case {
   readonly env?: readonly string[];
   /** By their path below Traefik's working directory. */
   readonly files?: Readonly<Record<string, string>>;
+  /** In the place of the usual ones. */
+  readonly services?: readonly LabelledService[];
 }
 
 export interface LabelledService {
@@ -28,7 +30,7 @@ function named(name: string, router: Readonly<Record<string, string>> = {}, othe
 
 const { "traefik.enable": _, ...unlisted } = named("unlisted").labels;
 
-export const services: readonly LabelledService[] = [
+export const usualServices: readonly LabelledService[] = [
   named("any", {}, { "traefik.http.middlewares.zip.compress": "true" }),
   named("web", { entrypoints: "web" }),
   named("secure", { entrypoints: "websecure", tls: "true", middlewares: "zip" }),
@@ -48,6 +50,49 @@ export const services: readonly LabelledService[] = [
   named("unqualified", { entrypoints: "websecure", "tls.options": "modern" }),
   service("ruleless", { entrypoints: "web" }),
   service("routerless", {}, { team: "Blue" }),
+];
+
+const { "traefik.http.services.portless.loadbalancer.server.port": _port, ...portless } = named("portless").labels;
+
+/** Each of these labels is added to a service with a correct router. Traefik leaves out some of the services. */
+const addedLabels: readonly Readonly<Record<string, string>>[] = [
+  { "traefik.http.router.x.middlewares": "auth" },
+  { "traefik.http.routers.x.middleware": "auth" },
+  { "traefik.http.routers..rule": "Host(`x.example`)" },
+  { "traefik.http.routers.x.priority": "high" },
+  { "traefik.https.routers.x.rule": "Host(`x.example`)" },
+  { "Traefik.http.middlewares.a.compress": "true" },
+  { "traefik.HTTP.Middlewares.b.Compress": "" },
+  { "traefik.http.middlewares.c.basicauth": "true" },
+  { "traefik.http.middlewares.c.basicauth.user": "ann:x" },
+  { "traefik.http.middlewares.c.basicauth.realm.name": "x" },
+  { "traefik.http.middlewares.c.headers.framedeny": "yes" },
+  { "traefik.http.middlewares.c.headers.stsseconds": "" },
+  { "traefik.http.middlewares.d.headers.customrequestheaders.X-Own": "" },
+  { "traefik.http.middlewares.c.ratelimit.period": "1d" },
+  { "traefik.http.middlewares.e.ratelimit.period": "1m30s" },
+  { "traefik.http.middlewares.f.inflightreq.amount": "10" },
+  { "traefik.http.middlewares.g.plugin.own.list[0].key": "value" },
+  { "traefik.http.serverstransports.h.insecureskipverify": "true" },
+  { "traefik.http.services.i.loadbalancer.passhostheader": "true" },
+  { "traefik.tcp.routers.j.rule": "HostSNI(`*`)" },
+  { "traefik.udp.services.k.loadbalancer.server.port": "53" },
+  { "traefik.tls.options.l.minversion": "VersionTLS13" },
+  { "traefik.tls.stores.default.certificate": "x" },
+  { "traefik.frontend.rule": "Host:x.example" },
+  { "traefik.enabled": "true" },
+  { "traefik.docker.networks": "front" },
+  { "traefik.swarm.networks": "front" },
+  { "traefik.docker.network": "front", "traefik.swarm.network": "front" },
+];
+
+const mistakes: readonly LabelledService[] = [
+  ...addedLabels.map((labels, index) => named(`added${index}`, { entrypoints: "web" }, labels)),
+  named("domains", { entrypoints: "websecure", "tls.domains[0].main": "example" }),
+  named("domain", { entrypoints: "websecure", "tls.domains[0].name": "example" }),
+  named("lender", {}, { "traefik.http.middlewares.lent.compress": "true", "traefik.http.router.x.rule": "" }),
+  named("borrower", { middlewares: "lent" }),
+  { name: "my_portless", labels: portless },
 ];
 
 const api = ["--api.insecure", "--entrypoints.traefik.address=:8080", "--global.checknewversion=false"];
@@ -181,6 +226,8 @@ export const cases: Readonly<Record<string, Case>> = {
     env: ["DOMAIN=any.example"],
     files: { "traefik.yml": yaml, ...dynamic },
   },
+  "mistakes in labels": { version: 3, args: third, services: mistakes },
+  "Traefik 2 with mistakes in labels": { version: 2, args: second, services: mistakes },
   "Traefik 2 with flags": { version: 2, args: [...second, "--providers.docker.exposedbydefault=false"] },
   "Traefik 2 with a TOML file": {
     version: 2,
