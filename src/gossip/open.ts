@@ -344,15 +344,14 @@ class GossipEngine implements Gossip {
       if (answer?.kind !== "error") return answer;
       this.#log.warn("a gossip peer refused us", { to: formatEndpoint(to), error: answer.message });
     } catch (error) {
-      this.#unanswered(to);
+      // A ping says nothing about TCP: it may be for the former name of a node that has restarted at this address.
+      if (message.kind !== "ping") this.#unanswered(to);
       this.#log.debug("a gossip peer does not answer", { to: formatEndpoint(to), error: messageOf(error) });
     }
     return undefined;
   }
 
   #unanswered({ address }: Endpoint): void {
-    // No later exchange with its own address would clear such a failure.
-    if (address === this.#node.config.advertise.address) return;
     const isAlive = this.members().some((member) => member.address === address && member.state === "alive");
     this.#problems.conversed(address, isAlive ? "failed" : "dead");
   }
