@@ -8,7 +8,9 @@ import { fileURLToPath } from "node:url";
 const program = fileURLToPath(new URL("main.ts", import.meta.url));
 
 test("help texts need no native module", () => {
-  const help = execFileSync(process.execPath, ["--no-addons", program, "up", "--help"], { encoding: "utf8" });
+  // The counters of a coverage run need one.
+  const env = { ...process.env, NODE_OPTIONS: "" };
+  const help = execFileSync(process.execPath, ["--no-addons", program, "up", "--help"], { encoding: "utf8", env });
   assert.match(help, /^Usage: {2}weft up/);
 });
 
