@@ -3,6 +3,7 @@ import "../../support/etcd.ts";
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { marks } from "../../../src/kernel/mod.ts";
+import { formSwarm } from "../../support/app-image.ts";
 import { type Dockerd, plugIn, withDockerd } from "../../support/dockerd.ts";
 import { found, must, weft } from "../../support/doctor.ts";
 import { Internet, publicAddress } from "../../support/internet.ts";
@@ -291,5 +292,21 @@ test("a join that is killed after it got its place goes on, and the host keeps i
     await eventually("host2 has joined", 60_000, async () => (await nodeNames(lab)).includes("host2"));
     await untilPath(lab, [1, 2], /^direct/);
     assert.equal(await lab.ok(2, "info", "-f", "{{.Swarm.NodeAddr}}"), lab.host(2).address);
+  });
+});
+
+test("a worker that cannot have tunnels, as in unprivileged LXC, goes on without them when they are switched on", async () => {
+  await withLab("wplainwg", 2, async (lab) => {
+    await restart(lab, 2, { environment: { WEFT_WITHOUT: "header-writes" } });
+    await formSwarm(lab);
+    await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
+    const [first, second] = [await runBox(lab, 1, "cloth"), await runBox(lab, 2, "cloth")];
+    await untilAnswers(first, second.address);
+    const { code, output } = await underlay(lab, 1, "enable");
+    assert.equal(code, 0, output);
+    assert.match(output, /host2.*cannot have WireGuard tunnels/);
+    await eventually("host1 has its tunnels", 60_000, async () => (await partsOn(lab, 1)).includes("weft-underlay"));
+    await assertCarries(first, second);
+    assert.deepEqual(await partsOn(lab, 2), []);
   });
 });
