@@ -46,13 +46,14 @@ export async function openWeft(count = 2, flags: readonly string[] = []): Promis
 }
 
 /** Docker 28 from Debian sid, which the set-up has unpacked. */
-export async function openDocker(count = 2): Promise<Engine & AsyncDisposable> {
+export async function openDocker(count = 2, flags: readonly string[] = []): Promise<Engine & AsyncDisposable> {
   const unpacked = `${home}/.weft/tools/docker-28`;
   const lab = `${process.env["WEFT_LAB_DIR"] ?? "/var/lib/weft-lab"}/bench-dockerd`;
   const env = [
     "env",
     `LAB=${lab}`,
     `DOCKERD=${unpacked}/usr/sbin/dockerd`,
+    `DOCKERD_OPTS=${flags.join(" ")}`,
     `PATH=${unpacked}/usr/sbin:${unpacked}/usr/bin:${process.env["PATH"]}`,
   ];
   const down = async () => {

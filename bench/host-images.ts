@@ -67,7 +67,7 @@ export async function images(
 }
 
 /** A context with a directory for each layer. The sources are copied again and again until it has its size. */
-async function makeContext(context: string, sizeBytes: number): Promise<void> {
+export async function makeContext(context: string, sizeBytes: number): Promise<void> {
   for (const [at, source] of layerSources.entries()) {
     const entries = await readdir(source, { recursive: true, withFileTypes: true });
     const files = entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name));

@@ -18,6 +18,8 @@ export interface LabRegistry {
 
 interface RegistryOptions {
   readonly port: number;
+  /** In the place of 127.0.0.1. */
+  readonly address?: string;
   readonly users?: Readonly<Record<string, string>>;
   readonly config?: string;
 }
@@ -37,7 +39,7 @@ export async function withRegistryIn(
   body: (registry: LabRegistry) => Promise<void>,
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "weft-registry-"));
-  const host = `127.0.0.1:${options.port}`;
+  const host = `${options.address ?? "127.0.0.1"}:${options.port}`;
   const lines = [
     "version: 0.1",
     "log: {level: error}",
