@@ -18,6 +18,7 @@ import { makeDisks } from "./disk-faults.ts";
 import { promisedMs } from "./fault.ts";
 import { KeptVolume } from "./kept-volume.ts";
 import { Ledger } from "./ledger.ts";
+import { LocalImage } from "./local-image.ts";
 import { warningsOf } from "./log-warnings.ts";
 import { LongFlows } from "./long-flows.ts";
 import { growthOf, type Usage, usageOf } from "./memory.ts";
@@ -81,12 +82,13 @@ async function recover(lab: TestLab, checks: readonly Check[]): Promise<{ broken
 /** One round under load. @returns what clients were told and is not true, or what visitors got wrongly */
 async function round(
   lab: TestLab,
-  { flows, edges, kept }: { flows: LongFlows; edges: Edges; kept: KeptVolume },
+  { flows, edges, kept, image }: { flows: LongFlows; edges: Edges; kept: KeptVolume; image: LocalImage },
   seed: number,
 ): Promise<readonly string[]> {
   const random = seededRandom(seed);
   const isOverload = !isSoak && seed % overloadEvery === 0;
   const planned = isSoak ? [] : (isOverload ? planOverload : planFaults)(hosts, random);
+  await image.build();
   const replaced = isOverload ? await watchReplacements(lab, siteNames) : undefined;
   total.faults += planned.length;
   print(`round with seed ${seed}`);
@@ -96,11 +98,12 @@ async function round(
   const working = work({ ledger, random, managers: lab.hosts.slice(0, managers) }, lab.hosts, faultsOver.signal);
   const replacing = flows.replaceTask();
   const writing = kept.write(faultsOver.signal);
+  const updating = image.update(random);
   const visiting = requestSites(lab, roundOver.signal);
   const { broken, tookMs } = await (isSoak ? sleep(calmRoundMs) : injectFaults(lab, planned))
     .finally(() => faultsOver.abort())
-    .then(() => Promise.all([working, replacing, writing]))
-    .then(() => recover(lab, [edges, kept]))
+    .then(() => Promise.all([working, replacing, writing, updating]))
+    .then(() => recover(lab, [edges, kept, image]))
     .finally(() => roundOver.abort());
   const { answered, failed, wrong } = await visiting;
   print(`      # ${ledger.acknowledged} changes acknowledged, ${ledger.unanswered} without a clear answer so far`);
@@ -132,12 +135,18 @@ async function play(lab: TestLab): Promise<void> {
   await using edges = await openEdges(lab);
   using flows = await LongFlows.open(lab);
   const kept = await KeptVolume.open(lab);
-  if (!tell("all is well at the start", (await recover(lab, [edges, kept])).broken)) return;
+  const image = await LocalImage.open(lab);
+  if (!tell("all is well at the start", (await recover(lab, [edges, kept, image])).broken)) return;
   if (!tell("UDP senders and TCP connections get answers", await flows.silent(patienceMs))) return;
   const samples = lab.hosts.map((): Usage[] => []);
   const end = performance.now() + minutes * 60_000;
   for (let seed = firstSeed; performance.now() < end; seed++) {
-    if (!tell(`all promises hold after the round with seed ${seed}`, await round(lab, { flows, edges, kept }, seed)))
+    if (
+      !tell(
+        `all promises hold after the round with seed ${seed}`,
+        await round(lab, { flows, edges, kept, image }, seed),
+      )
+    )
       return;
     for (const host of lab.hosts) samples[host.number - 1]?.push(usageOf(host));
   }
@@ -150,7 +159,7 @@ async function play(lab: TestLab): Promise<void> {
     growth.flatMap(({ text, isFlat }) => (isFlat ? [] : text)),
   );
   await removeAll(ledger, lab.hosts, lab.host(1));
-  tell("everything can be removed", (await recover(lab, [edges, kept])).broken);
+  tell("everything can be removed", (await recover(lab, [edges, kept, image])).broken);
   if (isSoak) tell("weftd has logged no warning, error or repair", lab.hosts.flatMap(warningsOf));
 }
 
