@@ -31,8 +31,8 @@ export async function pinLocalImage(
       `No such image: ${name}: the label ${label} needs it on this manager; build, load or pull it here`,
     );
   }
-  // An id is no valid name in front of a digest.
-  const shown = found.id.includes(name) ? "image" : name;
+  // A whole id is no valid name in front of a digest.
+  const shown = /^(sha256:)?[0-9a-f]{64}$/.test(name) ? "image" : name;
   const runtime = { ...task.runtime, value: { ...task.runtime.value, image: `${shown}@${found.id}` } };
   const platforms = [create(PlatformSchema, { architecture: found.architecture, os: found.os })];
   return {
