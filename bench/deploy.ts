@@ -46,7 +46,12 @@ const layers = "FROM toolbox\nCOPY 0 /0\nCOPY 1 /1\nCOPY 2 /2\nCOPY index.html /
 await writeFile(join(directory.path, "Dockerfile"), layers);
 
 async function deploy(engine: Engine, version: string): Promise<void> {
-  const variables = [`DOCKER_CONFIG=${plugins.path}`, `DOCKER_HOST=unix://${engine.hosts[0]?.socket}`];
+  const variables = [
+    `DOCKER_CONFIG=${plugins.path}`,
+    `DOCKER_HOST=unix://${engine.hosts[0]?.socket}`,
+    // The installed command has such a cache too.
+    `NODE_COMPILE_CACHE=${plugins.path}/compiled`,
+  ];
   const run = (...words: readonly string[]) => must(["env", `--chdir=${directory.path}`, ...variables, ...words]);
   await writeFile(join(directory.path, "index.html"), version);
   await writeFile(join(directory.path, "compose.yaml"), composeFile(engine, version));
@@ -58,8 +63,8 @@ async function deploy(engine: Engine, version: string): Promise<void> {
 
 const Tasks = z.array(z.object({ ID: z.string(), Status: z.object({ State: z.string() }) }));
 
-async function runningTasks({ hosts: [manager = { socket: "" }] }: Engine): Promise<readonly string[]> {
-  const { body } = await callDocker(manager, "GET", "/tasks");
+async function runningTasks({ hosts }: Engine): Promise<readonly string[]> {
+  const { body } = await callDocker({ socket: hosts[0]?.socket ?? "" }, "GET", "/tasks");
   return Tasks.parse(body).flatMap(({ ID, Status }) => (Status.State === "running" ? ID : []));
 }
 
