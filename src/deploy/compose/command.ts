@@ -32,12 +32,15 @@ export async function readProject(options: ComposeOptions, signal: AbortSignal):
     if (!hasCompose) throw new EngineError("unsupported", requirement);
     throw new EngineError("invalid", `docker compose cannot read the project: ${stderr.trim()}`);
   };
+  // Without resolution compose looks for env_file in the current directory. `${PWD}/x` counts as a relative path too.
+  const inProject = { ...options, cwd: projectDirectory(options), environment: { ...options.environment, PWD: "." } };
+  const reading = config(inProject, "--format=json", "--no-path-resolution");
+  // If both fail, the user gets the error that compose would show.
+  reading.catch(() => {});
   const resolved = await config(options, "--format=json");
   // These are warnings, for example about variables that are not set.
   process.stderr.write(resolved.stderr);
-  // Without resolution compose looks for env_file in the current directory. `${PWD}/x` counts as a relative path too.
-  const inProject = { ...options, cwd: projectDirectory(options), environment: { ...options.environment, PWD: "." } };
-  const unresolved = await config(inProject, "--format=json", "--no-path-resolution");
+  const unresolved = await reading;
   const project = parseProject({ resolved: resolved.stdout, unresolved: unresolved.stdout });
   const names = [...project.secrets.values(), ...project.configs.values()].flatMap((file) => file.environment ?? []);
   const isExported = names.every((name) => getOwn(options.environment, name) !== undefined);
