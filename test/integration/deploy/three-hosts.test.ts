@@ -7,54 +7,14 @@ import { openProject } from "../../support/deploy.ts";
 import { withLab } from "../../support/lab.ts";
 import { postgresArchive } from "../../support/postgres-image.ts";
 import { underLoad } from "../../support/requests.ts";
-
-const check = (test: string) => `{ test: "${test}", interval: 1m, start_period: 5m, start_interval: 300ms }`;
-const compose = (more = "") => `
-services:
-  db:
-    image: postgres
-    volumes: [data:/var/lib/postgresql/data, files:/files]
-    labels: { weft.allow.from: "migrate:5432" }
-    healthcheck: ${check("pg_isready -h 127.0.0.1")}
-  backup:
-    image: toolbox
-    command: [sleep, "10000"]
-    stop_signal: SIGKILL
-    volumes: [files:/files]
-  migrate:
-    image: postgres
-    command: psql -h db -v ON_ERROR_STOP=1 -f /schema.sql
-    volumes: [./schema.sql:/schema.sql:ro]
-    depends_on: { db: { condition: service_healthy } }
-  web:
-    build: .
-    ports: ["8080:80"]
-    stop_signal: SIGKILL
-    deploy: { replicas: 3 }
-    healthcheck: ${check("curl -fs localhost")}
-    depends_on: { migrate: { condition: service_completed_successfully } }
-    ${more}
-volumes: { data: {}, files: {} }
-`;
-const schema = "create table if not exists runs (at timestamp); insert into runs values (now());";
-const dockerfile = (start: string) => `FROM toolbox\nCOPY index.html /www/\nCMD ${start}`;
-const serve = "exec httpd -f -h /www";
+import { compose, dockerfile, postgresChanges, schema, serve, shopFiles } from "../../support/shop-project.ts";
 
 test("weft deploy on three hosts", { timeout: 1_800_000 }, async (t) => {
   await withLab("deploy", 3, async (lab) => {
     await formSwarm(lab);
-    const changes = ['CMD ["start-postgres"]', "STOPSIGNAL SIGINT", "ENV PGUSER=postgres"].flatMap((one) => [
-      "-c",
-      one,
-    ]);
-    await lab.ok(1, "import", ...changes, await postgresArchive(), "postgres");
+    await lab.ok(1, "import", ...postgresChanges, await postgresArchive(), "postgres");
     await using project = await openProject(lab, "shop");
-    await project.write({
-      "compose.yaml": compose(),
-      Dockerfile: dockerfile(serve),
-      "index.html": "one",
-      "schema.sql": schema,
-    });
+    await project.write(shopFiles);
 
     const urls = lab.hosts.map(({ address }) => `http://${address}:8080/`);
     const outside = namespacePath(lab.lab.switchNamespace);
