@@ -32,6 +32,12 @@ test("blocks make the result hardly larger than one stream", async () => {
   assert.ok((await packed(bytes, 1 << 20)).length < 1.05 * gzipSync(bytes, { level: 4 }).length);
 });
 
+test("the output buffer of each block is freed at once", async (t) => {
+  const transfer = t.mock.method(ArrayBuffer.prototype, "transfer");
+  await packed(randomBytes(3 * (512 << 10)), 1 << 20);
+  assert.equal(transfer.mock.callCount(), 3);
+});
+
 test("an error of the source reaches the reader", async () => {
   async function* broken() {
     yield Buffer.alloc(2 << 20);

@@ -50,9 +50,10 @@ async function compress(
   dictionary: Uint8Array | undefined,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  // With space for all of the output, a block goes to a thread only once.
+  // With space for all of the output, and a flush with the first write, the result is a view of zlib's one buffer.
   const chunkSize = blockBytes + 1024;
-  const options = { level, finishFlush: constants.Z_SYNC_FLUSH, chunkSize, ...(dictionary && { dictionary }) };
+  const flush = constants.Z_SYNC_FLUSH;
+  const options = { level, flush, finishFlush: flush, chunkSize, ...(dictionary && { dictionary }) };
   const output = await threads.run(() => promisify(deflateRaw)(block, options), signal);
   const packed = Buffer.from(output);
   // zlib's object would keep its buffer until V8 looks through the whole heap, which it would then do every few blocks.
