@@ -155,13 +155,18 @@ export class ContextCache {
   }
 }
 
+/** Memory for parts that no writer uses. A new buffer for each file would make V8 look through the whole heap often. */
+const spareParts: Buffer[] = [];
+/** BuildKit's clients send this many files at a time. */
+const maxSpareParts = 4;
+
 /** Takes the content of a file. */
 export class FileWriter implements Disposable {
   readonly #before: readonly string[];
   readonly #begin: (sameBytes: number) => number;
   readonly #end: (digests: readonly string[], fd: number | undefined) => number | undefined;
   readonly #digests: string[] = [];
-  #part = Buffer.allocUnsafeSlow(0);
+  #part: Buffer | undefined;
   #length = 0;
   #fd: number | undefined;
 
@@ -183,21 +188,16 @@ export class FileWriter implements Disposable {
   write(bytes: Uint8Array): void {
     for (let at = 0; at < bytes.length; ) {
       const taken = bytes.subarray(at, at + partBytes - this.#length);
-      const length = this.#length + taken.length;
-      if (length > this.#part.length) {
-        const larger = Buffer.allocUnsafeSlow(Math.min(partBytes, Math.max(length, 2 * this.#part.length)));
-        larger.set(this.#part.subarray(0, this.#length));
-        this.#part = larger;
-      }
+      this.#part ??= spareParts.pop() ?? Buffer.allocUnsafeSlow(partBytes);
       this.#part.set(taken, this.#length);
-      this.#length = length;
+      this.#length += taken.length;
       at += taken.length;
-      if (length === partBytes) this.#flush();
+      if (this.#length === partBytes) this.#flush();
     }
   }
 
   end(): void {
-    if (this.#length > 0) this.#flush();
+    this.#flush();
     if (this.#digests.length < this.#before.length) this.#fd ??= this.#begin(this.#digests.length * partBytes);
     this.#fd = this.#end(this.#digests, this.#fd);
   }
@@ -205,9 +205,12 @@ export class FileWriter implements Disposable {
   [Symbol.dispose](): void {
     if (this.#fd !== undefined) closeSync(this.#fd);
     this.#fd = undefined;
+    if (this.#part !== undefined && spareParts.length < maxSpareParts) spareParts.push(this.#part);
+    this.#part = undefined;
   }
 
   #flush(): void {
+    if (this.#part === undefined || this.#length === 0) return;
     const part = this.#part.subarray(0, this.#length);
     const at = this.#digests.push(digestOf(part)) - 1;
     this.#length = 0;

@@ -5,6 +5,9 @@ import { type Source, TarReader } from "../../files/unpack.ts";
 import type { ContextCache, FileWriter } from "./context-cache.ts";
 import type { Described } from "./context-index.ts";
 
+/** Each message to the client wakes the main thread. The client lists all files without waiting for requests. */
+const requestsAtOnce = 64;
+
 /**
  * Receives a tar. Owners and attributes are left out, and so are devices and pipes.
  * @throws {EngineError} `invalid` if it is no tar.
@@ -48,6 +51,7 @@ export function receivePackets(source: Source, files: ContextCache, send: (frame
   const open = new Map<number, FileWriter>();
   /** They may be listed before the files that they lead to have come. */
   const links: (readonly [string, Described])[] = [];
+  const requests: Uint8Array[] = [];
   let listed = 0;
   let isListed = false;
   const take = takeFrom(source);
@@ -66,11 +70,14 @@ export function receivePackets(source: Source, files: ContextCache, send: (frame
         if (file?.kind === "link") links.push([stat.path, file]);
         else if (file !== undefined && files.add(stat.path, file)) {
           open.set(listed, files.write(stat.path, file));
-          send(frameOf({ type: Packet_Type.REQUEST, id: listed }));
+          requests.push(frameOf({ type: Packet_Type.REQUEST, id: listed }));
         }
         listed += 1;
-      } else if (type === Packet_Type.STAT) isListed = true;
-      else if (type === Packet_Type.DATA) {
+        if (requests.length >= requestsAtOnce) send(Buffer.concat(requests.splice(0)));
+      } else if (type === Packet_Type.STAT) {
+        isListed = true;
+        if (requests.length > 0) send(Buffer.concat(requests.splice(0)));
+      } else if (type === Packet_Type.DATA) {
         const writer = open.get(id);
         if (writer === undefined)
           throw new EngineError("invalid", `the client sent a file that was not requested: ${id}`);

@@ -1,4 +1,5 @@
 // The thread that works on a build's files, so that large builds don't delay what else weftd does.
+import { getHeapStatistics } from "node:v8";
 import { parentPort } from "node:worker_threads";
 import { EngineError, messageOf } from "../../../base/errors.ts";
 import { NothingSelected } from "./select.ts";
@@ -10,7 +11,8 @@ if (port === null) throw new Error("thread.ts runs as a worker thread only");
 
 function response(task: FilesTask): TaskReply {
   try {
-    return { kind: "done", result: perform(task, (bytes) => port?.postMessage(bytes)) };
+    // A message carries all memory behind a view, which for a small Buffer is Node's whole pool.
+    return { kind: "done", result: perform(task, (bytes) => port?.postMessage(new Uint8Array(bytes))) };
   } catch (error) {
     if (error instanceof NothingSelected) return { kind: "nothing", source: error.source };
     const code = error instanceof EngineError ? error.code : "internal";
@@ -18,4 +20,17 @@ function response(task: FilesTask): TaskReply {
   }
 }
 
-port.on("message", (task: FilesTask) => port.postMessage(response(task)));
+const maxGrowthBytes = 8 << 20;
+let collectedBytes = getHeapStatistics().total_physical_size;
+
+/** Gives back the garbage of a large task, which V8 would keep while the thread waits for the next one. */
+function collectGarbage(): void {
+  if (getHeapStatistics().total_physical_size - collectedBytes < maxGrowthBytes) return;
+  globalThis.gc?.({ type: "major", execution: "sync", flavor: "last-resort" });
+  collectedBytes = getHeapStatistics().total_physical_size;
+}
+
+port.on("message", (task: FilesTask) => {
+  port.postMessage(response(task));
+  collectGarbage();
+});

@@ -22,8 +22,8 @@ interface Waiting {
 }
 
 const idleMs = 30_000;
-/** A thread takes 25 MB, and about this long to start. So work waits that long for one that is there. */
-const startMs = 300;
+/** A thread takes 25 MB, and most tasks are short. So work waits this long for a thread that is there. */
+const maxWaitMs = 1000;
 
 /** Threads for the files of all builds. They start when there is work, and end when there has been none for a while. */
 export class FilesThreads implements AsyncDisposable {
@@ -84,7 +84,7 @@ export class FilesThreads implements AsyncDisposable {
     this.#growing ??= setTimeout(() => {
       this.#growing = undefined;
       this.#assignAll(() => this.#start());
-    }, startMs);
+    }, maxWaitMs);
   }
 
   #assignAll(findThread: () => Worker | undefined): void {
@@ -118,6 +118,8 @@ export class FilesThreads implements AsyncDisposable {
       settle(done, reply);
       this.#endIdle();
       this.#next();
+      // One thread is enough to wait for work.
+      this.#end(this.#idle.splice(1));
     };
     worker.on("message", onMessage);
     worker.postMessage(task);
@@ -140,12 +142,14 @@ export class FilesThreads implements AsyncDisposable {
 
   #endIdle(): void {
     clearTimeout(this.#closing);
-    this.#closing = setTimeout(() => {
-      for (const worker of this.#idle.splice(0)) {
-        this.#all.delete(worker);
-        void worker.terminate();
-      }
-    }, idleMs).unref();
+    this.#closing = setTimeout(() => this.#end(this.#idle.splice(0)), idleMs).unref();
+  }
+
+  #end(workers: readonly Worker[]): void {
+    for (const worker of workers) {
+      this.#all.delete(worker);
+      void worker.terminate();
+    }
   }
 }
 
