@@ -47,10 +47,8 @@ export class Forwarder {
   ): Promise<Uint8Array | "failed" | "busy"> {
     if (!(await this.#enter(signal))) return "busy";
     try {
-      return (
-        (await this.#queryInOrder({ query, upstreams: upstreams.slice(0, maxUpstreams), transport }, signal)) ??
-        "failed"
-      );
+      const question = { query, upstreams: upstreams.slice(0, maxUpstreams), transport, signal };
+      return (await this.#queryFrom(question, 0, signal)) ?? "failed";
     } finally {
       this.#running -= 1;
       this.#admitSoon();
@@ -100,29 +98,29 @@ export class Forwarder {
     });
   }
 
-  async #queryInOrder(question: Question, outer: AbortSignal): Promise<Uint8Array | undefined> {
+  /** Asks the upstream at `index`, and those after it as needed. `signal` aborts when their answer is not wanted. */
+  async #queryFrom(question: Question, index: number, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const upstream = question.upstreams[index];
+    if (upstream === undefined || signal.aborted) return undefined;
+    const silence = this.#silent.get(keyOf(upstream));
+    if (silence === undefined) {
+      return (await this.#queryOne(question, upstream, signal)) ?? this.#queryFrom(question, index + 1, signal);
+    }
     const stop = new AbortController();
-    const signal = AbortSignal.any([outer, stop.signal]);
-    const from = async (index: number): Promise<Uint8Array | undefined> => {
-      const upstream = question.upstreams[index];
-      if (upstream === undefined || signal.aborted) return undefined;
-      const silence = this.#silent.get(keyOf(upstream));
-      if (silence === undefined) return (await this.#queryOne(question, upstream, signal)) ?? from(index + 1);
-      // One query continues to the end, so that a slow server is noticed again.
-      const isProbe = !silence.isProbed;
-      silence.isProbed = true;
-      const own = this.#queryOne(question, upstream, isProbe ? outer : signal).finally(() => {
-        if (isProbe) silence.isProbed = false;
-      });
-      const next = from(index + 1);
-      const late = async (answer: Uint8Array | undefined) => {
-        if (answer !== undefined) await this.#clock.sleep(graceMs, signal).catch(() => {});
-        return answer ?? own;
-      };
-      return Promise.race([own.then((answer) => answer ?? next), next.then(late)]);
+    const racing = AbortSignal.any([signal, stop.signal]);
+    // One query continues to the end, so that a slow server is noticed again.
+    const isProbe = !silence.isProbed;
+    silence.isProbed = true;
+    const own = this.#queryOne(question, upstream, isProbe ? question.signal : racing).finally(() => {
+      if (isProbe) silence.isProbed = false;
+    });
+    const next = this.#queryFrom(question, index + 1, racing);
+    const late = async (answer: Uint8Array | undefined) => {
+      if (answer !== undefined) await this.#clock.sleep(graceMs, racing).catch(() => {});
+      return answer ?? own;
     };
     try {
-      return await from(0);
+      return await Promise.race([own.then((answer) => answer ?? next), next.then(late)]);
     } finally {
       stop.abort();
     }
@@ -147,6 +145,8 @@ interface Question {
   readonly query: Query;
   readonly upstreams: readonly Upstream[];
   readonly transport: Transport;
+  /** The caller's signal. */
+  readonly signal: AbortSignal;
 }
 
 function keyOf(upstream: Upstream): string {

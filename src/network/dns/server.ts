@@ -73,13 +73,14 @@ class Resolver implements DnsServer {
   readonly #deps: DnsServerDeps;
   readonly #options: DnsServerOptions;
   readonly #forwarder: Forwarder;
-  readonly #stop = new AbortController();
+  /** One controller for each query that is forwarded or waits for it. `AbortSignal.any` would cost more than the query. */
+  readonly #forwarded = new Set<AbortController>();
   #udp: DatagramServer | undefined;
   readonly #clients: StreamClients;
   readonly #tcp: Server;
   #kept: StoredSockets | undefined;
   #busyLoggedAt: Instant | undefined;
-  #forwarded = 0;
+  #isStopped = false;
 
   constructor(deps: DnsServerDeps, options: DnsServerOptions) {
     this.#deps = deps;
@@ -142,8 +143,9 @@ class Resolver implements DnsServer {
   }
 
   async handOver(): Promise<void> {
-    if (this.#stop.signal.aborted) return;
-    this.#stop.abort();
+    if (this.#isStopped) return;
+    this.#isStopped = true;
+    for (const query of this.#forwarded) query.abort();
     this.#clients[Symbol.dispose]();
     this.#udp?.[Symbol.dispose]();
     if (this.#tcp.listening) await new Promise((resolve) => this.#tcp.close(resolve));
@@ -159,12 +161,8 @@ class Resolver implements DnsServer {
     try {
       const local = this.#answerLocally(query, limit);
       if (local !== undefined) return this.#counted(local, "internal");
-      if (this.#forwarded >= maxForwarded) return this.#counted(this.#refuseBusy(query), "external");
-      this.#forwarded += 1;
-      return this.#forward(query, transport, limit).then((answer) => {
-        this.#forwarded -= 1;
-        return this.#counted(answer, "external");
-      });
+      if (this.#forwarded.size >= maxForwarded) return this.#counted(this.#refuseBusy(query), "external");
+      return this.#forward(query, transport, limit).then((answer) => this.#counted(answer, "external"));
     } catch (error) {
       this.#deps.log.error("cannot look up a name", { name: query.name, error });
       return encodeEmpty(query, rcode.serverFailure);
@@ -183,14 +181,19 @@ class Resolver implements DnsServer {
    */
   async #forward(query: Query, transport: Transport, limit: number): Promise<Uint8Array> {
     const local = Promise.withResolvers<Uint8Array>();
-    const known = new AbortController();
+    const stop = new AbortController();
     using _added = this.#options.names.onAdded(() => {
       const answer = this.#answerLocally(query, limit);
       if (answer === undefined) return;
       local.resolve(answer);
-      known.abort();
+      stop.abort();
     });
-    return await Promise.race([local.promise, this.#queryUpstreams(query, transport, limit, known.signal)]);
+    this.#forwarded.add(stop);
+    try {
+      return await Promise.race([local.promise, this.#queryUpstreams(query, transport, limit, stop.signal)]);
+    } finally {
+      this.#forwarded.delete(stop);
+    }
   }
 
   /** Answers from the local names. While names may be missing, no name is denied. */
@@ -201,7 +204,7 @@ class Resolver implements DnsServer {
     return answerLocally(query, limit, { names, searchesFirst, mayDeny, zone: peer?.zone, random: this.#deps.random });
   }
 
-  async #queryUpstreams(query: Query, transport: Transport, limit: number, until: AbortSignal): Promise<Uint8Array> {
+  async #queryUpstreams(query: Query, transport: Transport, limit: number, signal: AbortSignal): Promise<Uint8Array> {
     try {
       const learnt = this.#options.names.whenLearnt();
       if (learnt !== undefined) {
@@ -214,7 +217,6 @@ class Resolver implements DnsServer {
       const name = query.name ?? "?";
       if (filter?.mayForward(name) === false) return encodeEmpty(query, rcode.nameError);
       const upstreams = this.#options.upstreams().filter((upstream) => !this.#isOurs(upstream));
-      const signal = AbortSignal.any([this.#stop.signal, until]);
       const answer = await this.#forwarder.forward(query, upstreams, transport, signal);
       if (answer === "failed") return encodeEmpty(query, rcode.serverFailure);
       if (answer !== "busy" && filter !== undefined) {

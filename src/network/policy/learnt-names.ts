@@ -25,7 +25,7 @@ type Pair = z.infer<typeof pairSchema>;
 interface Learnt {
   /** In both maps the latest come last. */
   readonly byName: Map<string, Set<IpAddress>>;
-  readonly byAddress: Map<IpAddress, readonly string[]>;
+  readonly byAddress: Map<IpAddress, string[]>;
   size: number;
 }
 
@@ -63,6 +63,7 @@ export class LearntNames implements AsyncDisposable {
     for (const id of [...this.#workloads.keys()]) if (!isPresent(id)) this.forget(id);
   }
 
+  /** The names of each address. The map and its lists change with later look-ups. */
   of(workloadId: string): ReadonlyMap<IpAddress, readonly string[]> {
     return this.#workloads.get(workloadId)?.byAddress ?? none;
   }
@@ -113,8 +114,10 @@ export class LearntNames implements AsyncDisposable {
     const isNew = !addresses.delete(address);
     learnt.byName.delete(name);
     learnt.byName.set(name, addresses.add(address));
-    learnt.byAddress.set(address, [...withoutName(learnt, address, name), name]);
+    const names = valueFor(learnt.byAddress, address, () => []);
     if (isNew) learnt.size += 1;
+    else names.splice(names.lastIndexOf(name), 1);
+    names.push(name);
     return isNew;
   }
 
@@ -122,9 +125,9 @@ export class LearntNames implements AsyncDisposable {
     const { name, address } = pair;
     const addresses = learnt.byName.get(name) ?? new Set();
     addresses.delete(address);
-    const left = withoutName(learnt, address, name);
-    if (left.length === 0) learnt.byAddress.delete(address);
-    else learnt.byAddress.set(address, left);
+    const names = learnt.byAddress.get(address) ?? [];
+    names.splice(names.indexOf(name), 1);
+    if (names.length === 0) learnt.byAddress.delete(address);
     this.#save(pair, "delete");
     if (addresses.size === 0) learnt.byName.delete(name);
     learnt.size -= 1;
@@ -173,8 +176,4 @@ function evictionOrder({ byName }: Learnt, lists: readonly RuleList[]): readonly
     return ordered.map((pair, index) => ({ pair, groupSize: ordered.length - index }));
   });
   return ranked.sort((a, b) => b.groupSize - a.groupSize).map(({ pair }) => pair);
-}
-
-function withoutName({ byAddress }: Learnt, address: IpAddress, name: string): readonly string[] {
-  return (byAddress.get(address) ?? []).filter((other) => other !== name);
 }
