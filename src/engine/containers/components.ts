@@ -28,7 +28,7 @@ import { environmentOf, type StepContext, StepRunner } from "../lifecycle/steps.
 import type { Environment } from "../logs/drivers/sink.ts";
 import { Forwarders } from "../logs/forwarders.ts";
 import type { ContainerRecord } from "../model.ts";
-import { observeHost } from "../runtime-spec/host.ts";
+import { observeHost, ownCapabilities } from "../runtime-spec/host.ts";
 import { cgroupDriverFor, type RuntimeSettings } from "../runtime-spec/settings.ts";
 import { holdMounts, releaseMounts } from "../volumes/hold.ts";
 import { volumesAmong } from "../volumes/model.ts";
@@ -140,7 +140,7 @@ export function openComponents(options: ContainersOptions, paths: ContainerPaths
     containerd,
     clock,
     random,
-    host: observeHost,
+    capabilities: ownCapabilities(),
     findContainer: (id) => directory.find(id),
     emit,
     environmentOf: ({ record }) => environmentOf(record, stepContext),

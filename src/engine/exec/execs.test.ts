@@ -14,7 +14,6 @@ import type { LiveContainer } from "../lifecycle/container.ts";
 import { ExecGate } from "../lifecycle/exec-gate.ts";
 import type { ContainerSpec } from "../model.ts";
 import type { OciProcess } from "../runtime-spec/oci.ts";
-import type { HostFacts } from "../runtime-spec/spec.ts";
 import { Execs } from "./execs.ts";
 
 const shell: ExecSpec = {
@@ -77,7 +76,7 @@ function memory({ env = [], ...spec }: Partial<ContainerSpec> = {}) {
       after: (ms, run) => systemClock.after(ms > 60_000 ? ms : 0, run),
     },
     random: seededRandom(1),
-    host: () => ({ capabilities: new Set() }) as unknown as HostFacts,
+    capabilities: new Set(),
     findContainer: () => container,
     emit: () => {},
     environmentOf: () => env,

@@ -20,7 +20,6 @@ import { encodeSpec } from "../runtime-spec/encode.ts";
 import type { OciProcess } from "../runtime-spec/oci.ts";
 import type { Accounts } from "../runtime-spec/rootfs.ts";
 import { parseSecurityOptions } from "../runtime-spec/security.ts";
-import type { HostFacts } from "../runtime-spec/spec.ts";
 import { resolveUser } from "../runtime-spec/users.ts";
 import { attachedTo } from "../streams/attached.ts";
 import { pipeOutputs } from "../streams/outputs.ts";
@@ -48,7 +47,8 @@ interface ExecsOptions {
   readonly containerd: Containerd;
   readonly clock: Clock;
   readonly random: Random;
-  readonly host: () => HostFacts;
+  /** The capabilities that weftd can give away. */
+  readonly capabilities: ReadonlySet<string>;
   readonly findContainer: (id: string) => LiveContainer;
   readonly emit: (container: LiveContainer, action: string, attributes: Readonly<Record<string, string>>) => void;
   /** The container's variables, including those of its links. */
@@ -242,7 +242,7 @@ export class Execs implements ContainerExecs {
       privileged: host.privileged || spec.privileged,
       add: host.capAdd,
       drop: host.capDrop,
-      available: this.#options.host().capabilities,
+      available: this.#options.capabilities,
     });
     return {
       terminal: spec.tty,

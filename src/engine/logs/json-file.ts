@@ -56,6 +56,8 @@ export class JsonFileLog implements Disposable {
   /** For a split line: encodes its further parts with the time of the first part. */
   readonly #cut = new Map<LogStream, (log: string) => string>();
   #fd: number;
+  /** The inode of the open file is looked up when it is first needed. */
+  #inode: number | undefined;
   #size: number;
   #offsets: Offsets;
   /** The amount of lost output that the log does not mention yet. */
@@ -127,9 +129,11 @@ export class JsonFileLog implements Disposable {
   checkFile(): void {
     try {
       const named = statSync(this.#path, { throwIfNoEntry: false });
-      if (named?.size === this.#size && named.ino === fstatSync(this.#fd).ino) return;
+      this.#inode ??= fstatSync(this.#fd).ino;
+      if (named?.size === this.#size && named.ino === this.#inode) return;
       const before = this.#fd;
       this.#fd = openSync(this.#path, "a", 0o640);
+      this.#inode = undefined;
       // The last close of a large deleted file takes long.
       close(before, () => {});
       this.#size = fstatSync(this.#fd).size;
@@ -250,6 +254,7 @@ export class JsonFileLog implements Disposable {
     }
     closeSync(this.#fd);
     this.#fd = fd;
+    this.#inode = undefined;
     this.#size = 0;
     this.#isOversize = false;
     this.#onRotate();

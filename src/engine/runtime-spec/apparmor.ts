@@ -36,7 +36,7 @@ export async function ensureAppArmorProfile(log: Log): Promise<string | undefine
 
 /** Whether containers can be confined: the kernel has AppArmor and the profile compiler is installed. */
 export function hasAppArmor(): boolean {
-  return readText("/sys/module/apparmor/parameters/enabled").trim() === "Y" && existsSync(parser);
+  return existsSync(parser) && readText("/sys/module/apparmor/parameters/enabled").trim() === "Y";
 }
 
 /**

@@ -11,12 +11,11 @@ const goArchitectures: Readonly<Record<string, string>> = { x64: "amd64", arm64:
 
 /** Reads this machine's properties each time, because devices and the host name can change. */
 export function observeHost(): HostFacts {
-  const bounding = /^CapBnd:\s*([0-9a-f]+)/m.exec(readFileSync("/proc/self/status", "latin1"))?.[1] ?? "0";
   return {
     architecture: goArchitectures[arch()] ?? arch(),
     kernelRelease: release(),
     hostname: hostname(),
-    capabilities: capabilitiesOf(bounding),
+    capabilities: ownCapabilities(),
     cgroups: cgroupFacts(),
     hasApparmor: exists("/sys/kernel/security/apparmor"),
     lastGroupId: lastGroupId(),
@@ -24,6 +23,15 @@ export function observeHost(): HostFacts {
       return hostDevices("/dev");
     },
   };
+}
+
+let boundingSet: ReadonlySet<string> | undefined;
+
+/** The capabilities that weftd can give away. They are read once, because only the process itself could drop one. */
+export function ownCapabilities(): ReadonlySet<string> {
+  const read = () => /^CapBnd:\s*([0-9a-f]+)/m.exec(readFileSync("/proc/self/status", "latin1"))?.[1] ?? "0";
+  boundingSet ??= capabilitiesOf(read());
+  return boundingSet;
 }
 
 /** The end of the range that begins at group 0 (user_namespaces(7)). Kernels without user namespaces have no file. */
