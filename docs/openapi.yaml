@@ -1364,6 +1364,32 @@ paths:
                   - server
         default:
           $ref: "#/components/responses/Error"
+  /weft/tasks:
+    get:
+      operationId: getTasks
+      summary: List the tasks that have not ended
+      parameters:
+        - in: query
+          name: name
+          required: false
+          schema:
+            description: A stack, a service, a slot such as `web.2`, or a task's name or id.
+            type: string
+        - in: query
+          name: usage
+          required: false
+          schema:
+            description: Ask the nodes for health, processor and memory.
+            type: boolean
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/TasksReport"
+        default:
+          $ref: "#/components/responses/Error"
   /weft/traffic:
     get:
       operationId: getTraffic
@@ -3282,6 +3308,89 @@ components:
         - registry
         - username
         - updatedAt
+    TasksReport:
+      type: object
+      properties:
+        tasks:
+          type: array
+          items:
+            $ref: "#/components/schemas/ListedTask"
+        missingNodes:
+          type: array
+          items:
+            $ref: "#/components/schemas/MissingNode"
+      required:
+        - tasks
+        - missingNodes
+    ListedTask:
+      type: object
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+          description: Also the name of its container.
+        service:
+          type: string
+        slot:
+          description: null in a global service.
+          type:
+            - number
+            - "null"
+        node:
+          type:
+            - string
+            - "null"
+        containerId:
+          type:
+            - string
+            - "null"
+        state:
+          type: string
+          description: As in Docker's API, such as `pending` or `running`. A node that is down has left it so.
+        isStopping:
+          type: boolean
+          description: Whether the managers want it to end.
+        usage:
+          anyOf:
+            - $ref: "#/components/schemas/TaskUsage"
+            - type: "null"
+          description: null unless it was requested, the container runs, and its node has answered.
+      required:
+        - id
+        - name
+        - service
+        - slot
+        - node
+        - containerId
+        - state
+        - isStopping
+        - usage
+    TaskUsage:
+      type: object
+      properties:
+        health:
+          type: string
+          enum:
+            - ""
+            - healthy
+            - starting
+            - unhealthy
+          description: Empty without a health check.
+        cpuPercent:
+          type: number
+          description: 100 is one processor.
+        memoryBytes:
+          type: number
+          description: Without inactive files, as in `docker stats`.
+        memoryLimitBytes:
+          type: number
+          description: The node's memory if the task has no limit.
+      required:
+        - health
+        - cpuPercent
+        - memoryBytes
+        - memoryLimitBytes
     NodeTraffic:
       type: object
       properties:

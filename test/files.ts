@@ -44,6 +44,7 @@ export const longFiles: readonly string[] = [
   "integration/swarm/example-stacks",
   "integration/ui/dashboard-of-a-swarm",
   "integration/api/client-libraries",
+  "integration/api/remote-tasks",
 ];
 
 /** Files that run with no other beside them: they load the whole machine, or count a late reply as a lost one. */
@@ -87,6 +88,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/unlike-hosts": ["network/firewall"],
   "installed/remove-docker": ["take-over"],
   "api/containers-against-dockerd": ["engine"],
+  "api/remote-tasks": ["cli", "swarm/calls", "engine/exec"],
   "api/services-against-dockerd": ["node", "manager", "swarm"],
   "api/swarm-cli-versions": ["manager"],
   "api/tcp-and-tls": ["daemon"],

@@ -1,5 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import type { IncomingMessage } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
 import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
@@ -7,13 +7,14 @@ import type { Log } from "../base/log.ts";
 import type { Plugins } from "../network/mod.ts";
 import { flag, text } from "../wire/json/go-fields.ts";
 import { jsonBytes } from "./body.ts";
-import type { Reply, Route } from "./call.ts";
+import type { Call, Reply, Route, User } from "./call.ts";
+import type { ApiModules } from "./modules.ts";
 import { refuseAmbiguousJson } from "./parse/ambiguous-json.ts";
 import { decodeBody } from "./parse/go-json.ts";
 
 /** A request that has found its route. */
 export interface AuthorizationRequest {
-  readonly request: IncomingMessage;
+  readonly call: Pick<Call, "headers" | "user">;
   readonly route: Route;
   /** The path as it was routed, with the query. */
   readonly uri: string;
@@ -21,11 +22,15 @@ export interface AuthorizationRequest {
   readonly json: Buffer | undefined;
 }
 
-export interface Authorizers {
+interface Authorizers {
   /** The plugins that decide, in order. */
   readonly names: readonly string[];
   readonly plugins: Pick<Plugins, "activate" | "call">;
   readonly log: Log;
+}
+
+export function authorizersOf({ settings, plugins, log }: ApiModules): Authorizers {
+  return { names: settings().authorizationPlugins, plugins, log };
 }
 
 type Message = Readonly<Record<string, unknown>>;
@@ -103,15 +108,26 @@ const hiddenHeaders: ReadonlySet<string> = new Set([
   ...["host", "transfer-encoding"],
 ]);
 
+/** The headers that plugins may see. */
+export function shownHeaders(headers: IncomingHttpHeaders): Readonly<Record<string, string>> {
+  const shown = Object.entries(headers).filter(([name]) => !hiddenHeaders.has(name));
+  return Object.fromEntries(shown.map(([name, value]) => [name, String(value)]));
+}
+
 /** compat: a field without a value is left out. */
-function requestMessage({ request, route, uri, json }: AuthorizationRequest): Message {
-  const headers = Object.entries(request.headers).filter(([name]) => !hiddenHeaders.has(name));
+function requestMessage({ call, route, uri, json }: AuthorizationRequest): Message {
+  const headers = Object.entries(shownHeaders(call.headers));
+  const user = call.user();
   return {
-    ...userOf(request),
-    RequestMethod: request.method,
+    ...(user && {
+      User: user.name || undefined,
+      UserAuthNMethod: "TLS",
+      RequestPeerCertificates: user.certificates.map((one) => Buffer.from(one).toString("base64")),
+    }),
+    RequestMethod: route.method,
     RequestUri: uri,
     RequestBody: json === undefined ? undefined : shownBody(route, json),
-    RequestHeaders: Object.fromEntries(headers.map(([name, value]) => [capitalized(name), String(value)])),
+    RequestHeaders: Object.fromEntries(headers.map(([name, value]) => [capitalized(name), value])),
   };
 }
 
@@ -137,17 +153,16 @@ function shownBody({ path }: Route, bytes: Buffer): string | undefined {
 }
 
 /** Who the client is, if it has shown a certificate. Only a listener that verifies certificates requests one. */
-function userOf({ socket }: IncomingMessage): Message {
-  if (!(socket instanceof TLSSocket)) return {};
+export function userOf({ socket }: IncomingMessage): User | undefined {
+  if (!(socket instanceof TLSSocket)) return undefined;
   const own = socket.getPeerX509Certificate();
-  if (own === undefined) return {};
+  if (own === undefined) return undefined;
   const chain = [own];
   for (let next = own.issuerCertificate; next !== undefined; next = next.issuerCertificate) chain.push(next);
   return {
     // compat: of several common names the last one counts.
-    User: [own.toLegacyObject().subject?.CN].flat().at(-1),
-    UserAuthNMethod: "TLS",
-    RequestPeerCertificates: chain.map((one) => Buffer.from(one.toString()).toString("base64")),
+    name: [own.toLegacyObject().subject?.CN].flat().at(-1) ?? "",
+    certificates: chain.map(String),
   };
 }
 

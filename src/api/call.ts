@@ -12,6 +12,8 @@ export interface Call {
   readonly params: Readonly<Record<string, string>>;
   readonly query: Query;
   readonly headers: IncomingHttpHeaders;
+  /** Undefined unless the client has shown a certificate. */
+  user(): User | undefined;
   /**
    * The body as JSON; undefined if there is none.
    * @throws {EngineError} in Docker's words.
@@ -23,6 +25,12 @@ export interface Call {
   readonly gone: AbortSignal;
   /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;
+}
+
+export interface User {
+  readonly name: string;
+  /** In PEM, the client's own first. */
+  readonly certificates: readonly string[];
 }
 
 export type Reply =

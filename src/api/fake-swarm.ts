@@ -4,7 +4,7 @@ import { Hub } from "../base/async.ts";
 import { EngineError } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
 import type { ServiceControl, Swarm, SwarmInfo, UnderlayControl } from "../swarm/mod.ts";
-import { channelTo, type NodeClient, nodeClient } from "../swarm/mod.ts";
+import { channelTo, type NodeClient, type NodeService, nodeClient } from "../swarm/mod.ts";
 import { ClusterSchema, type Node, NodeSchema } from "../wire/gen/swarm_objects_pb.ts";
 import type { NodeSpec } from "../wire/gen/swarm_specs_pb.ts";
 import { FakeServices } from "./fake-services.ts";
@@ -30,9 +30,11 @@ export class FakeSwarm implements Swarm {
   };
   node: Node | undefined;
   workers: Node[] = [];
+  /** What every node provides. */
+  nodeServices: readonly NodeService[] = [];
 
   nodeClient<S extends DescService>(service: S): NodeClient<S> {
-    return nodeClient(service, channelTo([]));
+    return nodeClient(service, channelTo(this.nodeServices));
   }
 
   certificatesEnd() {

@@ -9,6 +9,7 @@ export { EventLog } from "./event-log.ts";
 export { type Listener, socketPathsOf, type TlsFiles } from "./listener.ts";
 export type { ApiModules, ApiSettings, HostFacts } from "./modules.ts";
 export { parseContainer } from "./parse/container.ts";
+export { taskHandlers } from "./routes/remote-tasks/handlers.ts";
 export { type Api, type ApiOptions, openApi } from "./server.ts";
 export { serviceSpecJson } from "./shapes/service.ts";
 export { currentVersion, dockerVersion, formatVersion, minimumVersion } from "./version.ts";

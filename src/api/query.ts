@@ -11,6 +11,11 @@ export class Query {
     this.#values = new URLSearchParams(search);
   }
 
+  /** The query as it was sent, with its question mark. */
+  toString(): string {
+    return this.#search === "" ? "" : `?${this.#search}`;
+  }
+
   text(name: string): string {
     return this.#values.get(name) ?? "";
   }

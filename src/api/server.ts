@@ -13,7 +13,7 @@ import { EngineError, type ErrorCode, messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { SocketFiles } from "../kernel/mod.ts";
 import { acceptHijack, type Hijacked, openFront, readUpgradeBody, refuseHijack } from "../wire/http/mod.ts";
-import { type Authorizers, authorized } from "./authorization.ts";
+import { authorized, authorizersOf, userOf } from "./authorization.ts";
 import { isJsonType, jsonBytes, maximumJsonBytes, parseJson, readBody } from "./body.ts";
 import { browserRefusal } from "./browsers.ts";
 import type { Call, Reply, Route } from "./call.ts";
@@ -176,7 +176,7 @@ class ApiServer {
       }
       this.#measure(found.route, response);
       const { route, uri } = found;
-      const authorizers = this.#authorizers();
+      const authorizers = authorizersOf(this.#modules);
       // Plugins must see all that a route can read as JSON, so a body that is too large for that is refused.
       const isShown = authorizers.names.length > 0 && isJsonType(request.headers["content-type"]);
       const json = isShown ? await readBody(bodyOf(request), maximumJsonBytes) : undefined;
@@ -192,7 +192,7 @@ class ApiServer {
         route.handle === undefined
           ? route.hijack(call, this.#modules, (tty) => acceptOverHttp(request, response, contentType(call, tty)))
           : route.handle(call, this.#modules);
-      const reply = await authorized(authorizers, { request, route, uri, json }, handle, this.#signal);
+      const reply = await authorized(authorizers, { call, route, uri, json }, handle, this.#signal);
       if (reply !== undefined) await send(response, reply);
     } catch (error) {
       await this.#fail(request, response, error);
@@ -240,7 +240,8 @@ class ApiServer {
         });
       };
       const handle = () => route.hijack(call, this.#modules, accept);
-      const reply = await authorized(this.#authorizers(), { request, route, uri, json: body }, handle, this.#signal);
+      const authorizers = authorizersOf(this.#modules);
+      const reply = await authorized(authorizers, { call, route, uri, json: body }, handle, this.#signal);
       if (reply !== undefined) {
         refuseHijack(socket, {
           status: 200,
@@ -264,10 +265,6 @@ class ApiServer {
     }
   }
 
-  #authorizers(): Authorizers {
-    return { names: this.#modules.settings().authorizationPlugins, plugins: this.#modules.plugins, log: this.#log };
-  }
-
   #splitVersion(target: string) {
     return splitVersion(pathOf(target), this.#modules.settings().minimumApiVersion);
   }
@@ -283,7 +280,8 @@ class ApiServer {
     const at = target.indexOf("?");
     const query = new Query(at < 0 ? "" : target.slice(at + 1));
     const uri = at < 0 ? pathOf(target) : `${pathOf(target)}${target.slice(at)}`;
-    return { route: found.route, uri, call: { version, params: found.params, query, headers: request.headers } };
+    const call = { version, params: found.params, query, headers: request.headers, user: () => userOf(request) };
+    return { route: found.route, uri, call };
   }
 
   #commonHeaders(): readonly (readonly [string, string])[] {

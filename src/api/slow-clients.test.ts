@@ -33,7 +33,13 @@ class SlowClient extends Writable {
 
 function callOf(path: string, gone: AbortSignal): Call {
   const [, id = "", query = ""] = /^([^?]*)\??(.*)$/.exec(path) ?? [];
-  const common = { headers: {}, body: Readable.from([]), json: async () => undefined, signal: gone };
+  const common = {
+    headers: {},
+    user: () => undefined,
+    body: Readable.from([]),
+    json: async () => undefined,
+    signal: gone,
+  };
   return { ...common, version: currentVersion, params: { id }, query: new Query(query), gone };
 }
 

@@ -15,6 +15,8 @@ export interface Command {
   readonly details?: string;
   readonly takes?: readonly Argument[];
   readonly options?: Readonly<Record<string, Option>>;
+  /** Whether all words after the first argument are arguments, even if they begin with a dash. */
+  readonly hasOptionsFirst?: boolean;
   /** The name of the program that gets all arguments unchanged. The command then has no options of its own. */
   readonly handsOn?: string;
   readonly example: string;
@@ -70,13 +72,10 @@ export class UsageError extends Error {
 export function parseArguments(command: Command, args: readonly string[], onWarning = warn): ParsedArguments {
   const { takes = [], options = {} } = command;
   if (command.handsOn !== undefined) return given(args, {});
-  const types = Object.entries(options).map(([name, { short, value, isRepeated = false }]) => {
-    const type = value === undefined ? "boolean" : "string";
-    return [name, { type, multiple: isRepeated, ...(short === undefined ? {} : { short }) }] as const;
-  });
+  const { own, rest } = splitArguments(command, args);
   let parsed: ReturnType<typeof parseArgs<ParseArgsConfig>>;
   try {
-    parsed = parseArgs({ args: [...args], options: Object.fromEntries(types), allowPositionals: true, tokens: true });
+    parsed = parseArgs({ args: [...own], options: optionTypes(command), allowPositionals: true, tokens: true });
   } catch (error) {
     throw new UsageError(command, optionProblem(messageOf(error), Object.keys(options)));
   }
@@ -85,7 +84,7 @@ export function parseArguments(command: Command, args: readonly string[], onWarn
     if (allowed === undefined || typeof text !== "string" || allowed.fits(text)) continue;
     throw new UsageError(command, `--${name} is ${JSON.stringify(text)}: expected ${allowed.expected}`);
   }
-  const words = parsed.positionals;
+  const words = [...parsed.positionals, ...rest];
   const missing = takes.find(({ isOptional }, i) => isOptional !== true && words[i] === undefined);
   if (missing !== undefined) throw new UsageError(command, `${missing.name} is missing: ${missing.about}`);
   const extra = takes.at(-1)?.isRepeated === true ? undefined : words[takes.length];
@@ -99,6 +98,22 @@ export function parseArguments(command: Command, args: readonly string[], onWarn
     if (option.isRepeated !== true && new Set(values).size > 1) onWarning(repetitionWarning(name, option));
   }
   return line;
+}
+
+function optionTypes({ options = {} }: Command): ParseArgsConfig["options"] {
+  const types = Object.entries(options).map(([name, { short, value, isRepeated = false }]) => {
+    const type = value === undefined ? "boolean" : "string";
+    return [name, { type, multiple: isRepeated, ...(short === undefined ? {} : { short }) }] as const;
+  });
+  return Object.fromEntries(types);
+}
+
+/** Separates the words that may be options of the command from the rest. A `--` between the two is dropped. */
+export function splitArguments(command: Command, args: readonly string[]) {
+  if (command.hasOptionsFirst !== true) return { own: args, rest: [] };
+  const { tokens } = parseArgs({ args: [...args], options: optionTypes(command), strict: false, tokens: true });
+  const end = (tokens.find(({ kind }) => kind === "positional")?.index ?? args.length) + 1;
+  return { own: args.slice(0, end), rest: args.slice(args[end] === "--" ? end + 1 : end) };
 }
 
 /** This is no error, because scripts may override an option by repeating it. The values may be secrets. */

@@ -9,6 +9,7 @@ import { dataCommands } from "./data.ts";
 import { demoCommands } from "./demo.ts";
 import { deployCommand } from "./deploy.ts";
 import { doctorCommands } from "./doctor.ts";
+import { execCommand } from "./exec.ts";
 import { firewallCommand } from "./firewall.ts";
 import { flowsCommand } from "./flows.ts";
 import { forwardCommand } from "./forward.ts";
@@ -17,6 +18,7 @@ import { httpCommands } from "./http.ts";
 import { labCommands } from "./lab.ts";
 import { peerCommands } from "./peer.ts";
 import { policyCommands } from "./policy.ts";
+import { psCommand } from "./ps.ts";
 import { rebalanceCommand } from "./rebalance.ts";
 import { registryCommands } from "./registry.ts";
 import { rotateKeysCommand } from "./rotate-keys.ts";
@@ -37,7 +39,15 @@ export const sections: readonly Section[] = [
   { title: "Find problems", commands: [...doctorCommands, dashboardCommand, firewallCommand, bugReportCommand] },
   {
     title: "Manage services",
-    commands: [deployCommand, rebalanceCommand, ...volumeCommands, ...dataCommands, ...registryCommands],
+    commands: [
+      deployCommand,
+      psCommand,
+      execCommand,
+      rebalanceCommand,
+      ...volumeCommands,
+      ...dataCommands,
+      ...registryCommands,
+    ],
   },
   { title: "Publish services", commands: [...httpCommands, ...addressCommands] },
   { title: "Protect traffic", commands: [...policyCommands, flowsCommand, rotateKeysCommand] },

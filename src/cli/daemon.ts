@@ -57,10 +57,17 @@ export async function sendToDaemon(
  * Sends a POST that turns its connection into a byte stream, as `docker attach` does. `signal` also closes the stream.
  * @throws {EngineError} with the daemon's message.
  */
-export function upgradeAtDaemon(path: string, environment: Environment, signal: AbortSignal): Promise<Socket> {
+export function upgradeAtDaemon(
+  path: string,
+  environment: Environment,
+  signal: AbortSignal,
+  json?: object,
+): Promise<Socket> {
   const endpoint = endpointOf(environment);
   return new Promise((resolve, reject) => {
-    const headers = { connection: "Upgrade", upgrade: "tcp", "content-length": "0" };
+    const body = json === undefined ? "" : JSON.stringify(json);
+    const type = json && { "content-type": "application/json" };
+    const headers = { connection: "Upgrade", upgrade: "tcp", "content-length": Buffer.byteLength(body), ...type };
     const request = endpoint.request({ path, method: "POST", headers, signal }, (reply) => {
       refusalIn(reply, { endpoint, path }).then(reject, reject);
     });
@@ -70,7 +77,7 @@ export function upgradeAtDaemon(path: string, environment: Environment, signal: 
       resolve(addAbortSignal(signal, socket.setNoDelay(true)));
     });
     request.on("error", (error) => reject(unreachable(endpoint, error)));
-    request.end();
+    request.end(body);
   });
 }
 

@@ -1,7 +1,7 @@
 import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { messageOf } from "../base/errors.ts";
 import { installation, packageVersion, sourceCommit } from "../base/installation.ts";
-import { helpOf, parseArguments, UsageError, usageOf } from "./command.ts";
+import { helpOf, parseArguments, splitArguments, UsageError, usageOf } from "./command.ts";
 import { findCommand, groupOf, groupOverview, isCommand, overview, whyUnavailable } from "./commands.ts";
 import { printLine } from "./output.ts";
 
@@ -16,7 +16,7 @@ async function main(args: readonly string[], signal: AbortSignal): Promise<numbe
   const isGroup = !isCommand(first) && groupOf(first).length > 0;
   if (isGroup && isHelp(second)) return printHelp([first]);
   const { command, rest } = findCommand(args);
-  if (rest.some(isHelp)) {
+  if (splitArguments(command, rest).own.some(isHelp)) {
     process.stdout.write(helpOf(command));
     return 0;
   }

@@ -1,5 +1,13 @@
 import { join } from "node:path";
-import { type Api, BuildClients, dockerVersion, EventLog, type HostFacts, openApi } from "../api/mod.ts";
+import {
+  type Api,
+  type ApiModules,
+  BuildClients,
+  dockerVersion,
+  EventLog,
+  type HostFacts,
+  openApi,
+} from "../api/mod.ts";
 import { installRestored } from "../backup/mod.ts";
 import { noMeter } from "../base/meter.ts";
 import { cgroupFacts } from "../engine/mod.ts";
@@ -58,8 +66,10 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   const meter = metrics?.meter ?? noMeter;
   stack.use(monitorStalls({ log, meter, logFormat: config().logFormat }));
   const { promise: listening, resolve: listens } = Promise.withResolvers<void>();
+  const served = Promise.withResolvers<ApiModules>();
   const identity = { weftRoot, sealKey: key, engineId: id };
-  const modules = stack.use(await openModules({ ...options, ...identity, meter, listening }, signal));
+  const later = { listening, apiModules: served.promise };
+  const modules = stack.use(await openModules({ ...options, ...identity, ...later, meter }, signal));
   stack.use(publishEvents(modules, events, clock));
   const host = await gatherHostFacts({ id, ...modules.runtime });
   // A daemon that could not listen must not stop the containers.
@@ -71,10 +81,11 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
     await stopContainers(modules, ending, options);
   });
   const onResponse = metrics && { onResponse: metrics.answered };
+  served.resolve({ ...apiModules(modules, host, events, options), diskReserve });
   const api: Api = stack.use(
     await openApi(
       {
-        modules: { ...apiModules(modules, host, events, options), diskReserve },
+        modules: await served.promise,
         listeners: config().listeners,
         socketFiles: modules.socketFiles,
         log,

@@ -11,6 +11,8 @@ const capabilities = [
   "policy-updates",
   /** Fetches the images of services with `weft.image=local` from managers. */
   "local-images",
+  /** Takes `docker exec` and the like for its tasks from managers, and reports what the tasks use. */
+  "task-calls",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

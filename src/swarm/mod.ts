@@ -47,7 +47,7 @@ export {
 export { networkRulesKind, policyLockKind } from "./resources/policy.ts";
 export { lockNameOf } from "./resources/policy-lock.ts";
 export type { NodeResources } from "./resources/table.ts";
-export { labelWarnings } from "./service-labels.ts";
+export { allowsRemoteCommands, labelWarnings, stackLabel } from "./service-labels.ts";
 export {
   edgeLabelWarnings,
   egressOf,
@@ -62,6 +62,7 @@ export {
   policyProblemOf,
   workloadOfService,
 } from "./state/policy.ts";
+export { slotName, taskName } from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export type * from "./swarm.ts";

@@ -1,6 +1,7 @@
 import { nearestName } from "../base/nearest-name.ts";
 import { getOwn } from "../base/records.ts";
 import { confiningLabels } from "../network/mod.ts";
+import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { localImageLabel } from "./state/local-image.ts";
 import { trustLabel } from "./state/trust.ts";
 
@@ -13,6 +14,7 @@ export const serviceLabels = {
   image: localImageLabel.name,
   ipv6: "weft.ipv6",
   rebalance: "weft.rebalance",
+  remoteCommands: "weft.remote-commands",
   startAfter: "weft.start-after",
   volumes: "weft.volumes",
 } as const;
@@ -33,6 +35,11 @@ export const relayLabel = "weft.relay";
 /** The label that `docker stack deploy` puts on everything that it creates. */
 export const stackLabel = "com.docker.stack.namespace";
 
+/** Whether `docker exec` and the like on a manager reach the service's tasks on other nodes. */
+export function allowsRemoteCommands(service: Service | undefined): boolean {
+  return getOwn(service?.spec?.annotations?.labels, serviceLabels.remoteCommands) === "true";
+}
+
 /** Values of labels that have no others. Labels that are missing here are checked where they are followed. */
 const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.affinity]: ["source", "node", "label:KEY"],
@@ -40,6 +47,7 @@ const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.image]: [localImageLabel.value],
   [serviceLabels.ipv6]: ["direct"],
   [serviceLabels.rebalance]: ["auto"],
+  [serviceLabels.remoteCommands]: ["true", "false"],
 };
 
 /** The labels of nodes, with their values. */

@@ -3,6 +3,7 @@
  * only, so that no program spends time or memory on building them.
  */
 
+export { FrameDecoder } from "../../wire/http/frames.ts";
 export type * from "./addresses.ts";
 export type * from "./backup.ts";
 export type * from "./bug-report.ts";
@@ -17,7 +18,8 @@ export type * from "./peers.ts";
 export type * from "./policy.ts";
 export type * from "./rebalance.ts";
 export type * from "./registries.ts";
-export { type InputOf, pathOf, type ResponseOf, type RouteName, splitRoute } from "./request.ts";
+export { anyTaskHeader, type InputOf, pathOf, type ResponseOf, type RouteName, splitRoute } from "./request.ts";
+export type * from "./tasks.ts";
 export type * from "./traffic.ts";
 export type * from "./underlay.ts";
 export type * from "./volumes.ts";

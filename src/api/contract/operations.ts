@@ -12,6 +12,7 @@ import { peerOperations } from "./peers.ts";
 import { policyOperations } from "./policy.ts";
 import { rebalanceOperations } from "./rebalance.ts";
 import { registryOperations } from "./registries.ts";
+import { taskOperations } from "./tasks.ts";
 import { trafficOperations } from "./traffic.ts";
 import { underlayOperations } from "./underlay.ts";
 import { volumeOperations } from "./volumes.ts";
@@ -32,6 +33,7 @@ export const operations = {
   ...policyOperations,
   ...rebalanceOperations,
   ...registryOperations,
+  ...taskOperations,
   ...trafficOperations,
   ...underlayOperations,
   ...volumeOperations,

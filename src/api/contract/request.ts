@@ -1,6 +1,9 @@
 import type { operations } from "./operations.ts";
 import type { JsonOf } from "./schema.ts";
 
+/** With the value 1, a manager creates an exec in a task on another node, whatever labels its service has. */
+export const anyTaskHeader = "weft-any-task";
+
 type Contract = typeof operations;
 
 /** A method and a path, such as `GET /weft/doctor`. */

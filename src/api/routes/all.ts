@@ -21,6 +21,7 @@ import { imageTransferRoutes } from "./images-transfer.ts";
 import { networkRoutes } from "./networks.ts";
 import { nodeRoutes } from "./nodes.ts";
 import { registryRoutes } from "./registry.ts";
+import { withRemoteTasks } from "./remote-tasks/forward.ts";
 import { withDiskReserve } from "./removals.ts";
 import { secretRoutes } from "./secrets.ts";
 import { serviceLogsRoutes } from "./service-logs.ts";
@@ -45,6 +46,7 @@ import { weftPeerRoutes } from "./weft-peers.ts";
 import { weftPolicyRoutes } from "./weft-policy.ts";
 import { weftRebalanceRoutes } from "./weft-rebalance.ts";
 import { weftRegistryRoutes } from "./weft-registries.ts";
+import { weftTaskRoutes } from "./weft-tasks.ts";
 import { weftTrafficRoutes } from "./weft-traffic.ts";
 import { weftUnderlayRoutes } from "./weft-underlay.ts";
 import { weftVolumeRoutes } from "./weft-volumes.ts";
@@ -91,6 +93,7 @@ export const allRoutes: readonly Route[] = [
   ...weftAddressRoutes,
   ...weftHttpRoutes,
   ...weftRebalanceRoutes,
+  ...weftTaskRoutes,
   ...weftVolumeRoutes,
   ...weftDataRoutes,
   ...weftRegistryRoutes,
@@ -99,4 +102,4 @@ export const allRoutes: readonly Route[] = [
   ...weftFlowsRoutes,
   ...weftPolicyRoutes,
   ...unsupportedRoutes,
-].map(withDiskReserve);
+].map((route) => withRemoteTasks(withDiskReserve(route)));

@@ -32,7 +32,7 @@ function slotOf({ slot, jobIteration }: Task): number {
 
 const states = Object.entries(TaskState).map(([name, state]) => [name.toLowerCase(), state] as const);
 
-function stateName(state: TaskState): string {
+export function stateName(state: TaskState): string {
   return states.find(([, value]) => value === state)?.[0] ?? "unknown";
 }
 

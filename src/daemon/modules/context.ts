@@ -1,3 +1,4 @@
+import type { ApiModules } from "../../api/mod.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Log, RecentLines } from "../../base/log.ts";
 import type { Meter } from "../../base/meter.ts";
@@ -13,6 +14,8 @@ export interface ModulesOptions extends DaemonOptions {
   readonly meter: Meter;
   /** Resolves when the API can be reached. */
   readonly listening: Promise<void>;
+  /** What the routes use, for the requests that managers forward. */
+  readonly apiModules: Promise<ApiModules>;
 }
 
 /** The functions in this folder open the modules with this. */

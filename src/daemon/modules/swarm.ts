@@ -2,7 +2,7 @@
 
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { dockerVersion } from "../../api/mod.ts";
+import { dockerVersion, taskHandlers } from "../../api/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts";
 import type { Doctor } from "../../doctor/mod.ts";
@@ -22,6 +22,7 @@ import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import { FlowCalls } from "../../wire/gen/node_flows_pb.ts";
 import { PolicyCalls } from "../../wire/gen/node_policy_pb.ts";
+import { TaskCalls } from "../../wire/gen/node_tasks_pb.ts";
 import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
 import type { ModuleContext } from "./context.ts";
 
@@ -78,6 +79,7 @@ export function openNode(
         ),
         provide(FlowCalls, flowHandlers(later.hostFlows)),
         provide(PolicyCalls, policyHandlers(later.policy)),
+        provide(TaskCalls, options.apiModules.then(taskHandlers)),
         provide(
           TrafficCalls,
           later.engine.then((engine) => trafficHandlers(engine, clock)),

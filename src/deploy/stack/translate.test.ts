@@ -108,6 +108,12 @@ test("labels for policy and routes move to the service", () => {
   assert.deepEqual(spec.TaskTemplate.ContainerSpec.Labels, { team: "a", "com.docker.stack.namespace": "shop" });
 });
 
+test("docker commands reach the tasks on all nodes, unless the file says otherwise", () => {
+  const label = "weft.remote-commands";
+  assert.equal(web({}).spec.Labels[label], "true");
+  assert.equal(web({ labels: { [label]: "false" } }).spec.Labels[label], "false");
+});
+
 test("a service whose completion is awaited becomes a job that is not restarted", () => {
   const depends_on = { migrate: { condition: "service_completed_successfully" }, gone: { required: false } };
   const [migrate, app] = stackOf({ services: { migrate: { image: "a" }, app: { image: "a", depends_on } } }).services;

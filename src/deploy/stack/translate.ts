@@ -21,6 +21,8 @@ import { modeOf, placementOf, replicasOf, resourcesOf, restartPolicyOf, updateCo
 /** Compose has these labels on containers. In a swarm they only work on services. */
 const serviceLabelPattern = /^(?:weft\.|com\.docker\.lb\.|com\.docker\.ucp\.mesh\.|traefik\.)/;
 const volumesLabel = "weft.volumes";
+/** With compose, `docker exec` and `docker logs` work for every container of the project. */
+const defaultLabels = { "weft.remote-commands": "true" };
 /** Every node has these files, and a task does not care whose it gets. */
 const commonPaths = new Set(["/etc/localtime", "/etc/timezone"]);
 
@@ -90,6 +92,7 @@ function translateService(
   const spec = {
     Name: serviceName,
     Labels: {
+      ...defaultLabels,
       ...volumeLabels({ service, mounts, labels }, translation),
       ...labels,
       [stackLabel]: project.name,

@@ -3,6 +3,7 @@ import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import { FlowCalls } from "../../wire/gen/node_flows_pb.ts";
 import { PolicyCalls } from "../../wire/gen/node_policy_pb.ts";
+import { TaskCalls } from "../../wire/gen/node_tasks_pb.ts";
 import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
 import { TunnelCalls } from "../../wire/gen/node_tunnels_pb.ts";
 
@@ -12,6 +13,7 @@ export const nodeServices: readonly DescService[] = [
   EdgeCalls,
   FlowCalls,
   PolicyCalls,
+  TaskCalls,
   TrafficCalls,
   TunnelCalls,
 ];

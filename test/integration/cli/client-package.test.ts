@@ -77,6 +77,13 @@ test("the client package", { timeout: 600_000 }, async (t) => {
       assert.equal((await (await fetch(`http://${web.address}/big`)).arrayBuffer()).byteLength, 4 << 20);
     });
 
+    await t.test("lists tasks, and runs a command in one", async () => {
+      assert.match((await weft(["ps"])).stdout, /^web\.1\.\w+ +host1 +running/m);
+      const child = start(["exec", "web", "sh", "-c", "wc -c; exit 4"]);
+      child.stdin.end(Buffer.alloc(4 << 20));
+      assert.deepEqual(await Promise.all([text(child.stdout), once(child, "exit")]), [`${4 << 20}\n`, [4, null]]);
+    });
+
     await t.test("serves the dashboard", async () => {
       await using dashboard = await serve(["dashboard", "--listen", "127.0.0.1:0"], /http:\/\/127\.0\.0\.1:\d+/);
       assert.match(await (await fetch(`${dashboard.address}/page.js`)).text(), /Preact/);

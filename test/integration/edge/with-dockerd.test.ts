@@ -58,6 +58,11 @@ test("the edges of a swarm with a dockerd node", { timeout: 900_000 }, async (t)
         await assertRefused(weftOn(lab, 1, "forward", "far", "80"), /runs dockerd/);
       });
 
+      await t.test("weft exec and weft ps name it", async () => {
+        await assertRefused(weftOn(lab, 1, "exec", "far", "true"), /on node edgedk28: it runs dockerd/);
+        assert.match((await weftOn(lab, 1, "ps")).stderr, /no figures from edgedk28: it runs dockerd/);
+      });
+
       await t.test("a floating address and the labels warn", async () => {
         assert.match((await weftOn(lab, 1, "address", "add", "10.30.10.50")).stderr, limits);
         await untilPage(lan(lab), "http://10.30.10.50:8080/", /^host1$/);

@@ -11,7 +11,7 @@ import { upgradeAtDaemon } from "../../../src/cli/daemon.ts";
 import { openWeft } from "../../../src/cli/weft-api.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { must } from "../../support/doctor.ts";
-import { taskNamespace, webService, weftOk, weftOn } from "../../support/edge.ts";
+import { assertRefused, taskNamespace, webService, weftOk, weftOn } from "../../support/edge.ts";
 import "../../support/etcd.ts";
 import { command, eventually, restart, succeeds, type TestLab, withLab } from "../../support/lab.ts";
 
@@ -22,6 +22,10 @@ test("the leader runs 0.2.0", { timeout: 900_000 }, async (t) => {
     for (const host of [2, 3]) await upgrade(lab, host);
     await t.test("it calls nodes of this release", (one) => useCalls(lab, 1, one));
     await t.test("a manager of this release calls through it", (one) => useCalls(lab, 2, one));
+    await t.test("weft exec says that it is too old", async () => {
+      await assertRefused(weftOn(lab, 1, "exec", "web", "true"), /is an older version/);
+      await assertRefused(weftOn(lab, 2, "exec", "web", "true"), /the leading manager's version of Weft/);
+    });
     assert.deepEqual(await leaderOf(lab), ["host1"]);
   });
 });
@@ -30,6 +34,10 @@ test("the leader runs this release", { timeout: 900_000 }, async (t) => {
   await withOldSwarm("callsnew", async (lab) => {
     await upgrade(lab, 1);
     await t.test("it calls nodes of 0.2.0", (one) => useCalls(lab, 1, one));
+    await t.test("weft exec and weft ps name a node of 0.2.0", async () => {
+      await assertRefused(weftOn(lab, 1, "exec", "web", "true"), /on node host3: .* an earlier release of Weft/);
+      assert.match((await weftOn(lab, 1, "ps")).stderr, /no figures from host3: .* an earlier release of Weft/);
+    });
     await t.test("a manager of 0.2.0 calls a worker of this release through it", async (one) => {
       await upgrade(lab, 3);
       await useCalls(lab, 2, one);

@@ -1,0 +1,38 @@
+import * as z from "zod";
+import { missingNode } from "./flows.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const taskUsage = namedObject("TaskUsage", {
+  health: z.enum(["", "healthy", "starting", "unhealthy"]).describe("Empty without a health check."),
+  cpuPercent: z.number().describe("100 is one processor."),
+  memoryBytes: z.number().describe("Without inactive files, as in `docker stats`."),
+  memoryLimitBytes: z.number().describe("The node's memory if the task has no limit."),
+});
+export type TaskUsage = JsonOf<typeof taskUsage>;
+
+const listedTask = namedObject("ListedTask", {
+  id: z.string(),
+  name: z.string().describe("Also the name of its container."),
+  service: z.string(),
+  slot: z.number().nullable().describe("null in a global service."),
+  node: z.string().nullable(),
+  containerId: z.string().nullable(),
+  state: z.string().describe("As in Docker's API, such as `pending` or `running`. A node that is down has left it so."),
+  isStopping: z.boolean().describe("Whether the managers want it to end."),
+  usage: taskUsage.nullable().describe("null unless it was requested, the container runs, and its node has answered."),
+});
+export type ListedTask = JsonOf<typeof listedTask>;
+
+const tasksReport = namedObject("TasksReport", { tasks: z.array(listedTask), missingNodes: z.array(missingNode) });
+export type TasksReport = JsonOf<typeof tasksReport>;
+
+export const taskOperations = {
+  "GET /weft/tasks": {
+    summary: "List the tasks that have not ended",
+    query: z.object({
+      name: z.string().optional().describe("A stack, a service, a slot such as `web.2`, or a task's name or id."),
+      usage: z.boolean().optional().describe("Ask the nodes for health, processor and memory."),
+    }),
+    response: tasksReport,
+  },
+} satisfies Operations;

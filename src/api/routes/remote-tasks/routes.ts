@@ -1,0 +1,29 @@
+import type { Route } from "../../call.ts";
+
+/** All that a manager may do with a task on another node. Nothing here stops, changes or removes a container. */
+const forwardedRoutes: ReadonlySet<string> = new Set([
+  "GET /containers/{id}/json",
+  "GET /containers/{id}/logs",
+  "GET /containers/{id}/top",
+  "GET /containers/{id}/stats",
+  "HEAD /containers/{id}/archive",
+  "GET /containers/{id}/archive",
+  "PUT /containers/{id}/archive",
+  "POST /containers/{id}/exec",
+  "POST /exec/{id}/start",
+  "POST /exec/{id}/resize",
+  "GET /exec/{id}/json",
+]);
+
+export function nameOf({ method, path }: Route): string {
+  return `${method} ${path}`;
+}
+
+export function isForwarded(route: Route): boolean {
+  return forwardedRoutes.has(nameOf(route));
+}
+
+/** Whether the id in its path is that of an exec, and not of a container. */
+export function isAboutExec({ path }: Route): boolean {
+  return path.startsWith("/exec/");
+}

@@ -1,0 +1,29 @@
+import type { ListedTask } from "../api/mod.ts";
+import { size } from "./backup-contents.ts";
+import type { Command } from "./command.ts";
+import { print, table, warn } from "./output.ts";
+import { callWeft } from "./weft-api.ts";
+
+export const psCommand: Command = {
+  name: "ps",
+  summary: "List the tasks of all nodes, with health, CPU and memory",
+  details: "Run it on a manager, or name one in DOCKER_HOST.",
+  takes: [{ name: "NAME", about: "only this stack, service or task", isOptional: true }],
+  options: { json: { about: "print JSON" } },
+  example: "weft ps shop",
+  run: async ({ words: [name], has }, signal) => {
+    const report = await callWeft("GET /weft/tasks", { query: { name, usage: true } }, signal);
+    const titles = ["NAME", "NODE", "STATE", "HEALTH", "CPU", "MEMORY"];
+    print(table([titles, ...report.tasks.map(rowOf)]), report, has("json"));
+    for (const { node, reason } of report.missingNodes) warn(`no figures from ${node}: ${reason}`);
+    return 0;
+  },
+};
+
+function rowOf({ name, node, state, isStopping, usage }: ListedTask): readonly string[] {
+  const figures =
+    usage === null
+      ? ["-", "-", "-"]
+      : [usage.health || "-", `${usage.cpuPercent.toFixed(1)}%`, size(usage.memoryBytes)];
+  return [name, node ?? "-", isStopping ? "stopping" : state, ...figures];
+}
