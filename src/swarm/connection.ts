@@ -60,14 +60,24 @@ export function dialManager(address: string, trust: Trust): ManagerConnection {
   };
 }
 
-/** HTTP/2's default of 64 KiB for each round trip would limit a download to 1.3 MB/s at 50 ms. */
 const downloadWindowBytes = 8 * 1024 * 1024;
 
 /** Like `dialManager`, for large responses. */
 export function dialManagerForDownloads(address: string, trust: Trust): ManagerConnection {
-  const options = { ...tlsOptions(trust), settings: { initialWindowSize: downloadWindowBytes }, maxSessionMemory: 256 };
+  const sessionManager = downloadSessions(address, trust, downloadWindowBytes);
+  // With gzip, the manager would need a tenth of a second of CPU for each megabyte.
+  const transport = createGrpcTransport({ baseUrl: sessionManager.authority, sessionManager, acceptCompression: [] });
+  return { transport, close: sessionManager.abort };
+}
+
+/**
+ * Like `managerSessions`, with a larger window for each response. HTTP/2's default of 64 KiB for each round trip would
+ * limit a download to 1.3 MB/s at 50 ms.
+ */
+export function downloadSessions(address: string, trust: Trust, windowBytes: number) {
+  const options = { ...tlsOptions(trust), settings: { initialWindowSize: windowBytes }, maxSessionMemory: 256 };
   const sessions = new Http2SessionManager(`https://${address}`, pings, options);
-  const sessionManager = {
+  return {
     authority: sessions.authority,
     notifyResponseByteRead: sessions.notifyResponseByteRead.bind(sessions),
     async request(...request: Parameters<Http2SessionManager["request"]>) {
@@ -75,10 +85,8 @@ export function dialManagerForDownloads(address: string, trust: Trust): ManagerC
       stream.session?.setLocalWindowSize(downloadWindowBytes);
       return stream;
     },
+    abort: () => sessions.abort(),
   };
-  // With gzip, the manager would need a tenth of a second of CPU for each megabyte.
-  const transport = createGrpcTransport({ baseUrl: sessions.authority, sessionManager, acceptCompression: [] });
-  return { transport, close: () => sessions.abort() };
 }
 
 /** The HTTP/2 connection behind `dialManager`. */

@@ -8,8 +8,8 @@ import { splice } from "../../base/splice.ts";
 import { grpcChannel, serveByChannel } from "../../swarm/calls/grpc.ts";
 import { nodeServices } from "../../swarm/calls/services.ts";
 import {
+  downloadSessions,
   type ManagerRoute,
-  managerSessions,
   openManagerSocket,
   readTicket,
   ticketLength,
@@ -21,11 +21,14 @@ import type { NodeAccess } from "./node-channels.ts";
 /** Names the node for which a call to the leader is meant. */
 const nodeHeader = "weft-node";
 
+/** How much of one response the leader may send that this manager has not read. */
+const windowBytes = 512 * 1024;
+
 type Lead = Pick<LeaderRouter<{ readonly nodes: NodeAccess }>, "find">;
 
 /** Calls have their own connection to the leader, because the other one carries the heartbeats of nodes. */
 export function nodesThrough(leader: ManagerRoute): NodeAccess & { close(): void } {
-  const sessions = managerSessions(leader.address, trustOf(leader.own));
+  const sessions = downloadSessions(leader.address, trustOf(leader.own), windowBytes);
   const closed = new AbortController();
   return {
     to: (nodeId) => grpcChannel(sessions, { [nodeHeader]: nodeId }),

@@ -16,6 +16,9 @@ interface Route {
   readonly ownNodes: () => NodeAccess;
 }
 
+/** How the library reports a connection that ends during a call. */
+const cutCodes: ReadonlySet<Code> = new Set([Code.Aborted, Code.Canceled, Code.Internal]);
+
 /** Calls a node from any manager. A unary call that has reached no leader waits for the next one. */
 export async function* callNode(
   { nodeId, leaderClient, ownNodes }: Route,
@@ -27,6 +30,9 @@ export async function* callNode(
     try {
       yield* nodes.to(nodeId)(call, signal);
     } catch (error) {
+      if (call.method.methodKind !== "unary" && error instanceof ConnectError && cutCodes.has(error.code)) {
+        throw new EngineError("unavailable", "the connection to the leading manager has ended", { cause: error });
+      }
       if (!(error instanceof ConnectError && error.code === Code.Unimplemented)) throw fromLeader(error);
       if (!hasLegacyForm(call.method)) {
         throw new EngineError("unsupported", "the leading manager's version of Weft does not support this request");

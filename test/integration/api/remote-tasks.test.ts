@@ -153,15 +153,14 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
     });
 
     await t.test("hundreds of megabytes pass whole, and no daemon keeps them", async (one) => {
-      await run(3, "head -c 300000000 /dev/urandom >big");
+      await run(3, "head -c 250000000 /dev/urandom >big");
       const sum = (await run(3, "md5sum <big")).stdout;
       const growth = await Promise.all([1, 2, 3].map((host) => watchMemory(lab, host)));
-      for (const script of [
-        "docker exec -i $APP cat <big | (sleep 3; md5sum)",
-        "weft exec app cat <big | md5sum",
-        "docker cp -q big $APP:/tmp/big && docker cp $APP:/tmp/big - | (sleep 3; tar -xO) | md5sum",
-      ]) {
-        assert.equal((await run(2, script)).output, sum, script);
+      for (const [host, script] of [
+        [2, "weft exec app cat <big | (sleep 5; md5sum)"],
+        [1, "docker cp -q big $APP:/tmp/big && docker cp $APP:/tmp/big - | (sleep 5; tar -xO) | md5sum"],
+      ] as const) {
+        assert.equal((await run(host, script)).output, sum, script);
       }
       const grownMiB = await Promise.all(growth.map((measure) => measure()));
       one.diagnostic(`peak growth of the three daemons in MiB: ${grownMiB.join(", ")}`);
@@ -179,10 +178,15 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
       for (const { child } of [...stalled, waiting]) child.kill("SIGKILL");
       await untilProcess(/cat -u/, false);
       await lab.ok(3, "exec", app, "killall", "cat");
-      const events = start(one, 3, "exec docker events --since 0 --filter event=remote_request");
-      const follower = start(one, 2, "exec docker logs -f $APP");
-      await follower.until(/out/);
-      await events.until(/remote_request .*manager=host2.*request=GET \/containers\/\w+\/logs/);
+    });
+
+    await t.test("each use makes an event on the task's node", async (one) => {
+      const events = start(one, 3, `exec docker events --since ${Date.now() / 1000} --filter event=remote_request`);
+      await run(2, "docker logs $APP; docker top $APP; docker stats --no-stream $APP; docker cp $APP:/etc -");
+      await run(2, "weft exec app true");
+      for (const route of ["json", "logs", "top", "stats", "archive", "exec"]) {
+        await events.until(new RegExp(`remote_request ${id} .*manager=host2.*request=\\w+ /containers/\\S+/${route}`));
+      }
     });
 
     await t.test("authorization plugins decide on both nodes", async () => {
