@@ -30,7 +30,7 @@ export class FakeSwarm implements Swarm {
   };
   node: Node | undefined;
   workers: Node[] = [];
-  /** What every node provides. */
+  /** Every node provides these. */
   nodeServices: readonly NodeService[] = [];
 
   nodeClient<S extends DescService>(service: S): NodeClient<S> {

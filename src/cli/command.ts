@@ -15,7 +15,7 @@ export interface Command {
   readonly details?: string;
   readonly takes?: readonly Argument[];
   readonly options?: Readonly<Record<string, Option>>;
-  /** Whether all words after the first argument are arguments, even if they begin with a dash. */
+  /** Whether options end where the last argument begins, because that is a command with options of its own. */
   readonly hasOptionsFirst?: boolean;
   /** The name of the program that gets all arguments unchanged. The command then has no options of its own. */
   readonly handsOn?: string;
@@ -108,12 +108,13 @@ function optionTypes({ options = {} }: Command): ParseArgsConfig["options"] {
   return Object.fromEntries(types);
 }
 
-/** Separates the words that may be options of the command from the rest. A `--` between the two is dropped. */
+/** Separates the words that may be options of the command from the rest. */
 export function splitArguments(command: Command, args: readonly string[]) {
   if (command.hasOptionsFirst !== true) return { own: args, rest: [] };
   const { tokens } = parseArgs({ args: [...args], options: optionTypes(command), strict: false, tokens: true });
-  const end = (tokens.find(({ kind }) => kind === "positional")?.index ?? args.length) + 1;
-  return { own: args.slice(0, end), rest: args.slice(args[end] === "--" ? end + 1 : end) };
+  const positionals = tokens.filter(({ kind }) => kind === "positional");
+  const end = positionals[(command.takes?.length ?? 0) - 1]?.index ?? args.length;
+  return { own: args.slice(0, end), rest: args.slice(end) };
 }
 
 /** This is no error, because scripts may override an option by repeating it. The values may be secrets. */

@@ -137,3 +137,11 @@ test("an option that takes one value warns if another one is lost", () => {
   assert.deepEqual(parse("peer add alice --network a --network b", "network"), ["a,b"]);
   assert.deepEqual(parse("flows --json --json", "json"), ["true"]);
 });
+
+test("the options of weft exec end where its command begins", () => {
+  const { command } = findCommand(["exec"]);
+  for (const line of ["-itu root db ls -t -- -h", "db -t --user root ls -t -- -h", "-t -u root db -- ls -t -- -h"]) {
+    const { words, has, value } = parseArguments(command, line.split(" "));
+    assert.deepEqual([words, has("tty"), value("user")], [["db", "ls", "-t", "--", "-h"], true, "root"], line);
+  }
+});

@@ -80,7 +80,7 @@ function serviceOf({ serviceAnnotations }: Task): string {
   return serviceAnnotations?.name ?? "";
 }
 
-/** What a node says about other tasks than these is dropped. */
+/** Drops the node's figures for any other task. */
 async function measureOn(
   modules: ApiModules,
   { node, tasks }: { readonly node: Node | undefined; readonly tasks: readonly Task[] },

@@ -14,7 +14,7 @@ export interface ModulesOptions extends DaemonOptions {
   readonly meter: Meter;
   /** Resolves when the API can be reached. */
   readonly listening: Promise<void>;
-  /** What the routes use, for the requests that managers forward. */
+  /** Requests that managers forward are served with these. */
   readonly apiModules: Promise<ApiModules>;
 }
 

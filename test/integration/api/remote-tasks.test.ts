@@ -129,6 +129,8 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
       assert.equal(await weftOk(lab, "exec", "-u", "12", "-w", "/tmp", "near", "sh", "-c", "id -u; pwd"), "12\n/tmp");
       assert.equal((await weftOn(lab, 2, "exec", "app", "sh", "-c", "exec >&- 2>&-; sleep 1; exit 3")).code, 3);
       assert.equal((await weftOn(lab, 2, "exec", "app", "nothing")).code, 127);
+      const unread = await run(2, "yes | (weft exec app head -c 200000 /dev/zero; echo $? >&2) | (sleep 8; wc -c)");
+      assert.equal(unread.output, "200000\n0\n");
       await assertRefused(weftOn(lab, 2, "exec", "pair.3", "true"), /no stack, service or task pair\.3/);
       await create("nowhere", 9, "true");
       await assertRefused(weftOn(lab, 1, "exec", "nowhere", "true"), /nowhere has no running task/);

@@ -8,7 +8,7 @@ export type MeasuredTask = TaskUsage & { readonly taskId: string };
 
 const periodMs = 500;
 
-/** What those of the tasks that run on this node use, with the figures that `docker stats` shows. */
+/** Measures those of the tasks that run on this node, as `docker stats` does. */
 export async function measureTasks(
   modules: Modules,
   taskIds: readonly string[],

@@ -1,4 +1,4 @@
-// What each side does with wrong data from the other. test/integration/api/remote-tasks has real nodes.
+// Each side gets wrong data from the other. test/integration/api/remote-tasks has real nodes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";

@@ -60,7 +60,7 @@ export async function* serveForwarded(
   }
 }
 
-/** What was written together stays together, so that a frame is never cut between two messages. */
+/** Chunks that were written together are joined, so that a frame is never cut between two messages. */
 function streamOf(input: AsyncIterator<ForwardedRequest>, output: PassThrough): Duplex {
   const stream = new Duplex({
     read() {
