@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
+import { Writable } from "node:stream";
 import { anyTaskHeader, FrameDecoder } from "../api/contract/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { shell, visible } from "../base/foreign-text.ts";
@@ -95,8 +96,10 @@ function openTerminal(path: string, signal: AbortSignal): Disposable {
 
 /** Copies input and output until the output ends. */
 async function relay(socket: Socket, { isRaw }: { readonly isRaw: boolean }, signal: AbortSignal): Promise<void> {
+  // A command may end without reading its input. A failed `write` would destroy the socket with the output still in it.
+  const input = new Writable({ write: socket._write.bind(socket) }).on("error", () => {});
   // With a terminal, the daemon would take the end of the input for the end of the session.
-  process.stdin.pipe(socket, { end: !isRaw });
+  process.stdin.pipe(input).once("finish", () => isRaw || socket.end());
   const decoder = new FrameDecoder();
   try {
     for await (const chunk of socket as AsyncIterable<Buffer>) {
@@ -110,6 +113,6 @@ async function relay(socket: Socket, { isRaw }: { readonly isRaw: boolean }, sig
     signal.throwIfAborted();
     throw error;
   } finally {
-    process.stdin.unpipe(socket).pause();
+    process.stdin.unpipe(input).pause();
   }
 }
