@@ -7,6 +7,7 @@ import { Code, ConnectError, type ConnectRouter, type HandlerContext, type Metho
 import { createGrpcTransport, type Http2SessionManager } from "@connectrpc/connect-node";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { visible } from "../../base/foreign-text.ts";
+import { countSpentBytes } from "../../base/spent-buffers.ts";
 import { decodeRefusal, encodeRefusal } from "../rpc-errors.ts";
 import { type Call, type Channel, hasResponseStream, onlyResponse, timedOut } from "./channel.ts";
 
@@ -40,7 +41,7 @@ export function grpcChannel(sessions: Sessions, headers: Readonly<Record<string,
       const until = AbortSignal.any([signal, ended.signal]);
       // In gRPC a single message is a stream of one.
       const streaming = method as DescMethodStreaming;
-      yield* (await transport.stream(streaming, until, timeoutMs, headers, requestsOf(input))).message;
+      yield* countingBytes((await transport.stream(streaming, until, timeoutMs, headers, requestsOf(input))).message);
     } catch (error) {
       signal.throwIfAborted();
       const isLate = error instanceof ConnectError && error.code === Code.DeadlineExceeded;
@@ -102,6 +103,14 @@ export function errorText(message: string): string {
 }
 
 async function* requestsOf(input: Call["input"]): AsyncGenerator<Message> {
-  if (Symbol.asyncIterator in input) yield* input;
+  if (Symbol.asyncIterator in input) yield* countingBytes(input);
   else yield input;
+}
+
+/** Keeps the memory of a manager flat while a large transfer passes it. */
+async function* countingBytes(messages: AsyncIterable<Message>): AsyncGenerator<Message> {
+  for await (const message of messages) {
+    for (const field of Object.values(message)) if (field instanceof Uint8Array) countSpentBytes(field.length);
+    yield message;
+  }
 }

@@ -4,7 +4,6 @@ import { PassThrough, type Writable } from "node:stream";
 import { withSignal } from "../../../base/async.ts";
 import { EngineError, hasCode, messageOf } from "../../../base/errors.ts";
 import { visible } from "../../../base/foreign-text.ts";
-import { countSpentBytes } from "../../../base/spent-buffers.ts";
 import { type Fields, taskName } from "../../../swarm/mod.ts";
 import { type ForwardedRequest_Head, type ForwardedResponse, TaskCalls } from "../../../wire/gen/node_tasks_pb.ts";
 import type { Task } from "../../../wire/gen/swarm_objects_pb.ts";
@@ -35,10 +34,7 @@ export async function callNode(
 
   async function* requests() {
     yield { head };
-    for await (const data of input as AsyncIterable<Buffer>) {
-      countSpentBytes(data.length);
-      yield { data };
-    }
+    for await (const data of input as AsyncIterable<Buffer>) yield { data };
   }
 
   async function* responses(): AsyncGenerator<ForwardedResponse> {
@@ -49,10 +45,7 @@ export async function callNode(
       await withSignal(call.next(), timeout).catch((error: unknown) => {
         throw timeout.aborted ? new EngineError("unavailable", `no answer within ${acceptTimeoutMs / 1000} s`) : error;
       });
-      for await (const response of { [Symbol.asyncIterator]: () => call }) {
-        countSpentBytes(response.data.length);
-        yield response;
-      }
+      yield* { [Symbol.asyncIterator]: () => call };
     } catch (cause) {
       // The node's own errors keep Docker's words.
       const code = (["unavailable", "unsupported"] as const).find((one) => hasCode(cause, one));
