@@ -370,6 +370,19 @@ paths:
                 $ref: "#/components/schemas/DoctorReport"
         default:
           $ref: "#/components/responses/Error"
+  /weft/doctor/production:
+    get:
+      operationId: getDoctorProduction
+      summary: List the open items of the production checklist
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DoctorReport"
+        default:
+          $ref: "#/components/responses/Error"
   /weft/doctor/path:
     get:
       operationId: getDoctorPath

@@ -71,6 +71,10 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
   };
 }
 
+async function healthyHost() {
+  return { node: fakeHost.hostname, time: new Date(0).toISOString(), tookMs: 0, findings: [], checks: [] };
+}
+
 /** Finds every host healthy. */
 const fakeDoctor: ApiModules["doctor"] = {
   examinePath: () => Promise.reject(new EngineError("not-found", "these modules are in memory alone")),
@@ -81,13 +85,8 @@ const fakeDoctor: ApiModules["doctor"] = {
     neighbours: undefined,
     load: { perProcessor: 0, cpuPressure: 0, cpuSteal: 0, ioPressure: 0, slowestWriteMs: 0 },
   }),
-  examineHost: async () => ({
-    node: fakeHost.hostname,
-    time: new Date(0).toISOString(),
-    tookMs: 0,
-    findings: [],
-    checks: [],
-  }),
+  examineHost: healthyHost,
+  examineProduction: healthyHost,
 };
 
 const inMemoryOnly = () => Promise.reject(new EngineError("unsupported", "this API has no network"));

@@ -24,6 +24,7 @@ found but no packets could be sent between them.`,
     ],
     options: {
       port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber, requires: ["A", "B"] },
+      production: { about: "check the production checklist instead", excludes: ["A"] },
       all: { about: "also list the checks that passed" },
       json: { about: "print JSON" },
     },
@@ -35,7 +36,9 @@ found but no packets could be sent between them.`,
         print(formatPath(report, has("all")), report, has("json"));
         return report.findings.length > 0 ? 1 : report.untried === null ? 0 : 2;
       }
-      const report = await callWeft("GET /weft/doctor", { query: {} }, signal);
+      const report = has("production")
+        ? await callWeft("GET /weft/doctor/production", {}, signal)
+        : await callWeft("GET /weft/doctor", { query: {} }, signal);
       print(formatReport(report, has("all")), report, has("json"));
       return report.findings.length === 0 ? 0 : 1;
     },

@@ -94,6 +94,10 @@ export const causes = {
   WEFT804: "a node cannot set up an egress gateway",
   WEFT805: "containers on a dockerd node cannot send multicast",
   WEFT806: "a node lacks the label that a service's affinity names",
+  WEFT901: "containers' logs have no size limit",
+  WEFT902: "the swarm has fewer than three managers",
+  WEFT903: "the ingress network is more than half full",
+  WEFT904: "a service with a local volume does not wait for its node",
 } as const;
 
 export type CauseCode = keyof typeof causes;

@@ -15,10 +15,11 @@ import { probeHost } from "./host/probes.ts";
 import { type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Samples } from "./host/readings.ts";
 import { isLost } from "./host/underlay.ts";
-import { readWorkloads, type WorkloadSources, workloadCheck } from "./host/workloads.ts";
+import { readSwarmObjects, readWorkloads, type WorkloadSources, workloadCheck } from "./host/workloads.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
 import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
 import { PathHandlers, type PathHandlersOptions } from "./path/path-handlers.ts";
+import { checkProduction } from "./production.ts";
 
 /** The time between two checks. A counter that grows meanwhile shows a current problem. */
 const sampleIntervalMs = 1000;
@@ -38,6 +39,8 @@ export interface HostSummary extends Pick<HostReadings, "connections" | "neighbo
 export interface Doctor extends AsyncDisposable {
   /** @param only the names of the checks to make; empty: all. */
   examineHost(only: readonly string[], signal: AbortSignal): Promise<DoctorReport>;
+  /** Checks what it can of the production checklist. */
+  examineProduction(): Promise<DoctorReport>;
   /**
    * Finds out why one container does not reach another.
    * @throws {EngineError} `not-found`
@@ -72,6 +75,12 @@ export function openDoctor(options: DoctorOptions): Doctor {
   const load = new LoadReader(clock, options.slowestWriteMs);
   load.start();
   const sources = { ...options, load };
+  const reportSince = (startedMs: Instant, results: Pick<DoctorReport, "findings" | "checks">): DoctorReport => ({
+    node: options.node,
+    time: clock.wall().toISOString(),
+    tookMs: Math.round(clock.now() - startedMs),
+    ...results,
+  });
   let last: HostReadings | undefined;
   let firewallReadAt: Instant | undefined;
   return {
@@ -108,14 +117,12 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const pendingRoutes =
         only.length === 0 || only.includes(httpRoutesCheck.name) ? await readPendingRoutes(options) : undefined;
       const requested = { tries, missingFiles, peers, workloads, pendingRoutes };
-      const { findings, checks } = diagnoseHost([first, { ...second, ...requested }], only);
-      return {
-        node: options.node,
-        time: clock.wall().toISOString(),
-        tookMs: Math.round(clock.now() - startedMs),
-        findings,
-        checks,
-      };
+      return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only));
+    },
+    examineProduction: async () => {
+      const startedMs = clock.now();
+      const facts = { node: options.node, containers: options.containers.list(), swarm: await readSwarmObjects(swarm) };
+      return reportSince(startedMs, checkProduction(facts));
     },
   };
 }

@@ -62,8 +62,8 @@ export {
   policyProblemOf,
   workloadOfService,
 } from "./state/policy.ts";
-export { slotName, taskName } from "./state/tasks.ts";
+export { isIngress, isLive, slotName, taskName } from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export type * from "./swarm.ts";
-export { serviceVolumeWarnings } from "./volumes/mounts.ts";
+export { hasUnprotectedVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";

@@ -55,6 +55,10 @@ export const doctorOperations = {
     }),
     response: doctorReport,
   },
+  "GET /weft/doctor/production": {
+    summary: "List the open items of the production checklist",
+    response: doctorReport,
+  },
   "GET /weft/doctor/path": {
     summary: "Find out why one container cannot reach another",
     query: z.object({

@@ -43,13 +43,27 @@ export interface WorkloadSources {
   readonly clock: Clock;
 }
 
-export async function readWorkloads({ swarm, containers, clock }: WorkloadSources): Promise<WorkloadReadings> {
+export interface SwarmObjects {
+  readonly nodes: readonly Node[];
+  readonly services: readonly Service[];
+  readonly tasks: readonly Task[];
+}
+
+/** Undefined unless this host is a manager with a leader. */
+export async function readSwarmObjects(swarm: WorkloadSources["swarm"]): Promise<SwarmObjects | undefined> {
   const { controlAvailable, isLeaderless } = swarm.info();
   // Without a leader nobody updates the records.
-  const [nodes, services, tasks] =
-    controlAvailable && !isLeaderless
-      ? await Promise.all([swarm.nodes(), swarm.control().services(), swarm.control().tasks()])
-      : [[], [], []];
+  if (!controlAvailable || isLeaderless) return undefined;
+  const [nodes, services, tasks] = await Promise.all([
+    swarm.nodes(),
+    swarm.control().services(),
+    swarm.control().tasks(),
+  ]);
+  return { nodes, services, tasks };
+}
+
+export async function readWorkloads({ swarm, containers, clock }: WorkloadSources): Promise<WorkloadReadings> {
+  const { nodes = [], services = [], tasks = [] } = (await readSwarmObjects(swarm)) ?? {};
   return {
     nowMs: clock.wall().getTime(),
     nodes: nodes.map(nodeFacts),

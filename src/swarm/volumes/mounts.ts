@@ -50,6 +50,11 @@ export function checkVolumesLabel(spec: ServiceSpec): void {
   }
 }
 
+/** Whether a task of the service would start without its data if the node that has it were gone. */
+export function hasUnprotectedVolumes(spec: ServiceSpec | undefined): boolean {
+  return spec !== undefined && !keepsVolumes(spec) && boundVolumesOf(spec, exampleTask(spec)).length > 0;
+}
+
 /** Warnings about settings that do not protect the service's data as they seem to. */
 export function serviceVolumeWarnings(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined || slotCountOf(spec) === undefined) return [];

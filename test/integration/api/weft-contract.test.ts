@@ -60,6 +60,7 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
 
     await t.test("diagnosis", async () => {
       await call("GET /weft/doctor", { query: {} });
+      await call("GET /weft/doctor/production", {});
       await call("GET /weft/doctor/path", { query: { from: "client", to: "web", port: 81 } });
       await call("GET /weft/tasks", { query: { usage: true } });
       await call("GET /weft/firewall", {});

@@ -1,0 +1,115 @@
+// The items of docs/production.md that weftd can check. Nothing is wrong yet with them, so `weft doctor` lists them only
+// on request.
+import { shell } from "../base/foreign-text.ts";
+import { sizeOf, tryParseCidr } from "../base/ip.ts";
+import { type ContainerRecord, parseLogLimits } from "../engine/mod.ts";
+import { hasUnprotectedVolumes, isIngress, isLive } from "../swarm/mod.ts";
+import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
+import { type Cause, cause } from "./host/check.ts";
+import type { SwarmObjects } from "./host/workloads.ts";
+import type { Check, DoctorReport } from "./model.ts";
+
+export interface ProductionFacts {
+  readonly node: string;
+  readonly containers: readonly Pick<ContainerRecord, "name" | "spec">[];
+  /** Undefined unless this host is a manager with a leader. */
+  readonly swarm: SwarmObjects | undefined;
+}
+
+interface Result {
+  readonly detail: string;
+  readonly problem: Cause | undefined;
+}
+
+/** An update with `start-first` needs a second address for each task that it replaces. */
+const maxIngressShare = 0.5;
+const maxNamed = 10;
+
+/** Pure. */
+export function checkProduction({
+  node,
+  containers,
+  swarm,
+}: ProductionFacts): Pick<DoctorReport, "findings" | "checks"> {
+  const results: readonly (readonly [string, Result | string])[] = [
+    ["log rotation", checkLogs(containers)],
+    ...Object.entries({ managers: checkManagers, "size of ingress": checkIngress, volumes: checkVolumes }).map(
+      ([name, check]) => [name, swarm === undefined ? "run this on a manager" : check(swarm)] as const,
+    ),
+    ["open ports", "see weft firewall, and your provider's firewall"],
+    ["backups", "see weft backup --list FILE"],
+  ];
+  return {
+    findings: results.flatMap(([, result]) =>
+      typeof result === "string" || result.problem === undefined ? [] : { ...result.problem, node },
+    ),
+    checks: results.map(([name, result]): Check => {
+      if (typeof result === "string") return { name, outcome: "untested", detail: result };
+      return { name, outcome: result.problem === undefined ? "ok" : "problem", detail: result.detail };
+    }),
+  };
+}
+
+function checkLogs(containers: ProductionFacts["containers"]): Result {
+  const unlimited = containers.filter(
+    ({ spec: { host } }) =>
+      host.logDriver === "json-file" && parseLogLimits(host.logDriver, host.logOptions).maximumBytes === undefined,
+  );
+  const problem = cause("WEFT901", "warning", {
+    what: "the logs of some containers can grow until the disk is full",
+    evidence: [`without max-size: ${listed(unlimited.map(({ name }) => name))}`],
+    remedy:
+      'put "log-opts": { "max-size": "10m", "max-file": "3" } into /etc/docker/daemon.json, run weft restart, and recreate the containers',
+  });
+  const detail = `${unlimited.length} of ${containers.length} containers on this host have no limit`;
+  return { detail, problem: unlimited.length > 0 ? problem : undefined };
+}
+
+function checkManagers({ nodes }: SwarmObjects): Result {
+  const count = nodes.filter(({ role }) => role === NodeRole.MANAGER).length;
+  const detail = `managers: ${count}, nodes: ${nodes.length}`;
+  const problem = cause("WEFT902", "warning", {
+    what: "if a manager fails, the swarm may be unable to replace tasks or accept changes",
+    evidence: [detail],
+    remedy: "run three managers: docker node promote NODE",
+  });
+  return { detail, problem: count < 3 ? problem : undefined };
+}
+
+function checkIngress({ nodes, services, tasks }: SwarmObjects): Result {
+  const attachments = [
+    ...nodes.flatMap((node) => node.attachments),
+    ...tasks.filter(isLive).flatMap((task) => task.networks),
+  ].filter(({ network }) => network !== undefined && isIngress(network));
+  const { network } = attachments[0] ?? {};
+  if (network === undefined) return { detail: "the swarm has no ingress network", problem: undefined };
+  const subnets = (network.ipam?.configs ?? []).flatMap(({ subnet }) => tryParseCidr(subnet) ?? []);
+  const size = subnets.reduce((sum, subnet) => sum + Number(sizeOf(subnet)) - 2, 0);
+  const virtualIps = services.flatMap(({ endpoint }) => endpoint?.virtualIps ?? []);
+  const used = attachments.length + virtualIps.filter(({ networkId }) => networkId === network.id).length;
+  const detail = `${used} of ${size} addresses are used`;
+  const problem = cause("WEFT903", "warning", {
+    what: "the ingress network may run out of addresses, and tasks with published ports would then wait",
+    evidence: [detail],
+    remedy:
+      "unpublish all ports, remove ingress, and create a larger one: docker network create -d overlay --ingress --subnet 10.255.0.0/20 ingress",
+  });
+  return { detail, problem: used > size * maxIngressShare ? problem : undefined };
+}
+
+function checkVolumes({ services }: SwarmObjects): Result {
+  const names = services.flatMap(({ id, spec }) =>
+    hasUnprotectedVolumes(spec) ? (spec?.annotations?.name ?? id) : [],
+  );
+  const problem = cause("WEFT904", "warning", {
+    what: "some services would start with an empty volume if their node failed",
+    evidence: [`without the label weft.volumes: ${listed(names)}`],
+    remedy: `${shell`docker service update --label-add weft.volumes=keep ${names[0] ?? ""}`}; for a cache, use weft.volumes=ignore`,
+  });
+  return { detail: `${names.length} services may lose their data`, problem: names.length > 0 ? problem : undefined };
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length - maxNamed;
+  return `${names.slice(0, maxNamed).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+}

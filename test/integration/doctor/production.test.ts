@@ -1,0 +1,43 @@
+import "../../support/etcd.ts";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { DoctorReport } from "../../../src/api/mod.ts";
+import { formSwarm } from "../../support/app-image.ts";
+import { doctor, found } from "../../support/doctor.ts";
+import { eventually, withLab } from "../../support/lab.ts";
+
+test("weft doctor --production lists the open items of the checklist, until they are done", async () => {
+  await withLab("wdocprod", 3, async (lab) => {
+    const report = async (host: number): Promise<DoctorReport> =>
+      JSON.parse((await doctor(lab, host, "--production", "--json")).stdout);
+    const codes = async (host: number) => (await report(host)).findings.map(({ code }) => code);
+    await formSwarm(lab);
+    const sleeper = ["--init", "toolbox", "sleep", "10000"];
+    await lab.ok(1, "run", "-d", "--name=chatty", ...sleeper);
+    await lab.ok(1, "run", "-d", "--log-driver=local", ...sleeper);
+    await lab.ok(1, "network", "create", "-d", "overlay", "unrelated");
+    const create = "service create --no-resolve-image --log-driver local --name db --network unrelated";
+    await lab.ok(1, ...create.split(" "), "-d", "-p", "5432:5432", "--mount=src=data,dst=/data", ...sleeper);
+    await eventually("the task has its addresses", 60_000, async () =>
+      (await report(1)).checks.some(({ detail }) => detail === "5 of 254 addresses are used"),
+    );
+
+    const { code, stdout } = await doctor(lab, 1, "--production");
+    assert.match(stdout, /WEFT901.*without max-size: chatty\n.*WEFT902.*WEFT904.*weft\.volumes=keep db;/s);
+    assert.match(stdout, /^not tested +backups/m);
+    assert.equal(code, 1);
+    assert.deepEqual(
+      (await found(lab, 1)).filter((one) => one.startsWith("WEFT9")),
+      [],
+    );
+    assert.match((await doctor(lab, 2, "--production")).stdout, /^not tested +managers: run this on a manager$/m);
+
+    await lab.ok(1, "rm", "-f", "chatty");
+    await lab.ok(1, "service", "update", "-d", "--label-add=weft.volumes=keep", "db");
+    await lab.ok(1, "node", "promote", "host2", "host3");
+    await eventually("all is done", 120_000, async () =>
+      (await doctor(lab, 1, "--production", "--all")).stdout.includes("managers: 3"),
+    );
+    assert.deepEqual(await codes(1), []);
+  });
+});
