@@ -27,9 +27,17 @@ export async function must(words: readonly string[], options: { readonly input?:
 export const docker = (engine: Engine, host: number, ...args: readonly string[]) =>
   must(["docker", "-H", `unix://${engine.hosts[host]?.socket}`, ...args]);
 
-/** @param flags further flags for each weftd. */
-export async function openWeft(count = 2, flags: readonly string[] = []): Promise<Engine & AsyncDisposable> {
-  const lab = { ...openLabPaths({ ...process.env, WEFT_LAB: "wbench" }), flags };
+/**
+ * @param flags further flags for each weftd.
+ * @param suffix is added to the lab's name, for labs that run side by side.
+ */
+export async function openWeft(
+  count = 2,
+  flags: readonly string[] = [],
+  suffix = "",
+): Promise<Engine & AsyncDisposable> {
+  const name = `${process.env["WEFT_LAB"] ?? "wbench"}${suffix}`;
+  const lab = { ...openLabPaths({ ...process.env, WEFT_LAB: name }), flags };
   const down = () => labDown(lab, () => {});
   await down();
   await using failed = new AsyncDisposableStack();
