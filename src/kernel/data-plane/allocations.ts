@@ -171,7 +171,7 @@ export const nftTables = {
     prerouting: { hook: "prerouting", priority: -300, purpose: "Passes only a container's own addresses" },
     input: { hook: "input", priority: -300, purpose: "Keeps router advertisements and tagged frames from the host" },
   } },
-  policyBridge: { name: "weft-policy", where: ["host", "overlay"], isBridge: true, when: "with network policy, beside copies of the chains of `weft-guard`", chains: {
+  policyBridge: { name: "weft-policy", where: ["host", "overlay"], isBridge: true, when: "with network policy, beside a copy of `weft-guard prerouting`", chains: {
     sending: { hook: "prerouting", priority: -290, purpose: "Passes only sources that the rules know" },
     receiving: { hook: "forward", priority: -300, purpose: "Passes only destinations that the rules know" },
   } },

@@ -27,9 +27,24 @@ export type PortMode =
 
 const tableName = nftTables.sourceGuard.name;
 
+/** The table for one namespace. */
+export function guardTable(ns: Netns): NftTable {
+  const body = nftLines([
+    portChecks(ns),
+    "set open { type ifname; }",
+    baseChain(nftTables.sourceGuard, "input", [
+      "meta protocol ip accept",
+      "iifname != @open accept",
+      "meta protocol ip6 icmpv6 type nd-router-advert drop",
+      "meta protocol { vlan, 0x88a8 } drop",
+    ]),
+  ]);
+  return { family: "bridge", name: tableName, body };
+}
+
 /**
- * The table for one namespace. On the host it sees other programs' bridges too, so it looks only at listed ports. In an
- * overlay's namespace it also drops tagged frames from other hosts.
+ * The sets and chains for all modes but `open`. On the host they see other programs' bridges too, so they look only at
+ * listed ports. In an overlay's namespace they also drop tagged frames from other hosts.
  *
  * Tags are dropped because a frame with VLAN 0 skips br_netfilter, and its receiver takes it as untagged. `meta protocol`
  * is the type behind a frame's first tag.
@@ -37,12 +52,11 @@ const tableName = nftTables.sourceGuard.name;
  * `@th,64,128` is the target of a neighbour advertisement (RFC 4861 s4.4). nft 1.0.2 has no name for it, and cannot
  * combine it with the port in one key. So a map gives a number for it first.
  */
-export function guardTable(ns: Netns): NftTable {
+export function portChecks(ns: Netns): string {
   const [listed, untagged] = ["iifname != @ports accept", "ether type != { ip, ip6, arp } drop"];
-  const body = nftLines([
+  return nftLines([
     "set ports { type ifname; }",
     "set routers { type ifname; }",
-    "set open { type ifname; }",
     "set own4 { type ifname . ether_addr . ipv4_addr; }",
     "set own6 { type ifname . ether_addr . ipv6_addr; }",
     "map targetIds { typeof @th,64,128 : meta priority; }",
@@ -65,14 +79,7 @@ export function guardTable(ns: Netns): NftTable {
       "drop",
     ]),
     chain("router", ["ether saddr @protectedMacs drop", "arp saddr ip @protected4 drop"]),
-    baseChain(nftTables.sourceGuard, "input", [
-      "meta protocol ip accept",
-      "iifname != @open accept",
-      "meta protocol ip6 icmpv6 type nd-router-advert drop",
-      "meta protocol { vlan, 0x88a8 } drop",
-    ]),
   ]);
-  return { family: "bridge", name: tableName, body };
 }
 
 /** The elements for an endpoint whose veth pair has the end `port` on a bridge in `ns`. */

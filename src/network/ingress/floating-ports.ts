@@ -119,7 +119,7 @@ function tableBody(family: IpFamily): string {
     "set exclusive { type inet_proto . inet_service; }",
     `set allowed { type ${address} . inet_proto . inet_service; }`,
     baseChain(nftTables.floating, "prerouting", [
-      `meta l4proto . th dport @exclusive ct state new iifname != "lo" fib daddr type local ${ip} daddr . meta l4proto . th dport != @allowed goto refuse`,
+      `ct state new meta l4proto . th dport @exclusive iifname != "lo" fib daddr type local ${ip} daddr . meta l4proto . th dport != @allowed goto refuse`,
     ]),
     baseChain(nftTables.floating, "input", [
       `${ip} daddr != @floating accept`,
@@ -129,7 +129,7 @@ function tableBody(family: IpFamily): string {
       "goto refuse",
     ]),
     baseChain(nftTables.floating, "forward", [
-      `${ip} daddr @floating tcp flags & syn == 0 ct state new,invalid goto refuse`,
+      `ct state new,invalid tcp flags & syn == 0 ${ip} daddr @floating goto refuse`,
     ]),
     chain("refuse", ["meta l4proto tcp reject with tcp reset", "reject"]),
   ]);

@@ -2,7 +2,7 @@
 import { familyOf, type MacAddress } from "../../base/ip.ts";
 import { baseChain, type Netns, type NftElement, type NftTable, nftLines, nftTables } from "../../kernel/mod.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
-import { guardTable, portElements } from "../firewall/source-guard-table.ts";
+import { portChecks, portElements } from "../firewall/source-guard-table.ts";
 import type { Endpoint } from "../model.ts";
 import { policyTableName } from "./filter-table.ts";
 import { addressesOf } from "./members.ts";
@@ -15,7 +15,7 @@ const discovery = "ip6 hoplimit 255 icmpv6 type { nd-neighbor-solicit, nd-neighb
  */
 export function bridgeTable(ns: Netns): NftTable {
   const body = nftLines([
-    guardTable(ns).body,
+    portChecks(ns),
     "set senders { type ifname; }",
     "set receivers { type ifname; }",
     "set judged4 { type ifname . ipv4_addr; }",

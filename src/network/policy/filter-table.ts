@@ -68,6 +68,7 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
         sideChain(kind, { side: "from", family, tuple }),
         connectionChain(kind, family, tuple),
       ]),
+      trackedChain(family),
       ...(writesHeaders ? multicastChains(kind, family) : []),
       ...(kind === "host" ? hostChains(family) : []),
     ]),
@@ -90,19 +91,21 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
       ...byFamily((family) => `goto reply${family}`),
     ]),
     baseChain(nftTables.policy, "forward", [
-      ...hookRules("forward"),
+      ...(kind === "host" ? families.flatMap(unrelatedForwardRules) : []),
+      // Most packets are of this kind, for which the rules in between do nothing.
+      ...byFamily((family) => `meta l4proto tcp ct state established meta pkttype host goto tracked${family}`),
+      ...hookRules,
       "meta pkttype { broadcast, multicast } ct direction original jump multicast",
       "ct state new tcp flags & syn == 0 jump pickUp",
-      // Tracking may have begun before the element was there, so this is not only for the first packet.
-      ...isOlder("original").map((match) => `${match} ${addMark("ct", marks.reversed)}`),
-      `${hasMark("ct", marks.reversed)} goto reversed`,
-      ...byFamily((family) => `goto original${family}`),
+      ...byFamily((family) => `goto tracked${family}`),
     ]),
     ...(kind === "host"
       ? [
           earlyChain(),
           baseChain(nftTables.policy, "input", [
-            ...hookRules("input"),
+            "iif lo accept",
+            ...families.map((family) => `${isUnrelatedCall(family)} accept`),
+            ...hookRules,
             "ct direction reply accept",
             ...byFamily((f) => `goto local${f}`),
           ]),
@@ -113,6 +116,25 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
 
 function byFamily(statement: (family: IpFamily) => string): readonly string[] {
   return families.map((family) => `meta nfproto ipv${family} ${statement(family)}`);
+}
+
+/**
+ * Accepts what the further rules would accept without a report, with two lookups. All traffic of the host passes the
+ * table, and then its copy.
+ */
+function unrelatedForwardRules(family: IpFamily): readonly string[] {
+  const { ip } = nftKeywords(family);
+  return [
+    `ct status & dnat == 0 ${ip} saddr != @subjects${family} ${ip} daddr != @subjects${family} accept`,
+    `ct status dnat ${isUnrelatedCall(family)} accept`,
+  ];
+}
+
+/** Matches a connection to an address of the host for which `judgeLocal` finds no subject. */
+function isUnrelatedCall(family: IpFamily): string {
+  const client = `ct original ${nftKeywords(family).ip} saddr`;
+  const port = `meta l4proto { ${portProtocols.join(", ")} } meta l4proto . ct original proto-dst`;
+  return `${client} != @subjects${family} ${port} != @clientPorts`;
 }
 
 /**
@@ -130,17 +152,14 @@ function earlyChain(): string {
 }
 
 /** The chains come before the host's own table and an administrator's rules, whose `accept` does not undo a refusal. */
-function hookRules(hook: "forward" | "input"): readonly string[] {
-  return [
-    ...(hook === "input" ? ["iif lo accept"] : []),
-    "ct state invalid,untracked goto stateless",
-    "ct state related accept",
-    // A VXLAN device turns a packet that is too large into this error, which keeps the packet's state. Errors from any
-    // other sender are related or invalid.
-    "icmp type destination-unreachable icmp code frag-needed accept",
-    "icmpv6 type packet-too-big accept",
-  ];
-}
+const hookRules = [
+  "ct state invalid,untracked goto stateless",
+  "ct state related accept",
+  // A VXLAN device turns a packet that is too large into this error, which keeps the packet's state. Errors from any
+  // other sender are related or invalid.
+  "icmp type destination-unreachable icmp code frag-needed accept",
+  "icmpv6 type packet-too-big accept",
+];
 
 /** Sets with intervals exist for each protocol, because nft 1.0.6 and Linux 7.3 disagree about `meta l4proto` in them. */
 function sets(kind: TableKind): readonly string[] {
@@ -151,7 +170,11 @@ function sets(kind: TableKind): readonly string[] {
     "set single { type classid . inet_proto . inet_service; }",
     ...portProtocols.map((protocol) => `set ${protocol}Ranges { type classid . inet_service; flags interval; }`),
     ...(kind === "host"
-      ? ["set bridges { type ifname; }", "set filtered { type ifname . ifname; }"]
+      ? [
+          "set bridges { type ifname; }",
+          "set clientPorts { type inet_proto . inet_service; }",
+          "set filtered { type ifname . ifname; }",
+        ]
       : ["map members { type classid . mark : classid; }"]),
     ...families.flatMap((family) => {
       const { address } = nftKeywords(family);
@@ -275,6 +298,16 @@ function multicastChains(kind: TableKind, family: IpFamily): readonly string[] {
   ];
 }
 
+/** Filters a packet by the tuple that leads from its connection's client to the server. */
+function trackedChain(family: IpFamily): string {
+  return chain(`tracked${family}`, [
+    // Tracking may have begun before the element was there, so this is not only for the first packet.
+    ...isOlder("original", family).map((match) => `${match} ${addMark("ct", marks.reversed)}`),
+    `${hasMark("ct", marks.reversed)} goto reversed`,
+    `goto original${family}`,
+  ]);
+}
+
 /** Both ends of a connection can be subjects of this table. */
 function connectionChain(kind: TableKind, family: IpFamily, tuple: Tuple): string {
   return chain(`${tuple}${family}`, [
@@ -348,7 +381,7 @@ function pickUpChain(kind: TableKind): string {
   const mark = addMark("ct", marks.reversed);
   return chain("pickUp", [
     ...(kind === "host" ? ["iifname . oifname != @filtered return", "ct status dnat return"] : []),
-    ...isOlder("reply").map((match) => `${match} return`),
+    ...families.flatMap((family) => isOlder("reply", family)).map((match) => `${match} return`),
     `tcp sport >= ${firstEphemeralPort} return`,
     `tcp dport < ${firstEphemeralPort} return`,
     ...families.flatMap((family) => {
@@ -362,11 +395,9 @@ function pickUpChain(kind: TableKind): string {
  * Matches a connection that a subject had before its policy, if this tuple leads from the server to the client. The sets
  * have the subject's address, the server's port and the client's, as its sockets showed them.
  */
-function isOlder(tuple: Tuple): readonly string[] {
+function isOlder(tuple: Tuple, family: IpFamily): readonly string[] {
   const ports = `ct ${tuple} proto-src . ct ${tuple} proto-dst`;
-  return families.flatMap((family) =>
-    ["saddr", "daddr"].map(
-      (end) => `meta l4proto tcp ct ${tuple} ${nftKeywords(family).ip} ${end} . ${ports} @older${family}`,
-    ),
+  return ["saddr", "daddr"].map(
+    (end) => `meta l4proto tcp ct ${tuple} ${nftKeywords(family).ip} ${end} . ${ports} @older${family}`,
   );
 }

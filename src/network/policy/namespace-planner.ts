@@ -245,7 +245,8 @@ export class NamespacePlanner {
       const element = isUnspecified(hostAddress)
         ? filterElement(`clients${family}`, joined(protocol, hostPort), subject)
         : filterElement(`clientsAt${family}`, joined(hostAddress, protocol, hostPort), subject);
-      elements.set(`${element.set} ${element.key}`, element);
+      const port = filterElement("clientPorts", joined(protocol, hostPort));
+      for (const one of [element, port]) elements.set(`${one.set} ${one.key}`, one);
     }
     draft.parts.set("published", [...elements.values()]);
   }
