@@ -214,6 +214,7 @@ export class Manager implements AsyncDisposable {
         credentials: this.#credentials,
         clock,
         records: () => this.#records(),
+        dispatcher: () => this.#lead.here?.dispatcher,
         ...(onManagerSocket === undefined ? {} : { onManagerSocket }),
         routes: (router) => {
           registerServices(router, { objects, lead: this.#lead });

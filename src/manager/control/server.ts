@@ -17,8 +17,20 @@ import { acceptSmallSegments } from "../../kernel/mod.ts";
 import { identityOf, isIssuedBy, parseBundle } from "../../swarm/ca/chain.ts";
 import type { Identity, NodeCredentials } from "../../swarm/ca/model.ts";
 import { hasRequestStream } from "../../swarm/calls/channel.ts";
+import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
 import { type GrpcHandler, grpcHandler } from "../../wire/http/grpc.ts";
-import { authorize, authorizing, type Caller, type CallerRecords, callerKey, hasLostRights } from "./authorization.ts";
+import { serveExchange } from "../../wire/http/grpc-exchange.ts";
+import type { Dispatcher } from "../dispatcher/dispatcher.ts";
+import {
+  authorize,
+  authorizing,
+  type Caller,
+  type CallerRecords,
+  callerHeader,
+  callerKey,
+  hasLostRights,
+  pathOf,
+} from "./authorization.ts";
 import { UnauthenticatedConnections } from "./unauthenticated-connections.ts";
 
 /** The largest message from nodes (reference: swarm-control-plane 5). */
@@ -46,6 +58,8 @@ export interface ServerOptions {
   readonly clock: Clock;
   readonly records: () => CallerRecords;
   readonly routes: (router: ConnectRouter) => void;
+  /** The dispatcher, while this manager leads. */
+  readonly dispatcher?: () => Pick<Dispatcher, "heartbeat"> | undefined;
   /** Called when another node has opened a connection that speaks one of `managerProtocols`. */
   readonly onManagerSocket?: (socket: TLSSocket, protocol: ManagerProtocol, identity: Identity) => void;
 }
@@ -171,7 +185,7 @@ export class ManagerServer implements AsyncDisposable {
       const refusal = refusalOf(request.url, caller, options.records());
       if (refusal !== undefined) refuse(response, refusal);
       else if (caller.identity === undefined) handlers.stranger(request, response);
-      else {
+      else if (!takeHeartbeats(request, response, { identity: caller.identity, dispatcher: options.dispatcher?.() })) {
         if (!streamed.has(request.url)) endUnlessSent(request, options.clock);
         handlers.node(request, response);
       }
@@ -269,6 +283,27 @@ export class ManagerServer implements AsyncDisposable {
     });
     await closed;
   }
+}
+
+/**
+ * Serves a node's own stream of heartbeats at the leader, which is most of its work in an idle swarm. Returns false for
+ * other requests. Streams that managers pass on are left to `routes`.
+ */
+function takeHeartbeats(
+  request: Http2ServerRequest,
+  response: Http2ServerResponse,
+  {
+    identity,
+    dispatcher,
+  }: { readonly identity: Identity; readonly dispatcher: Pick<Dispatcher, "heartbeat"> | undefined },
+): boolean {
+  const method = Heartbeats.method.exchange;
+  if (dispatcher === undefined || request.url !== `/${pathOf(method)}` || callerHeader in request.headers) return false;
+  serveExchange(request, response, {
+    method,
+    respond: ({ sessionId }) => dispatcher.heartbeat(identity.nodeId, sessionId),
+  });
+  return true;
 }
 
 /** The paths of methods whose requests are streams, which may last for any time. */

@@ -340,7 +340,7 @@ describe("Dispatcher", () => {
     it("requests a heartbeat every half second, of foreign ones every five", async () => {
       const { dispatcher, ids, session } = await swarm();
       const periodOf = (id: string) => durationMs(dispatcher.heartbeat(id, ids.get(id) ?? "").period as Duration);
-      assert.ok(periodOf("n1") >= 450 && periodOf("n1") < 550);
+      assert.ok(periodOf("n1") >= 450 && periodOf("n1") <= 550);
       ids.set("n1", (await session("n1")).message.sessionId);
       assert.ok(periodOf("n1") >= 4500);
     });

@@ -55,6 +55,8 @@ const unknownFailure = `heartbeat failure for node in "unknown" state`;
 
 interface NodeSession {
   readonly id: string;
+  /** Counts the sessions of this dispatcher. */
+  readonly number: number;
   readonly caller: SessionCaller;
   readonly ended: AbortController;
   /** The session's newest stream. Only when this one ends does it say something about the node. */
@@ -103,6 +105,7 @@ export class Dispatcher implements Disposable {
   readonly #listening = new DisposableStack();
   /** The address that each node advertises, or the source address of its connection until it has advertised one. */
   readonly #advertised = new Map<string, string>();
+  #sessionCount = 0;
   #unreachable: readonly string[] = [];
   /** The addresses of nodes that are down or were removed lately. */
   #down: readonly string[] = [];
@@ -169,7 +172,7 @@ export class Dispatcher implements Disposable {
 
   heartbeat(nodeId: string, sessionId: string): HeartbeatResponse {
     const session = this.#find(nodeId, sessionId);
-    const { ms, watch } = this.#periodOf(session.caller);
+    const { ms, watch } = this.#periodOf(session);
     this.#detector.heartbeat(nodeId, watch);
     return create(HeartbeatResponseSchema, { period: durationFromMs(Math.round(ms)) });
   }
@@ -264,14 +267,20 @@ export class Dispatcher implements Disposable {
     if (!isKnown) this.#countRegistration(caller);
     const session: NodeSession = isKnown
       ? known
-      : { id: newSwarmId(random), caller, ended: new AbortController(), stream: new Wakeup() };
+      : {
+          id: newSwarmId(random),
+          number: this.#sessionCount++,
+          caller,
+          ended: new AbortController(),
+          stream: new Wakeup(),
+        };
     if (!isKnown) {
       this.#end(nodeId);
       this.#sessions.set(nodeId, session);
     }
     if (advertised !== "") this.#advertised.set(nodeId, advertised);
     this.#lost.remove(nodeId);
-    this.#detector.watch(nodeId, address, this.#periodOf(caller).watch);
+    this.#detector.watch(nodeId, address, this.#periodOf(session).watch);
     this.#refreshUnreachable();
     const status = create(NodeStatusSchema, { state: NodeStatus_State.READY, addr: address });
     const reported = request.description === undefined ? {} : { description: acceptedDescription(request.description) };
@@ -366,11 +375,17 @@ export class Dispatcher implements Disposable {
     for (const { stream } of this.#sessions.values()) stream.notify();
   }
 
-  #periodOf({ nodeId, isOurs }: SessionCaller): Period {
-    const { objects, random } = this.#options;
+  #periodOf({ number, caller: { nodeId, isOurs } }: NodeSession): Period {
+    const { objects, random, clock } = this.#options;
     const remote = isOurs ? "weft" : "foreign";
-    const cluster = { object: objects.cluster(), nodes: this.#sessions.size, lagMs: this.#detector.lagMs };
-    return periodOf(nodeId === this.#options.nodeId ? "local" : remote, cluster, random);
+    const cluster = {
+      object: objects.cluster(),
+      nodes: this.#sessions.size,
+      lagMs: this.#detector.lagMs,
+      now: clock.now(),
+    };
+    const agent = nodeId === this.#options.nodeId ? "local" : remote;
+    return periodOf({ agent, sessionNumber: number }, cluster, random);
   }
 }
 

@@ -1,4 +1,5 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
+import type { Instant } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
 import { swarmDefaults } from "../../swarm/defaults.ts";
 import type { Cluster } from "../../wire/gen/swarm_objects_pb.ts";
@@ -20,7 +21,10 @@ const fastPeriodMs = 500;
 const fastPeriodPerNodeMs = 10;
 /** A manager whose timers are late requests fewer heartbeats: the period is at least so many times its delay. */
 const fastPeriodPerLag = 20;
-const fastJitter = 0.1;
+/** By how much of it a period may be longer or shorter. */
+const maxShift = 0.1;
+/** About so many nodes send their heartbeats at the same moment. */
+const batchNodes = 25;
 const probePeriods = 1.8;
 const unreachablePeriods = 3;
 
@@ -35,8 +39,8 @@ export interface Period {
  * that a silent one loses its traffic much earlier.
  */
 export function periodOf(
-  agent: "local" | "weft" | "foreign",
-  cluster: { readonly object: Cluster; readonly nodes: number; readonly lagMs: number },
+  { agent, sessionNumber }: { readonly agent: "local" | "weft" | "foreign"; readonly sessionNumber: number },
+  cluster: { readonly object: Cluster; readonly nodes: number; readonly lagMs: number; readonly now: Instant },
   random: Random,
 ): Period {
   const configuredMs = heartbeatMs(cluster.object);
@@ -57,8 +61,21 @@ export function periodOf(
     graceMs: missedPeriods * configuredMs,
     slowGraceMs: slowPeriods * configuredMs,
   };
-  const jitter = Math.floor(2 * fastJitter * meanMs);
-  return { ms: meanMs - fastJitter * meanMs + random.below(jitter), watch: { kind: "host", policy } };
+  const batches = Math.max(1, Math.ceil(cluster.nodes / batchNodes));
+  const batchAt = ((sessionNumber % batches) / batches) * meanMs;
+  return { ms: periodTowards(batchAt - cluster.now, meanMs), watch: { kind: "host", policy } };
+}
+
+/**
+ * The period that moves a node's next heartbeat towards those of its batch. A heartbeat that wakes an idle process costs
+ * several times as much as one that follows another, because the processor's caches are cold.
+ *
+ * @param untilBatchMs the time until any one of the batch's moments, which are `meanMs` apart.
+ */
+function periodTowards(untilBatchMs: number, meanMs: number): number {
+  const periods = untilBatchMs / meanMs;
+  const shift = periods - Math.round(periods);
+  return meanMs * (1 + Math.min(maxShift, Math.max(-maxShift, shift)));
 }
 
 /** How a node is watched from the manager's start until its first session. */
