@@ -103,19 +103,23 @@ export async function makeSwarm(engine: Engine): Promise<void> {
   await docker(engine, 0, "network", "create", "-d", "overlay", "--attachable", "bench");
 }
 
-/** The first host is the manager of the others. */
-export async function joinHosts(engine: Engine): Promise<void> {
+/** The first host is the manager of the others. Returns how long each `docker swarm join` took, in milliseconds. */
+export async function joinHosts(engine: Engine): Promise<readonly number[]> {
+  const joinMs: number[] = [];
   const manager = engine.hosts[0]?.address ?? "";
   await docker(engine, 0, "swarm", "init", "--advertise-addr", manager);
   const token = await docker(engine, 0, "swarm", "join-token", "-q", "worker");
   for (let host = 1; host < engine.hosts.length; host++) {
+    const began = performance.now();
     // Where all is slow, an engine stops waiting after 20 s and joins in the background.
     await docker(engine, host, "swarm", "join", "--token", token, `${manager}:2377`).catch((error: Error) => {
       if (!error.message.includes("Timeout was reached before node joined")) throw error;
     });
+    joinMs.push(performance.now() - began);
     const timeout = AbortSignal.timeout(commandTimeoutMs);
     while ((await docker(engine, host, "info", "-f", "{{.Swarm.LocalNodeState}}")) !== "active") {
       await sleep(200, undefined, { signal: timeout });
     }
   }
+  return joinMs;
 }

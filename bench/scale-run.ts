@@ -40,6 +40,7 @@ function rowsOf(results: Results): Row[] {
       0.5,
     );
   return [
+    row("docker swarm join, median", "ms", ({ joinMs }) => quantile(joinMs, 0.5), 1),
     row("all tasks run after", "s", ({ startMs }) => startMs && startMs / 1000, 0.7),
     row("nodes declared down", "times", ({ nodesDown }) => nodesDown),
     row("tasks replaced", "tasks", ({ tasksReplaced }) => tasksReplaced),

@@ -30,6 +30,7 @@ export interface HostFigures {
 }
 
 export interface ScaleFigures {
+  readonly joinMs: readonly number[];
   /** From the first `service create` until all tasks ran; undefined if they did not within the time limit. */
   readonly startMs: number | undefined;
   readonly nodesDown: number;
@@ -41,7 +42,7 @@ export interface ScaleFigures {
 const report = (engine: Engine, text: string) => process.stderr.write(`${engine.name}: ${text}\n`);
 
 export async function measureScale(engine: Engine, workload: Workload, signal: AbortSignal): Promise<ScaleFigures> {
-  await joinHosts(engine);
+  const joinMs = await joinHosts(engine);
   if (workload.hasMesh) await widenIngress(engine);
   const services = servicesOf(workload);
   for (const network of new Set(services.map(({ network }) => network))) {
@@ -77,7 +78,7 @@ export async function measureScale(engine: Engine, workload: Workload, signal: A
   });
   // A replaced task stays in its slot's history.
   const everMade = z.array(z.unknown()).parse((await callManager(engine, "GET", "/tasks")).body).length;
-  return { startMs, nodesDown: downs.count, tasksReplaced: everMade - workload.tasks, hosts };
+  return { joinMs, startMs, nodesDown: downs.count, tasksReplaced: everMade - workload.tasks, hosts };
 }
 
 /** The usual ingress network has 254 addresses, and each node, service and task takes one. */
