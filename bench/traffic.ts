@@ -15,7 +15,7 @@ export interface Ends {
   readonly server: readonly string[];
   /** The address that the client calls. */
   readonly address: string;
-  /** What the client adds to the server's ports, if they are published as others. */
+  /** The published ports are higher than the server's by this number. */
   readonly portOffset?: number;
 }
 
