@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Clock, systemClock } from "../../base/clock.ts";
@@ -60,7 +61,7 @@ test("a check that ended while weftd was stalled has not timed out", async () =>
     await nextTurn();
     yield Buffer.from("ok");
   }
-  const start = async () => ({ stdout: stdout(), close: () => {} });
+  const start = async () => ({ stdout: Readable.from(stdout()), close: () => {} });
   const execs = { create: () => "check", start, find: () => ({ exitCode: 0 }), kill: async () => {} };
   const [clock, log, status] = [systemClock, silentLog, Promise.withResolvers<HealthStatus>()];
   await using scope = new Scope({ clock, log });

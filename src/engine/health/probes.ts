@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+import type { Readable } from "node:stream";
 import type { Clock, Instant } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { formatGoDuration } from "../../base/go-values.ts";
@@ -155,13 +156,15 @@ class Output {
   #bytes = Buffer.alloc(0);
   #isCut = false;
 
-  async take(stream: AsyncIterable<unknown> | undefined): Promise<void> {
+  /** Resolves when the stream has closed. Most checks write nothing, and an iterator would cost more than their output. */
+  async take(stream: Readable | undefined): Promise<void> {
     if (stream === undefined) return;
-    for await (const chunk of stream) {
-      const all = Buffer.concat([this.#bytes, chunk as Buffer]);
+    stream.on("data", (chunk: Buffer) => {
+      const all = Buffer.concat([this.#bytes, chunk]);
       this.#isCut ||= all.length > maximumOutputBytes;
       this.#bytes = all.subarray(0, maximumOutputBytes);
-    }
+    });
+    await new Promise((resolve) => stream.once("close", resolve));
   }
 
   text(): string {

@@ -63,7 +63,9 @@ export class SpoolSource implements OutputSource {
     try {
       this.#watch = options.watch.watch(options.path, (change) => {
         if (change === "closed") this.#writerMayBeGone();
-        this.#schedule();
+        // Most writes are one line, which is not worth another turn of the event loop.
+        if (change === "written" && !this.#scheduled) this.#check();
+        else this.#schedule();
       });
     } catch (error) {
       closeSync(this.#fd);

@@ -61,6 +61,8 @@ export class FileWatch implements Disposable {
 
   // inotify(7): wd i32, mask u32, cookie u32, len u32, name of `len` bytes (none for a file watched itself).
   #dispatch(events: DataView): void {
+    // All of these writes have happened already, so one report for each file is enough.
+    const written = new Set<number>();
     for (let at = 0; at + headerBytes <= events.byteLength; ) {
       const watch = events.getInt32(at, true);
       const mask = events.getUint32(at + 4, true);
@@ -70,7 +72,10 @@ export class FileWatch implements Disposable {
       // The kernel does not reuse watch numbers while the instance exists.
       if (mask & IN_IGNORED) this.#listeners.delete(watch);
       else if (mask & IN_CLOSE_WRITE) listener?.("closed");
-      else if (mask & IN_MODIFY) listener?.("written");
+      else if (mask & IN_MODIFY && !written.has(watch)) {
+        written.add(watch);
+        listener?.("written");
+      }
     }
   }
 }
