@@ -1483,6 +1483,13 @@ paths:
     get:
       operationId: getVolumes
       summary: List the local volumes of services
+      parameters:
+        - in: query
+          name: size
+          required: false
+          schema:
+            description: Have the nodes measure them, for at most 20 seconds.
+            type: boolean
       responses:
         "200":
           description: One JSON value
@@ -1527,6 +1534,50 @@ paths:
                 type: array
                 items:
                   $ref: "#/components/schemas/VolumeStatus"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/volumes/move:
+    post:
+      operationId: postVolumesMove
+      summary: Move a volume and its services to another node
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                service:
+                  type: string
+                  minLength: 1
+                node:
+                  type: string
+                  minLength: 1
+                detach:
+                  description: Respond when the move has begun, not when it has ended.
+                  type: boolean
+              required:
+                - name
+                - node
+              additionalProperties: false
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  move:
+                    anyOf:
+                      - $ref: "#/components/schemas/VolumeMove"
+                      - type: "null"
+                    description: Null if the volume is on that node. A move away from it is then cancelled.
+                required:
+                  - move
         default:
           $ref: "#/components/responses/Error"
   /weft/volumes/start-empty:
@@ -3520,6 +3571,20 @@ components:
           type:
             - string
             - "null"
+        nodeId:
+          type:
+            - string
+            - "null"
+        sizeBytes:
+          description: On disk. Only with `size`; null if the node cannot tell.
+          type:
+            - number
+            - "null"
+        move:
+          anyOf:
+            - $ref: "#/components/schemas/VolumeMove"
+            - type: "null"
+          description: The last move to or from that node.
         taskNode:
           type:
             - string
@@ -3545,10 +3610,54 @@ components:
         - name
         - service
         - node
+        - nodeId
+        - move
         - taskNode
         - otherCopies
         - state
         - reason
+    VolumeMove:
+      type: object
+      properties:
+        volumes:
+          type: array
+          items:
+            type: string
+          description: The volumes that move together.
+        from:
+          type: string
+        to:
+          description: Null if a drain has found no node.
+          type:
+            - string
+            - "null"
+        phase:
+          type: string
+          enum:
+            - copying
+            - failed
+            - moved
+            - stopped
+          description: The services run while it is `copying`, and are `stopped` for the last changes.
+        isDrain:
+          type: boolean
+          description: Whether a drain has begun it.
+        error:
+          type: string
+          description: Why it has `failed`. After it has `moved`, why the old copies are not set aside yet.
+        oldCopies:
+          type: array
+          items:
+            type: string
+          description: The names that the volumes were given on the node that they have left.
+      required:
+        - volumes
+        - from
+        - to
+        - phase
+        - isDrain
+        - error
+        - oldCopies
     Error:
       type: object
       properties:

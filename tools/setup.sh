@@ -86,7 +86,7 @@ setup_engine() {
   # Docker's own packages contain these two programs, and Debian's packages cannot be installed beside them.
   runtime=''
   command -v containerd >/dev/null && command -v runc >/dev/null || runtime='containerd runc'
-  need_packages $runtime tini nftables libnftables1 netbase iproute2 procps util-linux busybox-static curl ca-certificates iperf3 xz-utils bzip2
+  need_packages $runtime tini nftables libnftables1 netbase iproute2 procps util-linux busybox-static curl ca-certificates iperf3 xz-utils bzip2 rsync
 }
 
 # unpack_packages SUITE NAME PACKAGE...: unpacks packages into .weft/tools/NAME without installing them. SUITE "here" is
@@ -217,7 +217,7 @@ setup_cluster_store() {
 # Installs the real peers that the tests talk to. None of them is started by its package.
 setup_test_peers() {
   setup_first_tests
-  need_packages tmux dnsperf bind9-dnsutils conntrack netcat-openbsd strace e2fsprogs mmdebstrap
+  need_packages tmux dnsperf bind9-dnsutils conntrack netcat-openbsd strace e2fsprogs mmdebstrap attr acl
   unpack_packages here serf serf
   unpack_packages here prometheus prometheus
   unpack_packages here registry docker-registry

@@ -77,6 +77,14 @@ export class FakeServices implements ServiceControl {
     this.calls.push(`rebindVolume ${name} ${nodeId}`);
   }
 
+  async moveVolume() {
+    return "";
+  }
+
+  async volumeMove(): Promise<never> {
+    throw new EngineError("not-found", "no such move");
+  }
+
   async rebalance(terms: readonly string[], dryRun: boolean) {
     for (const term of terms) find("service", this.list, term);
     this.calls.push(`rebalance ${terms.join(",")} ${dryRun}`);

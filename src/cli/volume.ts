@@ -1,8 +1,10 @@
-import type { VolumeStatus } from "../api/mod.ts";
+import type { VolumeMove, VolumeStatus } from "../api/mod.ts";
+import { EngineError } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
+import { size } from "./backup-contents.ts";
 import type { Command } from "./command.ts";
 import { print, printLine, table } from "./output.ts";
-import { callWeft } from "./weft-api.ts";
+import { callWeft, noTimeout } from "./weft-api.ts";
 
 const onManager = "Run it on a manager, or name one in DOCKER_HOST.";
 const volume = { name: "VOLUME", about: "the name that weft volume ls shows" };
@@ -12,14 +14,34 @@ const service = { value: "NAME", about: "only for this service (default: all tha
 export const volumeCommands: readonly Command[] = [
   {
     name: "volume ls",
-    summary: "List the local volumes of services, and the nodes that have their data",
+    summary: "List the local volumes of services, with their nodes and sizes",
     details: onManager,
     options: { json: { about: "print JSON" } },
     example: "weft volume ls",
     run: async ({ has }, signal) => {
-      const statuses = await callWeft("GET /weft/volumes", {}, signal);
+      const statuses = await callWeft("GET /weft/volumes", { query: { size: true }, timeoutMs: noTimeout }, signal);
       print(formatVolumes(statuses), statuses, has("json"));
       return 0;
+    },
+  },
+  {
+    name: "volume move",
+    summary: "Move a volume and the services that use it to another node",
+    details: `The services stop only for the last changes. The old copy is kept under another name. The move goes on if this command is interrupted; to cancel it, name the node that has the volume. ${onManager}`,
+    takes: [volume, { name: "NODE", about: "the node that gets it" }],
+    options: {
+      service: { value: "NAME", about: "move the copy of this service, if several nodes have one" },
+      detach: { about: "do not wait for the end" },
+      json: { about: "print JSON" },
+    },
+    example: "weft volume move shop_data host3",
+    run: async ({ words: [name = "", node = ""], value, has }, signal) => {
+      const body = { name, node, service: value("service"), detach: has("detach") };
+      const response = await callWeft("POST /weft/volumes/move", { body, timeoutMs: noTimeout }, signal);
+      const { move } = response;
+      if (move?.phase === "failed" && !has("json")) throw new EngineError("conflict", describeMove(move));
+      print(`${move === null ? `${name} stays on ${node}` : describeMove(move)}\n`, response, has("json"));
+      return move?.phase === "failed" ? 1 : 0;
     },
   },
   {
@@ -57,13 +79,27 @@ export const volumeCommands: readonly Command[] = [
 
 function formatVolumes(statuses: readonly VolumeStatus[]): string {
   if (statuses.length === 0) return "No task is tied to a local volume.\n";
-  const rows = statuses.map(({ name, service, node, state, otherCopies }) => [
+  const rows = statuses.map(({ name, service, node, sizeBytes, state, otherCopies }) => [
     name,
     service,
     node ?? "none",
+    typeof sizeBytes === "number" ? size(sizeBytes) : "unknown",
     state,
     otherCopies.join(","),
   ]);
-  const notes = new Set(statuses.flatMap(({ service, reason }) => (reason === "" ? [] : `${service}: ${reason}\n`)));
-  return [table([["VOLUME", "SERVICE", "NODE", "STATE", "OTHER COPIES"], ...rows]), ...notes].join("");
+  const notes = new Set(
+    statuses.flatMap(({ service, reason, move }) => [
+      ...(reason === "" ? [] : [`${service}: ${reason}\n`]),
+      ...(move && (move.phase !== "moved" || move.error !== "") ? [`${describeMove(move)}\n`] : []),
+    ]),
+  );
+  return [table([["VOLUME", "SERVICE", "NODE", "SIZE", "STATE", "OTHER COPIES"], ...rows]), ...notes].join("");
+}
+
+function describeMove({ volumes, from, to, phase, error, oldCopies }: VolumeMove): string {
+  const what = `${volumes.join(", ")} from ${from}${to === null ? "" : ` to ${to}`}`;
+  if (phase === "failed") return `cannot move ${what}: ${error}`;
+  if (phase !== "moved") return `moving ${what}`;
+  if (error !== "") return `moved ${what}, but the old copy is not set aside yet: ${error}`;
+  return `moved ${what}${oldCopies.length === 0 ? "" : `\n${from} keeps the old files as ${oldCopies.join(", ")}`}`;
 }

@@ -106,7 +106,11 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   const routes = new ReceivedRoutes(log("http"));
   const later = { engine: engine.promise, opened: opened.promise, networks: () => network.node };
   const swarm = stack.use(
-    await openNode(context, { ...later, kernel, images, routes, hostFlows, policy: () => network.policy }, signal),
+    await openNode(
+      context,
+      { ...later, kernel, images, volumes, routes, hostFlows, policy: () => network.policy },
+      signal,
+    ),
   );
   const clusterStore = stack.use(await openStoreOfCluster(context, { ...later, kernel, swarm }));
   const cluster = clusterStore ?? swarm;

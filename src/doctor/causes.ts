@@ -80,6 +80,7 @@ export const causes = {
   ...workloadCauses,
   WEFT620: "a task runs on another node than its data",
   WEFT621: "a task waits for the node that has its volume",
+  WEFT622: "a volume could not leave a drained node",
   WEFT630: "HTTP routes are served without Traefik's settings",
   WEFT631: "HTTP routes are closed that could be served",
   WEFT701: "a host cannot open its WireGuard tunnels",

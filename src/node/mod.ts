@@ -37,3 +37,4 @@ export interface OpenSwarm extends Swarm {
 export function openSwarm(options: SwarmOptions, signal: AbortSignal): Promise<OpenSwarm> {
   return SwarmNode.open(options, signal);
 }
+export { volumeHandlers } from "./volumes/volume-handlers.ts";

@@ -12,7 +12,13 @@ test("what hosts of other releases look for keeps its name", () => {
   const names = ["weft-advertised", "weft-agent", "weft-leaving", "weft-returning"];
   assert.deepEqual(Object.values(headers).toSorted(), names);
   assert.deepEqual(Object.keys(assignmentCapabilities), ["weft-routes", "weft-shared"]);
-  assert.deepEqual(ownCapabilities.weftCapabilities, ["edge", "policy-updates", "local-images", "task-calls"]);
+  assert.deepEqual(ownCapabilities.weftCapabilities, [
+    "edge",
+    "policy-updates",
+    "local-images",
+    "task-calls",
+    "volume-moves",
+  ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);
   assert.deepEqual(fullDiskLabel, { name: "weft.disk", value: "full" });

@@ -11,7 +11,13 @@ function capabilitiesOf(description: MessageInitShape<typeof NodeDescriptionSche
 }
 
 test("a node has the capabilities in its list, or in the fields of an earlier release", () => {
-  assert.deepEqual(capabilitiesOf(ownCapabilities), ["edge", "policy-updates", "local-images", "task-calls"]);
+  assert.deepEqual(capabilitiesOf(ownCapabilities), [
+    "edge",
+    "policy-updates",
+    "local-images",
+    "task-calls",
+    "volume-moves",
+  ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);
   assert.deepEqual(capabilitiesOf({ hostname: "dockerd" }), []);

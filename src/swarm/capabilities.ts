@@ -13,6 +13,8 @@ const capabilities = [
   "local-images",
   /** Takes `docker exec` and the like for its tasks from managers, and reports what the tasks use. */
   "task-calls",
+  /** Sends and receives volumes. */
+  "volume-moves",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

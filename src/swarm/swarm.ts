@@ -139,6 +139,8 @@ export interface ServiceRecords {
   registries(): Promise<readonly RegistryLogin[]>;
   resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]>;
   volumes(): Promise<readonly VolumeStatus[]>;
+  /** With `wait`, resolves when the move has ended. */
+  volumeMove(id: string, options: { readonly wait: boolean }, signal: AbortSignal): Promise<VolumeMoveStatus>;
 }
 
 /** Changes that the leader makes. Errors have swarmkit's words, with gRPC's prefix if Docker shows it. */
@@ -164,6 +166,8 @@ export interface ServiceChanges {
    */
   rebalance(terms: readonly string[], dryRun: boolean): Promise<RebalanceReport>;
   rebindVolume(request: VolumeRebinding): Promise<void>;
+  /** Begins to move a volume, and returns the move's id. If the volume is on that node, it stays, and the id is empty. */
+  moveVolume(request: VolumeRebinding): Promise<string>;
   createSecret(spec: SecretSpec): Promise<SecretObject>;
   updateSecret(id: string, version: bigint, spec: SecretSpec): Promise<void>;
   removeSecret(id: string): Promise<void>;
@@ -254,6 +258,8 @@ export interface VolumeStatus {
   readonly service: string;
   /** The node with the service's data; null if the next task chooses it. */
   readonly node: string | null;
+  readonly nodeId: string | null;
+  readonly move: VolumeMoveStatus | null;
   readonly taskNode: string | null;
   /** The other nodes that have a volume of this name. */
   readonly otherCopies: readonly string[];
@@ -263,6 +269,17 @@ export interface VolumeStatus {
   readonly state: "in use" | "unused" | "waiting" | "pending" | "displaced";
   /** The task's message in one of these three states. */
   readonly reason: string;
+}
+
+/** api/contract/volumes.ts explains the fields. */
+export interface VolumeMoveStatus {
+  readonly volumes: readonly string[];
+  readonly from: string;
+  readonly to: string | null;
+  readonly phase: "copying" | "stopped" | "moved" | "failed";
+  readonly isDrain: boolean;
+  readonly error: string;
+  readonly oldCopies: readonly string[];
 }
 
 /** A user's choice of the copy that has the data. */

@@ -89,17 +89,33 @@ test("a database keeps its rows", async (t) => {
     await checkAndInsert();
   });
 
-  await t.test("with weft.volumes=keep also through a drain and reboots", async () => {
+  await t.test("with weft.volumes=keep also through reboots", async () => {
     await manager.ok("docker service update -d --label-add weft.volumes=keep shop_db");
-    await survives(async () => {
-      await set("two", "drain");
-      await manager.until(tasks, /waiting for volume "shop_data" on node two, which is drained/);
-      await second.reboot();
-      await set("two", "active");
-    });
     await survives(() => Promise.all([manager.reboot(), second.reboot()]));
     for (const host of [manager, third]) assert.equal(await host.ok("docker volume ls -q"), "");
-    t.diagnostic(`rows: ${rows}`);
+  });
+
+  await t.test("when its host is drained under writes, once the hosts have rsync", async () => {
+    const before = await runningTask(manager);
+    await set("one", "pause");
+    await set("two", "drain");
+    await manager.until(tasks, /cannot move volume "shop_data" to node three: node two: rsync is not installed/);
+    assert.equal(await runningTask(manager), before);
+    for (const host of [second, third]) await host.apt("install rsync");
+    await manager.ok(`${psql} 'create table visits (id integer)'`);
+    await set("two", "drain");
+    const acknowledged: number[] = [];
+    let id = 0;
+    await eventually("the database runs on three", 300_000, async () => {
+      if ((await manager.run(`${psql} 'insert into visits values (${++id})'`)).code === 0) acknowledged.push(id);
+      return /^three Running/.test(await manager.ok(`${tasks} --format '{{.Node}} {{.CurrentState}}'`));
+    });
+    await second.until("docker volume ls -q", /^shop_data\.old-\w+$/);
+    await checkAndInsert();
+    const stored = (await manager.ok(`${psql} 'select id from visits'`)).split("\n").map(Number);
+    assert.deepEqual([...new Set(acknowledged).difference(new Set(stored))], []);
+    await survives(() => third.reboot());
+    t.diagnostic(`rows: ${rows}, inserts during the drain: ${acknowledged.length} of ${id}`);
   });
 });
 

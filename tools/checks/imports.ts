@@ -80,7 +80,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ],
     ...["sysctl", "ffi", "data-plane"],
   ],
-  manager: ["quorum", "control", "orchestrator", "allocator", "dispatcher", "scheduler", "volumes"],
+  manager: ["quorum", "control", "volume-moves", "orchestrator", "allocator", "dispatcher", "scheduler", "volumes"],
   network: [
     ...[
       "reach",
@@ -98,7 +98,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ],
     ...["drivers", "firewall", "flows", "plugins"],
   ],
-  node: ["images", "underlay", "agent", "tasks", "peers"],
+  node: ["images", "volumes", "underlay", "agent", "tasks", "peers"],
   edge: ["forward", "peers", "floating"],
   "take-over": ["swarm", "formats"],
   swarm: ["calls", "http-proxies", "resources", "volumes", "templates", "state", "ca", "tokens"],

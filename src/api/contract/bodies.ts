@@ -96,3 +96,6 @@ export const underlayBody = z.object({
 
 export const volumeBody = z.strictObject({ name: z.string().min(1), service: z.string().min(1).optional() });
 export const useVolumeBody = volumeBody.extend({ node: z.string().min(1) });
+export const moveVolumeBody = useVolumeBody.extend({
+  detach: z.boolean().optional().describe("Respond when the move has begun, not when it has ended."),
+});

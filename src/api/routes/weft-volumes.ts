@@ -1,24 +1,65 @@
 import * as z from "zod";
+import { EngineError } from "../../base/errors.ts";
+import type { Swarm, VolumeStatus } from "../../swarm/mod.ts";
+import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import type { Call, Route } from "../call.ts";
-import { useVolumeBody, volumeBody } from "../contract/bodies.ts";
+import { moveVolumeBody, useVolumeBody, volumeBody } from "../contract/bodies.ts";
 import { invalid } from "../errors.ts";
 import type { ApiModules } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
-/** Weft's own API for `weft volume`. A change responds with the volume's entries of the list. */
+/** How long one node may take to measure its volumes. */
+const measureMs = 20_000;
+
+/** Weft's own API for `weft volume`. A change of records responds with the volume's entries of the list. */
 export const weftVolumeRoutes: readonly Route[] = [
-  jsonRoute("GET /weft/volumes", async (_call, { swarm }) => await swarm.control().volumes()),
+  jsonRoute("GET /weft/volumes", async (call, { swarm }) => {
+    const statuses = await swarm.control().volumes();
+    return call.query.flag("size") ? await withSizes(statuses, swarm, call.gone) : statuses;
+  }),
   jsonRoute("POST /weft/volumes/use", rebinding(useVolumeBody)),
   jsonRoute("POST /weft/volumes/start-empty", rebinding(volumeBody)),
+  jsonRoute("POST /weft/volumes/move", async (call, { swarm }) => {
+    const control = swarm.control();
+    const { name, service = "", node, detach = false } = await bodyOf(call, moveVolumeBody);
+    const id = await control.moveVolume({ name, service, nodeId: (await swarm.findNode(node)).id });
+    return { move: id === "" ? null : await control.volumeMove(id, { wait: !detach }, call.gone) };
+  }),
 ];
 
 function rebinding(body: z.ZodType<z.infer<typeof volumeBody> & { readonly node?: string }>) {
   return async (call: Call, { swarm }: ApiModules) => {
     const control = swarm.control();
-    const parsed = body.safeParse(await call.json());
-    if (!parsed.success) throw invalid(`invalid request for a volume: ${z.prettifyError(parsed.error)}`);
-    const { name, service = "", node } = parsed.data;
+    const { name, service = "", node } = await bodyOf(call, body);
     await control.rebindVolume({ name, service, nodeId: node === undefined ? "" : (await swarm.findNode(node)).id });
     return (await control.volumes()).filter((status) => status.name === name);
   };
+}
+
+async function bodyOf<T>(call: Call, body: z.ZodType<T>): Promise<T> {
+  const parsed = body.safeParse(await call.json());
+  if (!parsed.success) throw invalid(`invalid request for a volume: ${z.prettifyError(parsed.error)}`);
+  return parsed.data;
+}
+
+/** Each node measures one volume at a time, because that keeps its disk busy. */
+async function withSizes(statuses: readonly VolumeStatus[], swarm: Pick<Swarm, "nodeClient">, signal: AbortSignal) {
+  const sizes = new Map<string, number>();
+  const until = AbortSignal.any([signal, AbortSignal.timeout(measureMs)]);
+  const measureOn = async (nodeId: string, names: ReadonlySet<string>) => {
+    for (const name of names) {
+      try {
+        const { bytes } = await swarm
+          .nodeClient(VolumeCalls, nodeId)
+          .measureVolume({ name }, until, { timeoutMs: measureMs });
+        if (Number.isSafeInteger(bytes) && bytes >= 0) sizes.set(`${nodeId} ${name}`, bytes);
+      } catch (error) {
+        if (until.aborted) return;
+        if (!(error instanceof EngineError)) throw error;
+      }
+    }
+  };
+  const byNode = [...Map.groupBy(statuses, ({ nodeId }) => nodeId)];
+  await Promise.all(byNode.map(([id, own]) => id !== null && measureOn(id, new Set(own.map(({ name }) => name)))));
+  return statuses.map((status) => ({ ...status, sizeBytes: sizes.get(`${status.nodeId} ${status.name}`) ?? null }));
 }

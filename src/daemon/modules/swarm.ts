@@ -7,13 +7,13 @@ import { EngineError } from "../../base/errors.ts";
 import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts";
 import type { Doctor } from "../../doctor/mod.ts";
 import type { Edge } from "../../edge/mod.ts";
-import { FullDisk, type Images } from "../../engine/mod.ts";
+import { FullDisk, type HostVolumes, type Images, VolumeTransfers } from "../../engine/mod.ts";
 import { flowHandlers, type HostFlows } from "../../flows/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
 import { ableLabel, haproxyProblem, type ReceivedRoutes } from "../../http-routing/mod.ts";
 import type { HostKernel } from "../../kernel/mod.ts";
 import type { HostPolicy, NodeNetworks } from "../../network/mod.ts";
-import { type OpenSwarm, openSwarm, type TaskEngine, trafficHandlers } from "../../node/mod.ts";
+import { type OpenSwarm, openSwarm, type TaskEngine, trafficHandlers, volumeHandlers } from "../../node/mod.ts";
 import { policyHandlers } from "../../policy/mod.ts";
 import { meteredStore } from "../../store/mod.ts";
 import { fullDiskLabel, probeHost, provide } from "../../swarm/mod.ts";
@@ -24,6 +24,7 @@ import { FlowCalls } from "../../wire/gen/node_flows_pb.ts";
 import { PolicyCalls } from "../../wire/gen/node_policy_pb.ts";
 import { TaskCalls } from "../../wire/gen/node_tasks_pb.ts";
 import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
+import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import type { ModuleContext } from "./context.ts";
 
 /** This host's node. It is opened before the modules that these promises and functions lead to. */
@@ -32,6 +33,7 @@ export function openNode(
   later: {
     readonly kernel: HostKernel;
     readonly images: Images;
+    readonly volumes: HostVolumes;
     readonly networks: () => NodeNetworks;
     readonly engine: Promise<TaskEngine>;
     readonly opened: Promise<{ readonly doctor: Doctor; readonly edge: Edge }>;
@@ -45,6 +47,7 @@ export function openNode(
   const { dataRoot, execRoot } = config();
   const { clock, random } = base;
   const disk = new FullDisk(dataRoot);
+  const transfers = new VolumeTransfers({ volumes: later.volumes, dataRoot, execRoot });
   return openSwarm(
     {
       ...base,
@@ -83,6 +86,10 @@ export function openNode(
         provide(
           TrafficCalls,
           later.engine.then((engine) => trafficHandlers(engine, clock)),
+        ),
+        provide(
+          VolumeCalls,
+          later.engine.then(({ containers }) => volumeHandlers(transfers, containers)),
         ),
       ],
       hostname: hostname(),

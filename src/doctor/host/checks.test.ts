@@ -78,7 +78,16 @@ function claim(endpointId: string, ip: string, mac: string) {
 }
 const allowance = "pps_allowance_exceeded of eth0";
 const counters = { reversePath: 5, backlog: 5, beyondAllowance: { [allowance]: 7 } };
-const dbVolume = { name: "data", service: "db", node: "host2", taskNode: "host1", otherCopies: [], reason: "" };
+const dbVolume = {
+  name: "data",
+  service: "db",
+  node: "host2",
+  taskNode: "host1",
+  nodeId: "id2",
+  move: null,
+  otherCopies: [],
+  reason: "",
+};
 const usage = { owner: "container dns.1", entries: 5, failedInserts: 50, unansweredPackets: 5 };
 const complete = { volumes: [], containers: [], images: [], failure: undefined };
 /** Many processes wait, but for a disk. */
@@ -272,6 +281,19 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   ["WEFT413", { swarm: { ...swarm, nodes: [{ ...node, isDown: true }] } }, /host2 .* is down/],
   ["WEFT620", { serviceVolumes: [{ ...dbVolume, state: "displaced" }] }, /db runs on host1 without .* on host2/],
   ["WEFT621", { serviceVolumes: [{ ...dbVolume, state: "waiting" }] }, /db waits for node host2/],
+  [
+    "WEFT622",
+    {
+      serviceVolumes: [
+        {
+          ...dbVolume,
+          state: "in use",
+          move: { volumes: [], from: "host2", to: null, phase: "failed", isDrain: true, error: "", oldCopies: [] },
+        },
+      ],
+    },
+    /still on the drained node host2/,
+  ],
   ["WEFT504", { encryption: { ...keys, keyTags: [] } }, /no keys for encrypted networks yet/],
   ["WEFT504", encrypted({ peers: [{ ...peer, isEncrypted: false, reason: "no key yet" }] }), /10\.0\.0\.2: no key yet/],
   ["WEFT507", encrypted({ isGuarded: false }), /^sealed: the firewall table weft-encrypted is missing/],

@@ -2,12 +2,13 @@ import { shell } from "../../base/foreign-text.ts";
 import type { VolumeStatus } from "../../swarm/mod.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 
-/** Names the tasks that run without their data, or wait for it. */
+/** Names the tasks that run without their data, or wait for it, and the moves that have failed. */
 export const serviceVolumesCheck: HostCheck = {
   name: "volumes of services",
   seen: ({ serviceVolumes }) =>
     serviceVolumes === undefined ? "this host manages no services" : `${serviceVolumes.length} local volumes`,
-  find: ([, { serviceVolumes = [] }]) => serviceVolumes.flatMap((status) => problemOf(status) ?? []),
+  find: ([, { serviceVolumes = [] }]) =>
+    serviceVolumes.flatMap((status) => problemOf(status) ?? moveProblemOf(status) ?? []),
 };
 
 function problemOf({ name, service, node, taskNode, state, reason }: VolumeStatus): Cause | undefined {
@@ -31,5 +32,14 @@ function problemOf({ name, service, node, taskNode, state, reason }: VolumeStatu
       `or restore the volume on another node and run: ${useCopyOn("NODE")}`,
       `or go on without the data: ${shell`weft volume start-empty ${name}`}`,
     ].join("; "),
+  });
+}
+
+function moveProblemOf({ name, service, move }: VolumeStatus): Cause | undefined {
+  if (move?.phase !== "failed" || !move.isDrain) return undefined;
+  return cause("WEFT622", "warning", {
+    what: `volume ${name} of service ${service} is still on the drained node ${move.from}`,
+    evidence: [move.error],
+    remedy: `remove the cause, then drain the node again or run: ${shell`weft volume move ${name} ${move.to ?? "NODE"}`}`,
   });
 }

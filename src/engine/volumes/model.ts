@@ -51,3 +51,11 @@ export function checkVolumeName(name: string): void {
       : `"${name}" includes invalid characters for a local volume name, only "[a-zA-Z0-9][a-zA-Z0-9_.-]" are allowed. If you intended to pass a host directory, use absolute path`;
   throw new EngineError("invalid", `create ${name}: ${reason}`);
 }
+
+/** The name under which a move sets a copy of the volume aside. */
+export function oldCopyName(name: string, moveId: string): string {
+  const suffix = `.old-${moveId.slice(0, 8)}`;
+  return `${name.slice(0, maxNameLength - suffix.length)}${suffix}`;
+}
+
+export const anonymousLabel = "com.docker.volume.anonymous";

@@ -49,6 +49,10 @@ export class MountedVolumes {
     });
   }
 
+  usersOf(name: string): readonly string[] {
+    return [...(this.#users.get(name) ?? [])];
+  }
+
   /** Records after a restart who uses the volumes. All others are unmounted. */
   async settle(volumes: readonly Volume[], users: ReadonlyMap<string, ReadonlySet<string>>): Promise<void> {
     this.#isSettled = true;

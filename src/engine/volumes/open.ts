@@ -3,6 +3,7 @@ import { mkdir, rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import { Hub, KeyedMutex } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
+import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
@@ -15,9 +16,9 @@ import { runProgram } from "../user-paths/program.ts";
 import { checkDirectory, makeDirectory, volumePath } from "./directories.ts";
 import { checkDriverOptions, isMountedVolume } from "./driver-options.ts";
 import { fillVolume } from "./fill.ts";
-import { checkVolumeName, isOtherwiseMade, isVolumeName, volumeCodec } from "./model.ts";
+import { anonymousLabel, checkVolumeName, isOtherwiseMade, isVolumeName, volumeCodec } from "./model.ts";
 import { MountedVolumes, mountPointsIn } from "./mounted.ts";
-import { installStaged, makeStaged, removeStaged, type StagedVolume } from "./staging.ts";
+import { installStaged, makeStaged, removeStaged, renameDurably, type StagedVolume } from "./staging.ts";
 
 export interface VolumesOptions {
   /** Volumes live in `<data root>/volumes/<name>/_data`. */
@@ -33,6 +34,15 @@ export interface VolumesOptions {
 export interface HostVolumes extends Volumes {
   /** Begins a volume that is filled before it exists. @throws {EngineError} if the name is invalid or taken. */
   stage(name: string): Promise<StagedVolume>;
+  /** Makes a directory with `_data` a volume, durably. @throws {EngineError} `conflict` if the name is taken. */
+  install(name: string, from: { readonly path: string; readonly labels: Volume["labels"] }): Promise<Volume>;
+  /**
+   * Gives a volume another name and other labels, unless it is gone or that name exists. Repeat it after a crash.
+   * @throws {EngineError} `conflict` if it is mounted.
+   */
+  rename(name: string, to: Pick<Volume, "name" | "labels">): Promise<void>;
+  /** The users that have acquired the volume. A running container has its id. */
+  holdersOf(name: string): readonly string[];
   /** Creates an anonymous volume. The caller has chosen its name and stored it before. */
   createAnonymous(name: string, wanted?: Partial<Pick<Volume, "driver" | "labels" | "options">>): Promise<Volume>;
   /**
@@ -148,19 +158,23 @@ class LocalVolumes implements HostVolumes {
   }
 
   async stage(name: string): Promise<StagedVolume> {
-    const { dataRoot, random, clock } = this.#options;
-    const checkIsFree = () => {
-      if (!this.#volumes.has(name)) return;
-      throw new EngineError("conflict", `volume ${name} exists on this host: remove it first, or choose another name`);
-    };
+    const { dataRoot, random } = this.#options;
     if (!isVolumeName(name)) throw new EngineError("invalid", `${JSON.stringify(name)} is not a valid volume name`);
-    checkIsFree();
+    this.#checkIsFree(name);
     const path = await makeStaged(join(dataRoot, "volumes"), newHexId(random));
-    const commit = async (labels: Volume["labels"]) => {
-      checkIsFree();
+    return {
+      directory: join(path, "_data"),
+      commit: (labels) => this.install(name, { path, labels }),
+      [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }),
+    };
+  }
+
+  install(name: string, { path, labels }: Parameters<HostVolumes["install"]>[1]): Promise<Volume> {
+    return this.#mutex.run(name, async () => {
+      this.#checkIsFree(name);
       // The files come before the record, because after a crash in between a record would get an empty directory.
       await installStaged(path, this.#directory(name));
-      const made = { mountpoint: join(this.#directory(name), "_data"), createdAt: clock.wall().toISOString() };
+      crashPoint("volume.staged-renamed");
       const volume: Volume = {
         name,
         labels,
@@ -168,18 +182,42 @@ class LocalVolumes implements HostVolumes {
         anonymous: false,
         driver: "local",
         isDirectoryMade: true,
-        ...made,
+        mountpoint: join(this.#directory(name), "_data"),
+        createdAt: this.#options.clock.wall().toISOString(),
       };
       await this.#collection.put(name, volume);
       this.#volumes.set(name, volume);
       this.#emit("create", name);
       return volume;
-    };
-    return {
-      directory: join(path, "_data"),
-      commit: (labels) => this.#mutex.run(name, () => commit(labels)),
-      [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }),
-    };
+    });
+  }
+
+  rename(name: string, to: Pick<Volume, "name" | "labels">): Promise<void> {
+    return this.#mutex.run(name, async () => {
+      const old = this.#volumes.get(name);
+      if (old === undefined || this.#volumes.has(to.name)) return;
+      const [holder] = this.holdersOf(name);
+      if (holder !== undefined)
+        throw new EngineError("conflict", `volume "${name}" is in use by ${holder.slice(0, 12)}`);
+      // After a crash in between, the old record has no directory, so no container starts with it.
+      await renameDurably(this.#directory(name), this.#directory(to.name));
+      crashPoint("volume.renamed");
+      const volume = { ...old, ...to, mountpoint: join(this.#directory(to.name), "_data") };
+      const collection = this.#collection;
+      await this.#options.store.commit([collection.putChange(to.name, volume), collection.deleteChange(name)]);
+      this.#volumes.set(to.name, volume).delete(name);
+      this.#emit("create", to.name);
+      this.#emit("destroy", name);
+    });
+  }
+
+  holdersOf(name: string): readonly string[] {
+    return this.#mounted.usersOf(name);
+  }
+
+  #checkIsFree(name: string): void {
+    if (!this.#volumes.has(name)) return;
+    throw new EngineError("conflict", `volume ${name} exists on this host: remove it first, or choose another name`);
   }
 
   async acquire(name: string, user: string, attributes?: Readonly<Record<string, string>>): Promise<Volume> {
@@ -343,8 +381,6 @@ class LocalVolumes implements HostVolumes {
 
 const otherOptions =
   "a volume was made with other driver options than are asked for now: it keeps them until it is removed";
-
-const anonymousLabel = "com.docker.volume.anonymous";
 
 function checkDriver(name: string, driver: string): void {
   if (driver === "" || driver === "local") return;

@@ -1,6 +1,6 @@
 // A volume that must never be seen half filled is prepared beside the others, on the same file system.
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { EngineError } from "../../base/errors.ts";
 import { syncFileSystem } from "../../kernel/files/mod.ts";
 import type { Volume } from "../model.ts";
@@ -32,6 +32,14 @@ export async function installStaged(path: string, target: string): Promise<void>
     throw new EngineError("conflict", text, { cause });
   });
   await syncFileSystem(target);
+}
+
+/** Renames a volume's directory, unless it is gone. */
+export async function renameDurably(path: string, target: string): Promise<void> {
+  await rename(path, target).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+  });
+  await syncFileSystem(dirname(target));
 }
 
 /** Removes what a killed weftd had staged. */

@@ -5,7 +5,7 @@ import type { View } from "../../swarm/state/objects.ts";
 import { taskName } from "../../swarm/state/tasks.ts";
 
 /** Finds objects by id, name or the beginning of an id. */
-type NamedKind = Exclude<Kind, "cluster" | "node" | "volume">;
+type NamedKind = Exclude<Kind, "cluster" | "node" | "volume" | "move">;
 
 /**
  * Finds an object by its id, then by name, then by a unique beginning of its id.

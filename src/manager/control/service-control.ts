@@ -22,6 +22,7 @@ import type {
 import type { Config, Secret, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema } from "../../wire/gen/swarm_types_pb.ts";
+import { requestMove } from "../volume-moves/phases.ts";
 import { rebindVolume } from "../volumes/rebind.ts";
 import { putVersion, versionedLabel } from "./data-versions.ts";
 import {
@@ -112,6 +113,11 @@ export class Services implements ServiceChanges, NodeStreams {
 
   rebindVolume(request: VolumeRebinding): Promise<void> {
     return this.#write((draft) => rebindVolume(draft, request));
+  }
+
+  moveVolume(request: VolumeRebinding): Promise<string> {
+    const id = this.#newId();
+    return this.#write((draft) => requestMove(draft, request, id));
   }
 
   serviceLogs(...request: Parameters<NodeStreams["serviceLogs"]>): AsyncIterable<ServiceLogLine> {

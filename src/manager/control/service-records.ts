@@ -3,7 +3,8 @@ import { Secret as SecretValue } from "../../base/secret.ts";
 import type { Resource, ResourceKind } from "../../swarm/resources/kind.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
-import type { RegistryLogin, ServiceRecords, VolumeStatus } from "../../swarm/swarm.ts";
+import type { RegistryLogin, ServiceRecords, VolumeMoveStatus, VolumeStatus } from "../../swarm/swarm.ts";
+import { findMove } from "../../swarm/volumes/move-status.ts";
 import { volumeStatusesOf, withVolumeWarnings } from "../../swarm/volumes/status.ts";
 import type { Config, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { withoutData } from "./data-writes.ts";
@@ -66,6 +67,10 @@ export class CopiedRecords implements ServiceRecords {
 
   async volumes(): Promise<readonly VolumeStatus[]> {
     return volumeStatusesOf(this.#objects);
+  }
+
+  volumeMove(id: string, { wait }: { readonly wait: boolean }, signal: AbortSignal): Promise<VolumeMoveStatus> {
+    return findMove(this.#objects, { id, wait }, signal);
   }
 
   async resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]> {

@@ -18,6 +18,7 @@ import { Dispatcher } from "../dispatcher/dispatcher.ts";
 import { Orchestrator } from "../orchestrator/orchestrator.ts";
 import { keepReturnedTasks } from "../orchestrator/returned-tasks.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
+import { VolumeMover } from "../volume-moves/mover.ts";
 import { VolumeTracker } from "../volumes/tracker.ts";
 import { Attachments } from "./attachments.ts";
 import { Certificates, type CertificatesOptions } from "./certificates.ts";
@@ -99,6 +100,7 @@ export class Term implements LeaderDependencies, Disposable {
     const pointers = { addresses: this.pointers, ports: new PortPointers() };
     this.#resources.use(new Allocator({ ...options, pointers })).start();
     this.#resources.use(new Scheduler({ ...options, reallocate: (draft) => this.reallocate(draft) })).start();
+    this.#resources.use(new VolumeMover({ ...options, nodes: this.nodes })).start();
     this.#resources.use(new RootRotation(options)).start();
     this.#resources.use(new DerivedResources(options)).start();
     this.networkKeys.start();

@@ -52,7 +52,7 @@ export class AssignmentStreams {
   }
 
   note(change: ObjectChange): void {
-    if (change.kind === "volume") return;
+    if (change.kind === "volume" || change.kind === "move") return;
     const touched = change.kind === "resource" ? undefined : touchedBy(change);
     if (touched !== undefined) this.#markTouched(touched);
     const shared = sharedAssignment(this.#objects, change);

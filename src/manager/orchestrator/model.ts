@@ -14,6 +14,8 @@ export interface ServiceView {
   readonly memory: Memory;
   /** Why a task that never ran must wait; undefined if it may start. */
   readonly waitsFor: () => string | undefined;
+  /** Whether the task stays on its drained node until its volumes have moved. */
+  readonly staysWithVolumes: (task: Task) => boolean;
 }
 
 /** Facts that are not stored. After a restart of the manager they are estimated from the objects. */

@@ -10,6 +10,7 @@ import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { registryOf } from "../../swarm/state/registries.ts";
 import { stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { RebalanceReport } from "../../swarm/swarm.ts";
+import { isDrainedNode, staysWithVolumes } from "../../swarm/volumes/moves.ts";
 import type { Cluster, Node, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { planNode, planUnprotected } from "./enforcer.ts";
@@ -144,6 +145,10 @@ export class Orchestrator implements Disposable {
       case "secret":
         if (change.after !== undefined && registryOf(change.after) !== undefined) this.#giveHope(change.after);
         break;
+      case "volume":
+        for (const { location } of change.before?.spec?.bindings ?? []) this.#checkDrained(location?.nodeId);
+        break;
+      case "move":
       case "network":
       case "config":
         break;
@@ -156,6 +161,13 @@ export class Orchestrator implements Disposable {
   #giveHope(cause: Node | Secret): void {
     this.#memory.hope(cause);
     for (const id of this.#timers.keys()) this.#dirty.add(id);
+  }
+
+  /** Tasks that have stayed on a drained node with a volume may have to leave now. */
+  #checkDrained(nodeId: string | undefined): void {
+    const { objects } = this.#options;
+    if (nodeId === undefined || !isDrainedNode(objects, nodeId)) return;
+    for (const { serviceId } of objects.tasksOf("node", nodeId)) if (serviceId !== "") this.#dirty.add(serviceId);
   }
 
   #recordService(id: string, service: Service | undefined): void {
@@ -301,6 +313,7 @@ export class Orchestrator implements Disposable {
       nowMs: draft.nowMs,
       memory: this.#memory,
       waitsFor: () => this.#waitsFor(draft, service),
+      staysWithVolumes: (task: Task) => staysWithVolumes(draft, task, task.nodeId),
     };
     return firstOf(
       () => planOf(view),

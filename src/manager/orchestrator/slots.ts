@@ -69,8 +69,10 @@ export function isLost(view: ServiceView, task: Task): boolean {
   return node === undefined || isDown(node);
 }
 
+/** Whether the task has to leave its node because of a drain. */
 export function isDrained(view: ServiceView, task: Task): boolean {
-  return task.nodeId !== "" && view.node(task.nodeId)?.spec?.availability === NodeSpec_Availability.DRAIN;
+  if (task.nodeId === "" || view.node(task.nodeId)?.spec?.availability !== NodeSpec_Availability.DRAIN) return false;
+  return !view.staysWithVolumes(task);
 }
 
 export function isDown(node: Node): boolean {

@@ -1,109 +1,16 @@
-// The real orchestrator, scheduler and volume tracker together.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create } from "@bufbuild/protobuf";
-import { silentLog } from "../../base/log.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { maxReportedVolumes } from "../../swarm/volumes/locations.ts";
-import { isCurrent, withVolumeWarnings } from "../../swarm/volumes/status.ts";
-import { NodeSpec_Availability, type ServiceSpec, TaskSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
-import {
-  AnnotationsSchema,
-  Mount_Type,
-  NodeDescriptionSchema,
-  NodeStatus_State,
-  TaskState,
-  UpdateConfig_UpdateOrder,
-} from "../../wire/gen/swarm_types_pb.ts";
-import { VolumeReportSchema } from "../../wire/gen/volumes_pb.ts";
-import { AddressPointers } from "../allocator/addresses.ts";
-import { Allocator } from "../allocator/allocator.ts";
-import { PortPointers } from "../allocator/ports.ts";
-import { Scheduler } from "../scheduler/scheduler.ts";
-import { rebindVolume } from "../volumes/rebind.ts";
-import { VolumeTracker } from "../volumes/tracker.ts";
-import { imageOf, ServiceWorld } from "./testing.ts";
-import { updateConfig, withImage, withReplicas } from "./testing-specs.ts";
+import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
+import { NodeStatus_State, TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
+import { imageOf } from "./testing.ts";
+import { withImage, withReplicas } from "./testing-specs.ts";
+import { nodes, openSwarm, withLabel } from "./testing-volumes.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const { READY, DOWN, UNKNOWN } = NodeStatus_State;
 const { START_FIRST, STOP_FIRST } = UpdateConfig_UpdateOrder;
-const nodes = ["n1", "n2", "n3"];
-
-interface Deployment {
-  readonly name?: string;
-  readonly label?: string | undefined;
-  readonly source?: string;
-  readonly replicas?: number;
-  readonly on?: string;
-  readonly memoryBytes?: bigint;
-  readonly order?: UpdateConfig_UpdateOrder;
-}
-
-const withLabel = (value: string | undefined) => (spec: ServiceSpec) => {
-  const labels = value === undefined ? {} : { "weft.volumes": value };
-  return { ...spec, annotations: create(AnnotationsSchema, { name: spec.annotations?.name ?? "", labels }) };
-};
-
-/** Three nodes with 1000 bytes each. Of equal nodes the scheduler takes n1. */
-async function openSwarm(seed = 1) {
-  let tracker: VolumeTracker;
-  const world = await ServiceWorld.open({
-    nodes: nodes.length,
-    seed,
-    scheduler: ({ objects, clock }) => {
-      const loops = new DisposableStack();
-      const options = { objects, clock, log: silentLog };
-      const pointers = { addresses: new AddressPointers(), ports: new PortPointers() };
-      tracker = loops.use(new VolumeTracker(options));
-      tracker.start();
-      loops.use(new Allocator({ ...options, pointers })).start();
-      loops.use(new Scheduler({ ...options, reallocate: () => {} })).start();
-      return loops;
-    },
-  });
-  for (const id of nodes) {
-    const description = create(NodeDescriptionSchema, { hostname: id, resources: { memoryBytes: 1000n } });
-    await world.changeNode(id, (node) => ({ ...node, description }));
-  }
-  const deploy = async (wanted: Deployment = {}) => {
-    const { name = "db", label, source = "data", replicas = 1, on, memoryBytes = 0n, order = STOP_FIRST } = wanted;
-    const task = create(TaskSpecSchema, {
-      runtime: { case: "container", value: { image: "v1", mounts: [{ type: Mount_Type.VOLUME, source }] } },
-      placement: { constraints: on === undefined ? [] : [`node.id==${on}`] },
-      resources: { reservations: { memoryBytes } },
-    });
-    const id = await world.createService(name, { replicas: 0, task, update: updateConfig({ order }) });
-    await world.updateService(id, (spec) => withLabel(label)(withReplicas(replicas)(spec)));
-    await world.settle();
-    return id;
-  };
-  return {
-    world,
-    deploy,
-    async deployOnN3(wanted: Deployment = {}) {
-      for (const id of ["n1", "n2"]) await world.setAvailability(id, PAUSE);
-      const service = await deploy(wanted);
-      for (const id of ["n1", "n2"]) await world.setAvailability(id, ACTIVE);
-      return service;
-    },
-    report: (nodeId: string, names: readonly string[], { isMounted = false } = {}) => {
-      const present = names.map((name) => ({ name, isMounted }));
-      return tracker.report(nodeId, create(VolumeReportSchema, { isComplete: true, present }));
-    },
-    rebind: (nodeId: string, service = "") =>
-      world.objects.write((draft) => rebindVolume(draft, { name: "data", service, nodeId })),
-    /** The node and the message of each slot's task, after ten minutes. */
-    async shown(id: string) {
-      await world.run(600_000);
-      const tasks = world
-        .tasks(id)
-        .filter(isCurrent)
-        .sort((a, b) => Number(a.slot - b.slot));
-      return tasks.map((task) => `${task.nodeId} ${withVolumeWarnings(world.objects, task).status?.err}`.trim()).join();
-    },
-  };
-}
 
 test("a task returns to its volume after crashes, an update, a new leader and the service's removal", async () => {
   const { world, deploy, deployOnN3, shown } = await openSwarm();
@@ -165,7 +72,8 @@ test("a removed volume is forgotten with its service, but a task that waits for 
   const { world, deployOnN3, shown, report } = await openSwarm();
   const id = await deployOnN3({ label: "keep" });
   await report("n3", ["data"]);
-  await world.setAvailability("n3", DRAIN);
+  await world.setAvailability("n3", PAUSE);
+  await world.updateService(id, withImage("v2"));
   await report("n3", []);
   assert.match(await shown(id), /^waiting/);
   await report("n3", ["data"]);

@@ -38,6 +38,7 @@ export class LeaderServices extends CopiedRecords implements ServiceControl {
     leader.rebalance({ services: [...services], dryRun }).then(decodeRebalance),
   );
   rebindVolume = this.#forward("rebindVolume", (leader, request) => leader.rebindVolume(request).then(noResult));
+  moveVolume = this.#forward("moveVolume", (leader, request) => leader.moveVolume(request).then(({ id }) => id));
   createSecret = this.#forward("createSecret", (leader, spec) => leader.createSecret({ spec }));
   updateSecret = this.#forward("updateSecret", (leader, id, version, spec) =>
     leader.updateSecret({ id, version, spec }).then(noResult),

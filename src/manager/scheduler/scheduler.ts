@@ -79,7 +79,7 @@ export class Scheduler implements Disposable {
         const [had, has] = [change.before, change.after].map((one) => hasPolicy(one?.spec?.annotations?.labels ?? {}));
         hasMoreCapacity ||= had === true && has === false;
         hasMoreCapacity ||= volumesLabelOf(change.before) !== volumesLabelOf(change.after);
-      } else if (change.kind === "volume") {
+      } else if (change.kind === "volume" || change.kind === "move") {
         hasMoreCapacity = true;
       } else if (change.kind === "task") {
         // There is no short cut here, because every change must be counted.

@@ -1,21 +1,20 @@
 // Narrows the nodes for a task to those that have its volumes.
 import type { Draft, View } from "../../swarm/state/objects.ts";
-import {
-  describeLocation,
-  hostnameIn,
-  unavailabilityOf,
-  type VolumeUse,
-  volumeUsesOf,
-} from "../../swarm/volumes/locations.ts";
+import { describeLocation, hostnameIn, type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { boundVolumesOf } from "../../swarm/volumes/mounts.ts";
+import { isDrainedNode, movesOf, staysWithVolumes } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { VolumeMove_Phase } from "../../wire/gen/volumes_pb.ts";
 import { assignedTo, boundTo, putBinding } from "../volumes/bindings.ts";
 import { constraintsOf, meetsConstraints } from "./constraints.ts";
 import { Filters } from "./filters.ts";
 import { NodeLoad, usesResources } from "./nodes.ts";
 import { explain } from "./place.ts";
+
+const { ACTIVE } = NodeSpec_Availability;
 
 /** The nodes among which a task is placed. */
 export interface VolumeNodes {
@@ -29,14 +28,27 @@ interface LocatedUse extends VolumeUse {
   readonly nodeIds: readonly string[];
 }
 
-export function nodesByVolumes(view: View, task: Task, all: readonly NodeLoad[]): VolumeNodes {
+export function nodesByVolumes(view: View, task: Task, loads: readonly NodeLoad[]): VolumeNodes {
   const uses = volumeUsesOf(view, task).map((use) => ({ ...use, nodeIds: dataNodesOf(view, use, task) }));
+  const moving = uses.find(({ name }) => movesOf(view, name).some(({ phase }) => phase === VolumeMove_Phase.STOPPED));
+  if (moving !== undefined) return { loads: [], reason: `waiting for the move of volume "${moving.name}"` };
+  const all = loads.map((load) =>
+    isDrainedNode(view, load.node.id) && staysWithVolumes(view, task, load.node.id) ? asActive(view, load) : load,
+  );
   const nodes = uses.some(({ isKept }) => isKept)
     ? requiredNodes(view, { task, uses, all })
     : preferredNodes(view, { task, uses, all });
   const busy = uses.find((use) => nodes.loads.some(({ node }) => isStillWritten(view, { task, use, nodeId: node.id })));
   if (busy === undefined) return nodes;
   return { loads: [], reason: `waiting for the previous task to release volume "${busy.name}"` };
+}
+
+/** The load of a drained node, as if it took tasks. */
+function asActive(view: View, { node, swarm }: NodeLoad): NodeLoad {
+  const spec = node.spec && { ...node.spec, availability: ACTIVE };
+  const load = new NodeLoad({ ...node, spec }, swarm);
+  for (const task of view.tasksOf("node", node.id)) if (usesResources(task)) load.add(task);
+  return load;
 }
 
 /** Notes the task's node in the write that assigns it, so that no data is written where managers do not expect it. */
@@ -161,7 +173,8 @@ function isStillWritten(
 ): boolean {
   // The orchestrator starts a READY task after its predecessor, but waits for a minute at most.
   if (!use.isKept && task.desiredState === TaskState.READY) return false;
-  if (!use.nodeIds.includes(nodeId) || unavailabilityOf(view, nodeId) !== undefined) return false;
+  const isReady = view.get("node", nodeId)?.status?.state === NodeStatus_State.READY;
+  if (!use.nodeIds.includes(nodeId) || !isReady) return false;
   const spec = view.get("service", task.serviceId)?.spec;
   return view
     .tasksOf("node", nodeId)
@@ -175,7 +188,9 @@ function waitingReason(view: View, { task, uses, all }: Request): string | undef
   const volumes = uses.map(({ name, record, nodeIds }) => {
     return `volume "${name}" on ${nodeIds.map((id) => describeLocation(view, record, id)).join(" or ")}`;
   });
-  const available = all.filter(({ node }) => unavailabilityOf(view, node.id) === undefined);
+  const available = all.filter(
+    ({ node }) => node.status?.state === NodeStatus_State.READY && (node.spec?.availability ?? ACTIVE) === ACTIVE,
+  );
   const unmet = explain(task, available);
   return `waiting for ${volumes.join(" and ")}${unmet === "" ? "" : ` (${unmet})`}`;
 }

@@ -5,11 +5,12 @@
 //      +------- it could not start ---------+                           |
 //      +------- the copy is removed, or `weft volume start-empty` ------+
 //
-// A volume that existed before the first task is bound at once. Once it is bound, only a user moves it to another node.
+// A volume that existed before the first task is bound at once. Once it is bound, only a user or a volume move
+// (../volume-moves/phases.ts) changes its node.
 import { create, equals } from "@bufbuild/protobuf";
 import type { Draft, View } from "../../swarm/state/objects.ts";
-import { hasCopyOn, hostnameIn, type VolumeUse, volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { type Service, WeftVolumeSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { hasCopyOn, hostnameIn, servicesOf, type VolumeUse, volumeRecordOf } from "../../swarm/volumes/locations.ts";
+import { WeftVolumeSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   type VolumeBinding,
   VolumeBinding_FallbackSchema,
@@ -92,13 +93,4 @@ export function putVolumeRecord(draft: Draft, name: string, record: VolumeRecord
   } else if (stored === undefined || !equals(VolumeRecordSchema, record, stored)) {
     draft.put("volume", create(WeftVolumeSchema, { id: name, spec: record }));
   }
-}
-
-/** The services of these bindings that still exist, by name. */
-export function servicesOf(view: View, bindings: readonly VolumeBinding[]): ReadonlyMap<string, Service> {
-  const names = new Set(bindings.map(({ service }) => service));
-  const all = names.size === 0 ? [] : view.list("service");
-  return new Map(
-    all.map((one) => [one.spec?.annotations?.name ?? "", one] as const).filter(([name]) => names.has(name)),
-  );
 }

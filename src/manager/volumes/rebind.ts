@@ -3,7 +3,15 @@ import { EngineError } from "../../base/errors.ts";
 import { shell } from "../../base/foreign-text.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import type { VolumeRebinding } from "../../swarm/swarm.ts";
-import { bindingOf, hasCopyOn, hostnameIn, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import {
+  bindingOf,
+  hasCopyOn,
+  hostnameIn,
+  nodeNameOf,
+  volumeRecordOf,
+  volumeUsesOf,
+} from "../../swarm/volumes/locations.ts";
+import { isUndecided, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { VolumeBinding } from "../../wire/gen/volumes_pb.ts";
@@ -19,6 +27,7 @@ export function rebindVolume(draft: Draft, request: VolumeRebinding): void {
     .filter((task) => isCurrent(task) && volumeUsesOf(draft, task).some((use) => use.name === name))
     .filter((task) => request.service === "" || request.service === serviceOf(task));
   const bindings = chooseBindings(draft, request, tasks);
+  checkNotMoving(draft, request);
   if (nodeId === "") checkUnused(draft, name, tasks);
   else checkCopyExists(draft, request);
   for (const binding of bindings) {
@@ -42,6 +51,19 @@ function chooseBindings(view: View, request: VolumeRebinding, tasks: readonly Ta
     throw new EngineError("conflict", text);
   }
   return bindings;
+}
+
+function checkNotMoving(view: View, { name, nodeId }: VolumeRebinding): void {
+  for (const move of movesOf(view, name)) {
+    if (isUndecided(move)) {
+      const cancel = shell`weft volume move ${name} ${nodeNameOf(view, move.sourceId)}`;
+      throw new EngineError("conflict", `volume "${name}" is being moved: wait, or cancel that with: ${cancel}`);
+    }
+    if (nodeToCleanUp(move) === nodeId) {
+      const text = `a move has left the copy of volume "${name}" on node ${nodeNameOf(view, nodeId)}, which is yet to set it aside`;
+      throw new EngineError("conflict", text);
+    }
+  }
 }
 
 function checkUnused(view: View, name: string, tasks: readonly Task[]): void {

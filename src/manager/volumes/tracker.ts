@@ -6,11 +6,17 @@ import type { Log } from "../../base/log.ts";
 import { isVolumeName } from "../../engine/mod.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
-import { hasCopyOn, maxReportedVolumes, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import {
+  hasCopyOn,
+  maxReportedVolumes,
+  servicesOf,
+  volumeRecordOf,
+  volumeUsesOf,
+} from "../../swarm/volumes/locations.ts";
 import { keepsVolumes } from "../../swarm/volumes/mounts.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import { type VolumeBinding, type VolumeCopy, VolumeCopySchema, type VolumeReport } from "../../wire/gen/volumes_pb.ts";
-import { copyCreated, copyRemoved, putVolumeRecord, servicesOf } from "./bindings.ts";
+import { copyCreated, copyRemoved, putVolumeRecord } from "./bindings.ts";
 import { followTasks } from "./task-history.ts";
 
 interface VolumeTrackerOptions {

@@ -6,6 +6,7 @@ import { PolicyCalls } from "../../wire/gen/node_policy_pb.ts";
 import { TaskCalls } from "../../wire/gen/node_tasks_pb.ts";
 import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
 import { TunnelCalls } from "../../wire/gen/node_tunnels_pb.ts";
+import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 
 /** The services that nodes provide, and that the leader passes on for other managers. */
 export const nodeServices: readonly DescService[] = [
@@ -16,4 +17,5 @@ export const nodeServices: readonly DescService[] = [
   TaskCalls,
   TrafficCalls,
   TunnelCalls,
+  VolumeCalls,
 ];

@@ -19,6 +19,8 @@ import {
   type WeftResource,
   WeftResourceSchema,
   type WeftVolume,
+  type WeftVolumeMove,
+  WeftVolumeMoveSchema,
   WeftVolumeSchema,
 } from "../../wire/gen/swarm_objects_pb.ts";
 
@@ -33,6 +35,7 @@ export interface Objects {
   config: Config;
   resource: WeftResource;
   volume: WeftVolume;
+  move: WeftVolumeMove;
 }
 export type Kind = keyof Objects;
 
@@ -46,6 +49,7 @@ export const schemas: Readonly<Record<Kind, DescMessage>> = {
   config: ConfigSchema,
   resource: WeftResourceSchema,
   volume: WeftVolumeSchema,
+  move: WeftVolumeMoveSchema,
 };
 export const kindNames = Object.keys(schemas) as readonly Kind[];
 

@@ -11,12 +11,12 @@ type Attributes = Readonly<Record<string, string>>;
 
 /**
  * The event for `docker events` from a stored change. There is one for each write of an object, with old and new
- * values, but none for the cluster, resources and volumes. Pure.
+ * values, but none for the cluster, resources, volumes and their moves. Pure.
  */
 export function swarmChangeOf(change: ObjectChange, view: Pick<View, "get" | "list">): SwarmChange | undefined {
   const { kind, id, before, after } = change;
-  if (kind === "cluster" || kind === "resource" || kind === "volume" || (after ?? before) === undefined)
-    return undefined;
+  if (kind === "cluster" || kind === "resource" || kind === "volume" || kind === "move") return undefined;
+  if ((after ?? before) === undefined) return undefined;
   const action = before === undefined ? "create" : after === undefined ? "remove" : "update";
   return {
     kind,
@@ -44,7 +44,7 @@ function openedBy(change: ObjectChange, view: Pick<View, "get" | "list">): reado
 }
 
 function nameOf(change: ObjectChange): string {
-  if (change.kind === "volume") return change.id;
+  if (change.kind === "volume" || change.kind === "move") return change.id;
   if (change.kind === "task") return taskName(change.after ?? change.before);
   const object = change.after ?? change.before;
   const name = object?.spec?.annotations?.name ?? "";

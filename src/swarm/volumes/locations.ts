@@ -1,6 +1,6 @@
 // Reads from a manager's records where the data of a service is. manager/volumes/ writes them.
 import { create } from "@bufbuild/protobuf";
-import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import {
@@ -56,6 +56,10 @@ export function hostnameIn(view: Records, { bindings }: VolumeRecord, nodeId: st
   return view.get("node", nodeId)?.description?.hostname || stored?.hostname || nodeId;
 }
 
+export function nodeNameOf(view: Records, nodeId: string): string {
+  return view.get("node", nodeId)?.description?.hostname || nodeId;
+}
+
 /** Why a node takes no tasks, as a word that follows "is"; undefined if it takes them. */
 export function unavailabilityOf(view: Records, nodeId: string): string | undefined {
   const node = view.get("node", nodeId);
@@ -70,4 +74,13 @@ export function unavailabilityOf(view: Records, nodeId: string): string | undefi
 export function describeLocation(view: Records, record: VolumeRecord, nodeId: string): string {
   const state = unavailabilityOf(view, nodeId);
   return `node ${hostnameIn(view, record, nodeId)}${state === undefined ? "" : `, which is ${state}`}`;
+}
+
+/** The services of these bindings that still exist, by name. */
+export function servicesOf(view: View, bindings: readonly VolumeBinding[]): ReadonlyMap<string, Service> {
+  const names = new Set(bindings.map(({ service }) => service));
+  const all = names.size === 0 ? [] : view.list("service");
+  return new Map(
+    all.map((one) => [one.spec?.annotations?.name ?? "", one] as const).filter(([name]) => names.has(name)),
+  );
 }

@@ -88,7 +88,7 @@ function containerOf(task: TaskSpec | undefined) {
 }
 
 /** Undefined for global services, whose tasks never change their node. */
-function slotCountOf(spec: ServiceSpec | undefined): bigint | undefined {
+export function slotCountOf(spec: ServiceSpec | undefined): bigint | undefined {
   if (spec?.mode.case === "replicated") return spec.mode.value.replicas;
   return spec?.mode.case === "replicatedJob" ? spec.mode.value.totalCompletions : undefined;
 }

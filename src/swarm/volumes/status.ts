@@ -5,19 +5,27 @@ import type { View } from "../state/objects.ts";
 import { isLive, stateOf } from "../state/tasks.ts";
 import type { VolumeStatus } from "../swarm.ts";
 import { describeLocation, hostnameIn, unavailabilityOf, type VolumeUse, volumeUsesOf } from "./locations.ts";
+import { lastMoveOf, moveNoteOf, moveStatusOf } from "./move-status.ts";
+import { isDrainedNode, isUndecided } from "./moves.ts";
 
 /** Whether the task runs or is about to. */
 export function isCurrent(task: Task): boolean {
   return task.desiredState <= TaskState.COMPLETE && isLive(task);
 }
 
-/** Adds to the task's error text, which `docker service ps` shows, that it runs without its data. */
+/** Adds to the task's error text, which `docker service ps` shows, that it runs without its data or on a drained node. */
 export function withVolumeWarnings(view: View, task: Task): Task {
   if (task.status === undefined || task.desiredState > TaskState.COMPLETE) return task;
-  const warnings = volumeUsesOf(view, task).flatMap((use) => displacementOf(view, use, task) ?? []);
+  const warnings = volumeUsesOf(view, task).flatMap(
+    (use) => displacementOf(view, use, task) ?? drainNoteOf(view, use, task) ?? [],
+  );
   if (warnings.length === 0) return task;
   const err = [task.status.err, ...warnings].filter((text) => text !== "").join("; ");
   return { ...task, status: { ...task.status, err } };
+}
+
+function drainNoteOf(view: View, use: VolumeUse, task: Task): string | undefined {
+  return isDrainedNode(view, task.nodeId) ? moveNoteOf(view, use) : undefined;
 }
 
 function displacementOf(view: View, { name, record, binding }: VolumeUse, task: Task): string | undefined {
@@ -44,17 +52,25 @@ function statusOf(view: View, use: VolumeUse, task: Task | undefined): VolumeSta
   const { name, record, binding } = use;
   const hostname = (id: string | undefined) => (id ? hostnameIn(view, record, id) : null);
   const others = record.copies.filter(({ nodeId }) => nodeId !== binding.location?.nodeId);
+  const move = lastMoveOf(view, use);
   const known = {
     name,
     service: binding.service,
     node: hostname(binding.location?.nodeId),
+    nodeId: binding.location?.nodeId ?? null,
+    move: move === undefined ? null : moveStatusOf(view, move),
     taskNode: hostname(task?.nodeId),
     otherCopies: others.map(({ nodeId }) => hostnameIn(view, record, nodeId)).sort((a, b) => (a < b ? -1 : 1)),
   };
   if (task === undefined) return { ...known, state: "unused", reason: "" };
   if (stateOf(task) < TaskState.ASSIGNED) {
+    const isMoving = move !== undefined && isUndecided(move);
     const isAway = binding.location !== undefined && unavailabilityOf(view, binding.location.nodeId) !== undefined;
-    return { ...known, state: use.isKept && isAway ? "waiting" : "pending", reason: task.status?.err ?? "" };
+    return {
+      ...known,
+      state: use.isKept && isAway && !isMoving ? "waiting" : "pending",
+      reason: task.status?.err ?? "",
+    };
   }
   const reason = displacementOf(view, use, task);
   return { ...known, state: reason === undefined ? "in use" : "displaced", reason: reason ?? "" };

@@ -4,16 +4,16 @@
 // @generated from file volumes.proto (package weft, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_callers } from "./callers_pb.ts";
-import type { Message } from "@bufbuild/protobuf";
+import type { Message, UnknownEnum } from "@bufbuild/protobuf";
 
 /**
  * Describes the file volumes.proto.
  */
 export const file_volumes: GenFile = /*@__PURE__*/
-  fileDesc("Cg12b2x1bWVzLnByb3RvEgR3ZWZ0IowBCgxWb2x1bWVSZXBvcnQSEwoLaXNfY29tcGxldGUYASABKAgSKgoHcHJlc2VudBgCIAMoCzIZLndlZnQuVm9sdW1lUmVwb3J0LlZvbHVtZRIPCgdyZW1vdmVkGAMgAygJGioKBlZvbHVtZRIMCgRuYW1lGAEgASgJEhIKCmlzX21vdW50ZWQYAiABKAgiFgoUVm9sdW1lUmVwb3J0UmVzcG9uc2UiVwoMVm9sdW1lUmVjb3JkEiAKBmNvcGllcxgBIAMoCzIQLndlZnQuVm9sdW1lQ29weRIlCghiaW5kaW5ncxgCIAMoCzITLndlZnQuVm9sdW1lQmluZGluZyIxCgpWb2x1bWVDb3B5Eg8KB25vZGVfaWQYASABKAkSEgoKaXNfbW91bnRlZBgCIAEoCCLIAgoNVm9sdW1lQmluZGluZxIPCgdzZXJ2aWNlGAEgASgJEi4KCGxvY2F0aW9uGAIgASgLMhwud2VmdC5Wb2x1bWVCaW5kaW5nLkxvY2F0aW9uEhQKDGlzX3RlbnRhdGl2ZRgDIAEoCBIuCghmYWxsYmFjaxgEIAEoCzIcLndlZnQuVm9sdW1lQmluZGluZy5GYWxsYmFjaxIZChFvdXRkYXRlZF9ub2RlX2lkcxgFIAMoCRIXCg9mYWlsZWRfbm9kZV9pZHMYBiADKAkaLQoITG9jYXRpb24SDwoHbm9kZV9pZBgBIAEoCRIQCghob3N0bmFtZRgCIAEoCRpNCghGYWxsYmFjaxIuCghsb2NhdGlvbhgBIAEoCzIcLndlZnQuVm9sdW1lQmluZGluZy5Mb2NhdGlvbhIRCgl3YXNfZW1wdHkYAiABKAgySQoHVm9sdW1lcxI+CgZSZXBvcnQSEi53ZWZ0LlZvbHVtZVJlcG9ydBoaLndlZnQuVm9sdW1lUmVwb3J0UmVzcG9uc2UiBIC1GAJiBnByb3RvMw", [file_callers]);
+  fileDesc("Cg12b2x1bWVzLnByb3RvEgR3ZWZ0IowBCgxWb2x1bWVSZXBvcnQSEwoLaXNfY29tcGxldGUYASABKAgSKgoHcHJlc2VudBgCIAMoCzIZLndlZnQuVm9sdW1lUmVwb3J0LlZvbHVtZRIPCgdyZW1vdmVkGAMgAygJGioKBlZvbHVtZRIMCgRuYW1lGAEgASgJEhIKCmlzX21vdW50ZWQYAiABKAgiFgoUVm9sdW1lUmVwb3J0UmVzcG9uc2UiVwoMVm9sdW1lUmVjb3JkEiAKBmNvcGllcxgBIAMoCzIQLndlZnQuVm9sdW1lQ29weRIlCghiaW5kaW5ncxgCIAMoCzITLndlZnQuVm9sdW1lQmluZGluZyIxCgpWb2x1bWVDb3B5Eg8KB25vZGVfaWQYASABKAkSEgoKaXNfbW91bnRlZBgCIAEoCCLIAgoNVm9sdW1lQmluZGluZxIPCgdzZXJ2aWNlGAEgASgJEi4KCGxvY2F0aW9uGAIgASgLMhwud2VmdC5Wb2x1bWVCaW5kaW5nLkxvY2F0aW9uEhQKDGlzX3RlbnRhdGl2ZRgDIAEoCBIuCghmYWxsYmFjaxgEIAEoCzIcLndlZnQuVm9sdW1lQmluZGluZy5GYWxsYmFjaxIZChFvdXRkYXRlZF9ub2RlX2lkcxgFIAMoCRIXCg9mYWlsZWRfbm9kZV9pZHMYBiADKAkaLQoITG9jYXRpb24SDwoHbm9kZV9pZBgBIAEoCRIQCghob3N0bmFtZRgCIAEoCRpNCghGYWxsYmFjaxIuCghsb2NhdGlvbhgBIAEoCzIcLndlZnQuVm9sdW1lQmluZGluZy5Mb2NhdGlvbhIRCgl3YXNfZW1wdHkYAiABKAgi0AIKClZvbHVtZU1vdmUSDwoHdm9sdW1lcxgBIAMoCRIRCglzb3VyY2VfaWQYAiABKAkSEQoJdGFyZ2V0X2lkGAMgASgJEiUKBXBoYXNlGAQgASgOMhYud2VmdC5Wb2x1bWVNb3ZlLlBoYXNlEg0KBWVycm9yGAUgASgJEiUKBWRyYWluGAYgASgLMhYud2VmdC5Wb2x1bWVNb3ZlLkRyYWluEg4KBm51bWJlchgHIAEoDRpJCgVEcmFpbhIXCg9ub2RlX3NwZWNfaW5kZXgYASABKAQSEgoKdGFyZ2V0X2lkcxgCIAMoCRITCgtpc19naXZlbl91cBgDIAEoCCJTCgVQaGFzZRILCgdDT1BZSU5HEAASCwoHU1RPUFBFRBABEgwKCFNXSVRDSEVEEAISCAoERE9ORRADEgwKCEFCT1JUSU5HEAQSCgoGRkFJTEVEEAUySQoHVm9sdW1lcxI+CgZSZXBvcnQSEi53ZWZ0LlZvbHVtZVJlcG9ydBoaLndlZnQuVm9sdW1lUmVwb3J0UmVzcG9uc2UiBIC1GAJiBnByb3RvMw", [file_callers]);
 
 /**
  * @generated from message weft.VolumeReport
@@ -236,6 +236,144 @@ export type VolumeBinding_Fallback = Message<"weft.VolumeBinding.Fallback"> & {
  */
 export const VolumeBinding_FallbackSchema: GenMessage<VolumeBinding_Fallback> = /*@__PURE__*/
   messageDesc(file_volumes, 4, 1);
+
+/**
+ * A move of volumes from one node to another. manager/volume-moves/phases.ts explains the phases.
+ *
+ * @generated from message weft.VolumeMove
+ */
+export type VolumeMove = Message<"weft.VolumeMove"> & {
+  /**
+   * @generated from field: repeated string volumes = 1;
+   */
+  volumes: string[];
+
+  /**
+   * @generated from field: string source_id = 2;
+   */
+  sourceId: string;
+
+  /**
+   * Empty if a drain has found no node.
+   *
+   * @generated from field: string target_id = 3;
+   */
+  targetId: string;
+
+  /**
+   * @generated from field: weft.VolumeMove.Phase phase = 4;
+   */
+  phase: VolumeMove_Phase;
+
+  /**
+   * Why it has failed. While SWITCHED, why the old copy is not set aside yet.
+   *
+   * @generated from field: string error = 5;
+   */
+  error: string;
+
+  /**
+   * Unset if a user has requested the move.
+   *
+   * @generated from field: weft.VolumeMove.Drain drain = 6;
+   */
+  drain?: VolumeMove_Drain | undefined;
+
+  /**
+   * Higher than those of all moves that were stored when this one began.
+   *
+   * @generated from field: uint32 number = 7;
+   */
+  number: number;
+};
+
+/**
+ * Describes the message weft.VolumeMove.
+ * Use `create(VolumeMoveSchema)` to create a new message.
+ */
+export const VolumeMoveSchema: GenMessage<VolumeMove> = /*@__PURE__*/
+  messageDesc(file_volumes, 5);
+
+/**
+ * What a drain has tried for these volumes.
+ *
+ * @generated from message weft.VolumeMove.Drain
+ */
+export type VolumeMove_Drain = Message<"weft.VolumeMove.Drain"> & {
+  /**
+   * The version of the source's spec. After a change of the spec the attempts start again.
+   *
+   * @generated from field: uint64 node_spec_index = 1;
+   */
+  nodeSpecIndex: bigint;
+
+  /**
+   * The target of each attempt, including this one.
+   *
+   * @generated from field: repeated string target_ids = 2;
+   */
+  targetIds: string[];
+
+  /**
+   * Another attempt would stop the services again, and probably fail in the same way.
+   *
+   * @generated from field: bool is_given_up = 3;
+   */
+  isGivenUp: boolean;
+};
+
+/**
+ * Describes the message weft.VolumeMove.Drain.
+ * Use `create(VolumeMove_DrainSchema)` to create a new message.
+ */
+export const VolumeMove_DrainSchema: GenMessage<VolumeMove_Drain> = /*@__PURE__*/
+  messageDesc(file_volumes, 5, 0);
+
+/**
+ * @generated from enum weft.VolumeMove.Phase
+ */
+export const VolumeMove_Phase = {
+  /**
+   * @generated from enum value: COPYING = 0;
+   */
+  COPYING: 0,
+
+  /**
+   * @generated from enum value: STOPPED = 1;
+   */
+  STOPPED: 1,
+
+  /**
+   * @generated from enum value: SWITCHED = 2;
+   */
+  SWITCHED: 2,
+
+  /**
+   * @generated from enum value: DONE = 3;
+   */
+  DONE: 3,
+
+  /**
+   * @generated from enum value: ABORTING = 4;
+   */
+  ABORTING: 4,
+
+  /**
+   * @generated from enum value: FAILED = 5;
+   */
+  FAILED: 5,
+} as const;
+
+/**
+ * @generated from enum weft.VolumeMove.Phase
+ */
+export type VolumeMove_Phase = (typeof VolumeMove_Phase)[keyof typeof VolumeMove_Phase] | UnknownEnum;
+
+/**
+ * Describes the enum weft.VolumeMove.Phase.
+ */
+export const VolumeMove_PhaseSchema: GenEnum<VolumeMove_Phase> = /*@__PURE__*/
+  enumDesc(file_volumes, 5, 0);
 
 /**
  * @generated from service weft.Volumes

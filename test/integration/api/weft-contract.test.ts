@@ -144,12 +144,17 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
 
     await t.test("placement and volumes", async () => {
       await call("POST /weft/rebalance", { body: { services: [], dryRun: true } });
-      await eventually("the volume is listed", 60_000, async () => (await call("GET /weft/volumes", {})).length > 0);
+      await eventually(
+        "the volume is listed",
+        60_000,
+        async () => (await call("GET /weft/volumes", { query: { size: true } })).length > 0,
+      );
       await call("POST /weft/volumes/use", { body: { name: "data", node: "host1" } });
-      await lab.ok(1, "service", "update", "-d", "--label-add", "weft.volumes=keep", "web");
-      await lab.ok(1, "node", "update", "--availability", "drain", "host1");
+      await call("POST /weft/volumes/move", { body: { name: "data", node: "host1" } });
+      await lab.ok(1, "node", "update", "--availability", "pause", "host1");
+      await lab.ok(1, "service", "update", "-d", "--force", "--label-add", "weft.volumes=keep", "web");
       await eventually("the task waits for its volume", 60_000, async () => {
-        return (await call("GET /weft/volumes", {})).some(({ state }) => state === "waiting");
+        return (await call("GET /weft/volumes", { query: {} })).some(({ state }) => state === "waiting");
       });
       await call("POST /weft/volumes/start-empty", { body: { name: "data" } });
     });

@@ -13,7 +13,7 @@ License: Apache-2.0
 AutoReqProv: no
 Requires: containerd >= 1.6, runc >= 1.1, nftables, iproute, procps-ng, util-linux, shadow-utils, ca-certificates
 Requires: libstdc++, glibc >= 2.34
-Recommends: tini-static
+Recommends: tini-static, rsync
 
 %description
 One daemon on each host, driven by the unmodified docker command: overlay

@@ -68,7 +68,7 @@ test("tasks follow their data", { timeout: 900_000 }, async (t) => {
       await lab.ok(1, "service", "rm", "db");
       assert.deepEqual(await nextTask(lab, () => lab.ok(1, ...create, ...program)), [3, "orders"]);
       assert.match(await weftOk(lab, "rebalance"), /db: not moved, because it has data in the local volume "data"/);
-      assert.match(await weft(2, "volume", "ls"), /^data +db +host3 +in use$/m);
+      assert.match(await weft(2, "volume", "ls"), /^data +db +host3 +9[.\d]* MB +in use$/m);
     });
 
     await t.test("a drain displaces the task with warnings, and the next one returns", async () => {
@@ -94,8 +94,9 @@ test("tasks follow their data", { timeout: 900_000 }, async (t) => {
       );
       await update("--label-add", "weft.volumes=keep");
       await assertRefused(lab.docker(1, "service", "scale", "-d", "db=2"), /"data-\{\{.Task.Slot\}\}"/);
-      await set(3, "drain");
-      await says(/Pending.*waiting for volume "data" on node host3, which is drained/);
+      await set(3, "pause");
+      await update("--force");
+      await says(/Pending.*waiting for volume "data" on node host3, which is paused/);
       assert.match((await weftOn(lab, 1, "doctor")).output, /WEFT621[\s\S]*weft volume start-empty data/);
       await assertRefused(weftOn(lab, 2, "volume", "use", "data", "host2"), /host2 has not reported a volume "data"/);
       await assertRefused(weftOn(lab, 2, "volume", "start-empty", "dada"), /no service has used volume "dada"/);
@@ -139,13 +140,14 @@ test("tasks follow their data", { timeout: 900_000 }, async (t) => {
     });
 
     await t.test("start-empty takes no old copy for an empty one", async () => {
-      await set(2, "drain");
+      await set(2, "pause");
+      await update("--force");
       await says(/waiting for volume/);
       await weftOk(lab, "volume", "start-empty", "data");
       await says(/cannot start empty on node host1, which has an old copy/);
       await lab.ok(1, "container", "prune", "-f");
       assert.deepEqual(await nextTask(lab, () => lab.ok(1, "volume", "rm", "data")), [1, ""]);
-      assert.match(await weftOk(lab, "volume", "ls"), /^data +db +host1 +in use +host2,host3$/m);
+      assert.match(await weftOk(lab, "volume", "ls"), /^data +db +host1 +[.\d]+ k?B +in use +host2,host3$/m);
     });
   });
 });

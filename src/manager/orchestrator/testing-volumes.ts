@@ -1,0 +1,114 @@
+// The real orchestrator, scheduler and volume tracker together.
+import { create } from "@bufbuild/protobuf";
+import type { Clock } from "../../base/clock.ts";
+import { silentLog } from "../../base/log.ts";
+import { ownCapabilities } from "../../swarm/capabilities.ts";
+import type { ObjectStore } from "../../swarm/state/objects.ts";
+import { isCurrent, withVolumeWarnings } from "../../swarm/volumes/status.ts";
+import { NodeSpec_Availability, type ServiceSpec, TaskSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
+import {
+  AnnotationsSchema,
+  Mount_Type,
+  NodeDescriptionSchema,
+  UpdateConfig_UpdateOrder,
+} from "../../wire/gen/swarm_types_pb.ts";
+import { VolumeReportSchema } from "../../wire/gen/volumes_pb.ts";
+import { AddressPointers } from "../allocator/addresses.ts";
+import { Allocator } from "../allocator/allocator.ts";
+import { PortPointers } from "../allocator/ports.ts";
+import { Scheduler } from "../scheduler/scheduler.ts";
+import { rebindVolume } from "../volumes/rebind.ts";
+import { VolumeTracker } from "../volumes/tracker.ts";
+import { ServiceWorld } from "./testing.ts";
+import { updateConfig, withReplicas } from "./testing-specs.ts";
+
+const { ACTIVE, PAUSE } = NodeSpec_Availability;
+const { STOP_FIRST } = UpdateConfig_UpdateOrder;
+export const nodes = ["n1", "n2", "n3"];
+
+interface Leader {
+  readonly objects: ObjectStore;
+  readonly clock: Clock;
+}
+
+interface Deployment {
+  readonly name?: string;
+  readonly label?: string | undefined;
+  /** The names of its volumes, with spaces between them. */
+  readonly source?: string;
+  readonly replicas?: number;
+  readonly on?: string;
+  readonly memoryBytes?: bigint;
+  readonly order?: UpdateConfig_UpdateOrder;
+}
+
+export const withLabel = (value: string | undefined) => (spec: ServiceSpec) => {
+  const labels = value === undefined ? {} : { "weft.volumes": value };
+  return { ...spec, annotations: create(AnnotationsSchema, { name: spec.annotations?.name ?? "", labels }) };
+};
+
+/** Three nodes with 1000 bytes each. Of equal nodes the scheduler takes n1. */
+export async function openSwarm(seed = 1, startMore?: (leader: Leader) => Disposable) {
+  let tracker: VolumeTracker;
+  const world = await ServiceWorld.open({
+    nodes: nodes.length,
+    seed,
+    scheduler: ({ objects, clock }) => {
+      const loops = new DisposableStack();
+      const options = { objects, clock, log: silentLog };
+      const pointers = { addresses: new AddressPointers(), ports: new PortPointers() };
+      tracker = loops.use(new VolumeTracker(options));
+      tracker.start();
+      loops.use(new Allocator({ ...options, pointers })).start();
+      loops.use(new Scheduler({ ...options, reallocate: () => {} })).start();
+      loops.use(startMore?.({ objects, clock }));
+      return loops;
+    },
+  });
+  for (const id of nodes) {
+    const description = create(NodeDescriptionSchema, {
+      ...ownCapabilities,
+      hostname: id,
+      resources: { memoryBytes: 1000n },
+    });
+    await world.changeNode(id, (node) => ({ ...node, description }));
+  }
+  const deploy = async (wanted: Deployment = {}) => {
+    const { name = "db", label, source = "data", replicas = 1, on, memoryBytes = 0n, order = STOP_FIRST } = wanted;
+    const mounts = source.split(" ").map((one) => ({ type: Mount_Type.VOLUME, source: one }));
+    const task = create(TaskSpecSchema, {
+      runtime: { case: "container", value: { image: "v1", mounts } },
+      placement: { constraints: on === undefined ? [] : [`node.id==${on}`] },
+      resources: { reservations: { memoryBytes } },
+    });
+    const id = await world.createService(name, { replicas: 0, task, update: updateConfig({ order }) });
+    await world.updateService(id, (spec) => withLabel(label)(withReplicas(replicas)(spec)));
+    await world.settle();
+    return id;
+  };
+  return {
+    world,
+    deploy,
+    async deployOnN3(wanted: Deployment = {}) {
+      for (const id of ["n1", "n2"]) await world.setAvailability(id, PAUSE);
+      const service = await deploy(wanted);
+      for (const id of ["n1", "n2"]) await world.setAvailability(id, ACTIVE);
+      return service;
+    },
+    report: (nodeId: string, names: readonly string[], { isMounted = false } = {}) => {
+      const present = names.map((name) => ({ name, isMounted }));
+      return tracker.report(nodeId, create(VolumeReportSchema, { isComplete: true, present }));
+    },
+    rebind: (nodeId: string, service = "") =>
+      world.objects.write((draft) => rebindVolume(draft, { name: "data", service, nodeId })),
+    /** The node and the message of each slot's task, after ten minutes. */
+    async shown(id: string) {
+      await world.run(600_000);
+      const tasks = world
+        .tasks(id)
+        .filter(isCurrent)
+        .sort((a, b) => Number(a.slot - b.slot));
+      return tasks.map((task) => `${task.nodeId} ${withVolumeWarnings(world.objects, task).status?.err}`.trim()).join();
+    },
+  };
+}

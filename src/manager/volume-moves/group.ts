@@ -1,0 +1,74 @@
+// Which volumes of a node move together.
+import type { View } from "../../swarm/state/objects.ts";
+import { servicesOf, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import { boundVolumesOf, slotCountOf } from "../../swarm/volumes/mounts.ts";
+import { isCurrent } from "../../swarm/volumes/status.ts";
+import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { newTask } from "../orchestrator/new-task.ts";
+
+export interface VolumeGroup {
+  readonly nodeId: string;
+  /** Sorted. */
+  readonly volumes: readonly string[];
+  /** For each slot that uses them, a task as it would be created now. The target must be able to run all of them. */
+  readonly tasks: readonly Task[];
+}
+
+/** A volume, the other volumes of the tasks that use it, and so on. */
+export function groupOf(view: View, name: string, nodeId: string): VolumeGroup {
+  const boundOn = (volume: string) =>
+    volumeRecordOf(view, volume).bindings.filter(({ location }) => location?.nodeId === nodeId);
+  const volumes = new Set([name]);
+  const tasks = new Map<string, Task>();
+  // The loop also visits the volumes that it adds.
+  for (const volume of volumes) {
+    for (const service of servicesOf(view, boundOn(volume)).values()) {
+      const current = view.tasksOf("service", service.id).filter(isCurrent);
+      for (const task of [...plannedTasks(view, service), ...current]) {
+        const names = boundVolumesOf(service.spec, task);
+        if (!names.includes(volume)) continue;
+        for (const other of names) if (boundOn(other).length > 0) volumes.add(other);
+        // A current task adds what was allocated for it.
+        const planned = tasks.get(slotKeyOf(task));
+        tasks.set(slotKeyOf(task), { ...(planned ?? task), networks: task.networks, endpoint: task.endpoint });
+      }
+    }
+  }
+  return { nodeId, volumes: [...volumes].sort((a, b) => (a < b ? -1 : 1)), tasks: [...tasks.values()] };
+}
+
+/** The tasks that have these volumes on the node, whether or not they have ended. */
+export function tasksUsing(view: View, { nodeId, volumes }: Omit<VolumeGroup, "tasks">): readonly Task[] {
+  return view
+    .tasksOf("node", nodeId)
+    .filter((task) =>
+      volumeUsesOf(view, task).some(
+        ({ name, binding }) => volumes.includes(name) && binding.location?.nodeId === nodeId,
+      ),
+    );
+}
+
+/** The next task for a slot. */
+export function nextTask(view: View, service: Service, { id, slot, nowMs }: NextTask): Task | undefined {
+  const [cluster] = view.list("cluster");
+  const desiredState = service.spec?.mode.case === "replicatedJob" ? TaskState.COMPLETE : TaskState.RUNNING;
+  return cluster && newTask({ kind: "create", slot, nodeId: "", desiredState }, { id, service, cluster, nowMs });
+}
+
+interface NextTask {
+  readonly id: string;
+  readonly slot: bigint;
+  readonly nowMs: number;
+}
+
+/** A service that is scaled to zero counts with its first slot. */
+function plannedTasks(view: View, service: Service): readonly Task[] {
+  const length = Math.max(1, Number(slotCountOf(service.spec) ?? 0n));
+  const slots = Array.from({ length }, (_, index) => BigInt(index + 1));
+  return slots.flatMap((slot) => nextTask(view, service, { id: "", slot, nowMs: 0 }) ?? []);
+}
+
+function slotKeyOf({ serviceId, slot }: Task): string {
+  return `${serviceId}/${slot}`;
+}

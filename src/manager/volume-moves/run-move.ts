@@ -1,0 +1,118 @@
+// Takes one move through its phases, from wherever a leader has left it.
+import type { Clock } from "../../base/clock.ts";
+import type { Condition } from "../../base/condition.ts";
+import { crashPoint } from "../../base/crash-point.ts";
+import { hasCode, messageOf } from "../../base/errors.ts";
+import type { Log } from "../../base/log.ts";
+import type { Random } from "../../base/random.ts";
+import { retry } from "../../base/retry.ts";
+import type { ObjectStore } from "../../swarm/state/objects.ts";
+import { volumeRecordOf } from "../../swarm/volumes/locations.ts";
+import { type Move, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
+import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
+import { usesResources } from "../scheduler/nodes.ts";
+import { tasksUsing } from "./group.ts";
+import { abortMove, finishMove, noteCleanUpError, stopTasks, switchBindings } from "./phases.ts";
+import { type MoveNodes, slowStep, Transfer, volumeClient } from "./transfer.ts";
+
+export interface MoveContext {
+  readonly objects: ObjectStore;
+  readonly nodes: MoveNodes;
+  /** Notified after each write. */
+  readonly changed: Condition;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+}
+
+/** About a minute, in which a daemon restarts or connects to a new leader. */
+const reconnects = { backoff: { firstMs: 250, maxMs: 5000 }, maxAttempts: 16 };
+const cleanUpBackoff = { firstMs: 250, maxMs: 10_000 };
+const maxLiveRounds = 5;
+/** After a round this short, another would not shorten the stop. */
+const shortRoundMs = 2000;
+
+/** Brings a move to SWITCHED or ABORTING. */
+export async function decideMove(move: Move, context: MoveContext, signal: AbortSignal): Promise<void> {
+  const { objects, changed, clock, random, log } = context;
+  if (move.phase === Phase.STOPPED) {
+    // Only the previous leader knew which files are up to date, and comparing all would keep the services stopped.
+    await objects.write((draft) => abortMove(draft, move.id, { error: "the leader has changed or restarted" }));
+    return;
+  }
+  let isStopped = false;
+  try {
+    const attempt = () => copyWhileRunning(move, context, signal);
+    const transfer = await retry(attempt, { clock, ...reconnects, isRetryable: isInterruption }, signal);
+    await objects.write((draft) => stopTasks(draft, move.id, random));
+    isStopped = true;
+    crashPoint("move.stopped");
+    await changed.until(() => !tasksOf(move, context).some(usesResources), signal);
+    await transfer.complete(signal);
+    await objects.write((draft) => switchBindings(draft, move.id));
+    crashPoint("move.switched");
+    log.info("volumes have moved", { volumes: move.volumes, node: move.targetId });
+  } catch (error) {
+    signal.throwIfAborted();
+    log.warn("cannot move volumes", { volumes: move.volumes, node: move.targetId, error });
+    const isFinal = isStopped && !isInterruption(error);
+    await objects.write((draft) => abortMove(draft, move.id, { error: messageOf(error), isFinal }));
+  }
+}
+
+/** Copies in rounds, each of which has the changes from the time of the one before, while they get shorter. */
+async function copyWhileRunning(move: Move, context: MoveContext, signal: AbortSignal): Promise<Transfer> {
+  const { nodes, clock } = context;
+  const transfer = new Transfer(move, nodes);
+  const isMoving = (taskId: string) => tasksOf(move, context).some(({ id }) => id === taskId);
+  await transfer.checkUsers(isMoving, signal);
+  await transfer.prepare(signal);
+  let previousMs = Number.POSITIVE_INFINITY;
+  for (let round = 0; round < maxLiveRounds; round++) {
+    const startMs = clock.now();
+    await transfer.copyLive(signal);
+    const tookMs = clock.now() - startMs;
+    if (tookMs < shortRoundMs || tookMs > previousMs / 2) break;
+    previousMs = tookMs;
+  }
+  await transfer.checkUsers(isMoving, signal);
+  return transfer;
+}
+
+/** Brings a decided move to DONE or FAILED. It waits for the node with the unused copy, until that is removed. */
+export async function cleanUpMove(move: Move, context: MoveContext, signal: AbortSignal): Promise<void> {
+  const { objects, nodes, clock } = context;
+  const { id: moveId, sourceId } = move;
+  const nodeId = nodeToCleanUp(move) ?? "";
+  const client = volumeClient(nodes, nodeId);
+  const attempt = async () => {
+    if (objects.get("node", nodeId) === undefined) return;
+    for (const name of move.volumes) {
+      // A new service may have been sent to this copy by a constraint.
+      if (volumeRecordOf(objects, name).bindings.some(({ location }) => location?.nodeId === nodeId)) continue;
+      await (nodeId === sourceId ? client.setVolumeAside : client.uninstallVolume)({ moveId, name }, signal, slowStep);
+    }
+    await client.endMove({ moveId }, signal, slowStep);
+  };
+  const noting = () =>
+    attempt().catch(async (error: unknown) => {
+      signal.throwIfAborted();
+      await objects.write((draft) => noteCleanUpError(draft, moveId, messageOf(error)));
+      throw error;
+    });
+  // After a failure the source has only lists of files left, until its next boot. They are not worth waiting for.
+  if (nodeId !== sourceId)
+    await volumeClient(nodes, sourceId)
+      .endMove({ moveId }, signal)
+      .catch(() => {});
+  await retry(noting, { clock, backoff: cleanUpBackoff }, signal);
+  await objects.write((draft) => finishMove(draft, moveId));
+}
+
+function tasksOf({ sourceId, volumes }: Move, { objects }: MoveContext) {
+  return tasksUsing(objects, { nodeId: sourceId, volumes });
+}
+
+function isInterruption(error: unknown): boolean {
+  return hasCode(error, "unavailable");
+}

@@ -1,0 +1,61 @@
+import { PassThrough } from "node:stream";
+import { EngineError } from "../../base/errors.ts";
+import { countSpentBytes } from "../../base/spent-buffers.ts";
+import { isRsyncPass, type RsyncConnection, type TaskContainers, type VolumeTransfers } from "../../engine/mod.ts";
+import type { NodeHandlers } from "../../swarm/calls/channel.ts";
+import type { RsyncData, RsyncData_Start, VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
+
+const empty = () => ({});
+
+/** This node's side of volume moves. */
+export function volumeHandlers(
+  transfers: VolumeTransfers,
+  containers: Pick<TaskContainers, "list">,
+): NodeHandlers<typeof VolumeCalls> {
+  return {
+    measureVolume: async ({ name }, signal) => ({ bytes: await transfers.measure(name, signal) }),
+    async inspectVolume({ name }, signal) {
+      const { labels, holders } = await transfers.inspect(name, signal);
+      const users = containers.list().filter(({ id }) => holders.includes(id));
+      return { labels, users: users.map((record) => ({ name: record.name, taskId: record.spec.task?.id })) };
+    },
+    scanVolume: async (request, signal) => ({ hasChanges: await transfers.scan(request, signal) }),
+    sendVolume: (requests, signal) =>
+      connect(requests, (start, connection) => transfers.send({ ...start, ...connection }, signal)),
+    setVolumeAside: (request) => transfers.setAside(request).then(empty),
+    prepareMove: (request, signal) => transfers.prepare(request, signal).then(empty),
+    receiveVolume: (requests, signal) =>
+      connect(requests, async ({ pass, ...start }, connection) => {
+        if (!isRsyncPass(pass)) throw new EngineError("unsupported", `unknown pass ${JSON.stringify(pass)}`);
+        await transfers.receive({ ...start, ...connection, pass }, signal);
+      }),
+    installVolume: (request) => transfers.install(request).then(empty),
+    uninstallVolume: (request) => transfers.uninstall(request).then(empty),
+    endMove: ({ moveId }, signal) => transfers.end(moveId, signal).then(empty),
+  };
+}
+
+/** Runs one end of rsync with a call's requests as its input, and yields its output. */
+async function* connect(
+  requests: AsyncIterable<RsyncData>,
+  run: (start: RsyncData_Start, connection: RsyncConnection) => Promise<void>,
+): AsyncGenerator<{ readonly data: Uint8Array }> {
+  const iterator = requests[Symbol.asyncIterator]();
+  const first = await iterator.next();
+  if (first.done || first.value.start === undefined) throw new EngineError("invalid", "the call names no volume");
+  async function* input(): AsyncGenerator<Uint8Array> {
+    for (let next = await iterator.next(); !next.done; next = await iterator.next()) {
+      countSpentBytes(next.value.data.length);
+      yield next.value.data;
+    }
+  }
+  const output = new PassThrough().on("error", () => {}); // the loop below throws it
+  run(first.value.start, { input: input(), output }).then(
+    () => output.end(),
+    (error: Error) => output.destroy(error),
+  );
+  for await (const data of output) {
+    countSpentBytes(data.length);
+    yield { data };
+  }
+}

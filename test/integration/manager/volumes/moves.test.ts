@@ -1,0 +1,169 @@
+// Volumes move between two workers while a task writes. find, getfattr and md5sum compare each copy with the old one.
+import assert from "node:assert/strict";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { VolumeStatus } from "../../../../src/api/mod.ts";
+import { weftdIn } from "../../../../src/base/weftd-process.ts";
+import { callDaemon } from "../../../../src/cli/daemon.ts";
+import { formSwarm } from "../../../support/app-image.ts";
+import { assertRefused, weftOk, weftOn } from "../../../support/edge.ts";
+import { command, eventually, restart, succeeds, withLab } from "../../../support/lab.ts";
+
+/** At its end it deletes a file, and changes another one without changing its size or time. */
+const writer = `touch /data/files/running
+trap 'hostname >/data/files/stamp; touch -d @1000 /data/files/stamp; rm /data/files/running; exit' TERM
+while :; do echo $(hostname) >>/logs/log; sleep 0.05; done`;
+
+const fill = `cd "$1"; chown 70:71 .; chmod 2750 .; setfattr -n user.root -v 1 .; mkdir -p files/empty; cd files
+head -c 20000000 /dev/urandom >orders; ln orders link; chown 100000:5 orders; chmod 4711 orders; setfacl -m u:77:r orders
+setfattr -n security.capability -v 0sAQAAAgAgAAAAAAAAAAAAAAAAAAA= orders; setfattr -n trusted.overlay.opaque -v y empty
+setfacl -d -m g:78:rx empty; ln -s /etc/passwd absolute; ln -s ../../.. up; chown -h 9:9 up; mkfifo fifo; mknod device c 1 3
+truncate -s 30M sparse; echo middle >>sparse; truncate -s 60M sparse; hostname >stamp
+for name in '#a' '-b' '*' "$(printf 'c\\nd\\377')"; do echo x >"./$name"; done`;
+
+/** The time of the directory, and the file `running`, belong to the next task. */
+const describe = `cd "$1"; list() { find . ! -name running "$@" | sort -z; }
+list -printf '%p %y %U:%G %m %n %l\\0' | tr '\\0' '\\n'; list ! -type d -printf '%p %s %T@\\0' | tr '\\0' '\\n'
+list -print0 | xargs -0 getfattr -hd -m - -e hex --absolute-names; list -type f -print0 | xargs -0 md5sum
+stat -c '%t:%T' files/device; [ $(stat -c %b files/sparse) -lt 100 ]`;
+
+const sh = (script: string, path: string) => succeeds(script, () => command(["sh", "-ec", script, "sh", path]));
+
+test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
+  await withLab("wmoves", 3, async (lab) => {
+    const volumesOf = (host: number) => join(lab.host(host).dataRoot, "volumes");
+    const files = (host: number, name: string) => join(volumesOf(host), name, "_data");
+    const set = (host: number, state: string) => lab.ok(1, "node", "update", "--availability", state, `host${host}`);
+    const move = (host: number, ...words: readonly string[]) =>
+      weftOn(lab, 1, "volume", "move", "data", `host${host}`, ...words);
+    const lastMove = async () => {
+      const environment = { DOCKER_HOST: `unix://${lab.host(1).socket}` };
+      return ((await callDaemon("/weft/volumes", environment, t.signal)) as VolumeStatus[])[0]?.move;
+    };
+    const tasks = () => lab.ok(1, "service", "ps", "db", "--no-trunc", "--format", "{{.ID}} {{.Error}}");
+    const untilWrites = (host: number) =>
+      eventually(`a task writes on host${host}`, 120_000, async () => {
+        const [id] = (await lab.ok(host, "ps", "-q", "--filter", "name=db.1")).split("\n");
+        const log = join(files(host, "logs"), "log");
+        return id !== "" && existsSync(log) && readFileSync(log, "utf8").endsWith(`${id}\n`);
+      });
+    let [source, target] = [2, 3];
+    const assertMoved = async () => {
+      const { oldCopies } = await eventually("the move is done", 180_000, async () => {
+        const last = await lastMove();
+        return last?.to === `host${target}` && last.oldCopies.length > 0 && last;
+      });
+      const [data = "", logs = ""] = oldCopies;
+      await untilWrites(target);
+      assert.equal(await sh(describe, files(target, "data")), await sh(describe, files(source, data)));
+      const logOf = (host: number, name: string) => readFileSync(join(files(host, name), "log"), "utf8");
+      assert.ok(logOf(target, "logs").startsWith(logOf(source, logs)));
+      assert.equal(await lab.ok(target, "volume", "inspect", "-f", "{{.Labels.of}}", "data"), "shop");
+      assertHasNoCopy(source);
+      await lab.ok(source, "volume", "rm", data, logs);
+      [source, target] = [target, source];
+    };
+    const copiesOn = (host: number) => readdirSync(volumesOf(host)).filter((name) => !name.includes(".old-"));
+    const assertHasNoCopy = (host: number) => assert.deepEqual(copiesOn(host), []);
+    const assertStayed = async () => {
+      await untilWrites(source);
+      await eventually("the target has cleaned up", 60_000, () => copiesOn(target).length === 0);
+    };
+
+    await formSwarm(lab);
+    await set(1, "pause");
+    await lab.ok(2, "volume", "create", "--label", "of=shop", "data");
+    await sh(fill, files(2, "data"));
+    const create = `service create -d --no-resolve-image --init --name db --label weft.volumes=keep --constraint node.role==worker
+      --mount src=data,dst=/data --mount src=logs,dst=/logs toolbox sh -c`;
+    await lab.ok(1, ...create.split(/\s+/), writer);
+    await untilWrites(2);
+
+    await t.test("on request, and back by a drain", async () => {
+      assert.match(await weftOk(lab, "volume", "ls"), /^data +db +host2 +20 MB +in use$/m);
+      const moved = await succeeds("move", () => move(3));
+      assert.match(moved, /^moved data, logs from host2 to host3\nhost2 keeps the old files as data\.old-\w+, logs\./);
+      await assertMoved();
+      await set(3, "drain");
+      await assertMoved();
+      await set(3, "active");
+    });
+
+    await t.test("what cannot work is refused, and the task goes on", async () => {
+      const before = await tasks();
+      await assertRefused(move(1), /node host1 is paused/);
+      await assertRefused(move(9), /host9/);
+      await lab.ok(2, "run", "-d", "--init", "--name", "reader", "-v", "logs:/logs", "toolbox", "sleep", "1000");
+      await assertRefused(move(3), /container reader uses volume "logs" too/);
+      await lab.ok(2, "rm", "-f", "reader");
+      await lab.ok(3, "volume", "create", "logs");
+      await assertRefused(move(3), /host3.* volume "logs"/);
+      await lab.ok(3, "container", "prune", "-f");
+      await lab.ok(3, "volume", "rm", "logs");
+      await assertStayed();
+      await sh('mount -t tmpfs -o size=50m weft-test "$1"', volumesOf(3));
+      try {
+        await set(2, "drain");
+        await eventually("the task says why", 60_000, async () =>
+          /5\d MB free, and the move needs/.test(await tasks()),
+        );
+        await eventually("the doctor says why", 60_000, async () =>
+          /WEFT622[\s\S]*MB free/.test((await weftOn(lab, 1, "doctor")).output),
+        );
+      } finally {
+        await set(2, "active");
+        await sh('umount -l "$1"', volumesOf(3));
+      }
+      await assertStayed();
+      assert.equal(await tasks(), before);
+    });
+
+    await t.test(
+      "a file that changes after the stop fails the check, and the task starts on the old copy",
+      async () => {
+        const ended = new AbortController();
+        const path = join(files(source, "logs"), "outside");
+        const writing = (async () => {
+          while (!ended.signal.aborted) await sh('echo x >>"$1"', path);
+        })();
+        await assertRefused(move(target), /the copy differs.*outside/).finally(() => ended.abort());
+        await writing;
+        await assertStayed();
+      },
+    );
+
+    const crashes = [
+      ["source", "move.sent", "goes on"],
+      ["source", "volume.renamed", "goes on"],
+      ["target", "move.received", "goes on"],
+      ["target", "move.received-last", "fails"],
+      ["target", "volume.staged-renamed", "fails"],
+      ["target", "move.installed", "fails"],
+      ["leader", "move.stopped", "fails"],
+      ["leader", "move.switched", "goes on"],
+    ] as const;
+    for (const [role, step, outcome] of crashes) {
+      await t.test(`the ${role} is killed after ${step}, and the move ${outcome}`, async () => {
+        const host = { source, target, leader: 1 }[role];
+        await restart(lab, host, { environment: { WEFT_CRASH_AFTER: step } });
+        await eventually("the move begins", 60_000, async () => (await move(target, "--detach")).code === 0);
+        await eventually("weftd is killed", 120_000, () => weftdIn(lab.host(host).pidFile) === undefined);
+        await restart(lab, host);
+        if (outcome === "goes on") return await assertMoved();
+        await eventually("the move has failed", 60_000, async () => (await lastMove())?.phase === "failed");
+        await assertStayed();
+      });
+    }
+
+    await t.test("the target loses its power during the copy, and the drain ends when it is back", async () => {
+      await restart(lab, target, { environment: { WEFT_CRASH_AFTER: "move.received" } });
+      await set(source, "drain");
+      await eventually("weftd is killed", 120_000, () => weftdIn(lab.host(target).pidFile) === undefined);
+      await lab.powerOff(target);
+      await untilWrites(source);
+      await lab.powerOn(target);
+      await assertMoved();
+    });
+  });
+});
