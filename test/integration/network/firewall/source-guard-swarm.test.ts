@@ -43,21 +43,19 @@ inOwnMachine(import.meta.filename, () => {
     const mesh = on(`${host.directory}/netns/ingress_sbox`, "172.18.");
     assert.equal((await call(host.address)).task, victim.address);
     using server = await receiver(world.kernel, victim.ns, 53);
-    sendFrames(
-      bridge,
-      tagged(udpFrame(bridge, { ...neighbour, port: 53 }, "tag"), "8100"),
-      arpClaim({ ...bridge, ip: mesh.ip }),
-      arpClaim({ ...bridge, mac: mesh.mac }),
-    );
+    sendFrames(bridge, tagged(udpFrame(bridge, { ...neighbour, port: 53 }, "tag"), "8100"));
     sendFrames(ingress, udpFrame({ ...ingress, ip: "198.51.100.7" }, { ...task, port: 8080 }, "client"));
     sendFrames(member, udpFrame({ ...member, ip: "10.71.0.99" }, { ...other, port: 53 }, "member"));
     const portOf = (mac: string) => host.sh("bridge fdb show br docker_gwbridge").match(`${mac} dev (\\S+)`)?.[1];
-    const stolen = [
-      ...(host.sh(`ip neigh show ${mesh.ip}`).includes(bridge.mac) ? ["mesh's address"] : []),
-      ...(portOf(mesh.mac) === portOf(bridge.mac) ? ["mesh's hardware address"] : []),
-    ];
+    const stolen = new Set<string>();
+    // Five seconds after the call above, the mesh confirms its neighbour by ARP. That may undo one attempt.
+    for (let attempt = 0; attempt < 2; attempt++) {
+      sendFrames(bridge, arpClaim({ ...bridge, ip: mesh.ip }), arpClaim({ ...bridge, mac: mesh.mac }));
+      if (host.sh(`ip neigh show ${mesh.ip}`).includes(bridge.mac)) stolen.add("mesh's address");
+      if (portOf(mesh.mac) === portOf(bridge.mac)) stolen.add("mesh's hardware address");
+    }
     host.sh("ip neigh flush dev docker_gwbridge");
-    return [...(await server.received()), ...stolen];
+    return [...(await server.received()), ...[...stolen].sort()];
   }
 
   before(async () => {

@@ -416,7 +416,7 @@ inOwnMachine(import.meta.filename, () => {
     await room.networks.create(testSpec("more"), signal);
     await assert.rejects(
       room.containers.connect(a.sandbox.id, { ...wanted, network: "more" }, signal),
-      /interface name "wan" is in use/,
+      /error renaming interface "veth" to "wan": file exists/,
     );
     assert.deepEqual(
       room.containers
