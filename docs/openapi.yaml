@@ -1392,7 +1392,7 @@ paths:
           name: usage
           required: false
           schema:
-            description: Ask the nodes for health, processor and memory.
+            description: Ask the nodes for health, CPU and memory.
             type: boolean
       responses:
         "200":
@@ -3443,7 +3443,7 @@ components:
           description: Empty without a health check.
         cpuPercent:
           type: number
-          description: 100 is one processor.
+          description: 100 is one CPU.
         memoryBytes:
           type: number
           description: Without inactive files, as in `docker stats`.

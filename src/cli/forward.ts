@@ -13,7 +13,7 @@ import { callWeft } from "./weft-api.ts";
 
 export const forwardCommand: Command = {
   name: "forward",
-  summary: "Open a local port that leads to a service or container on any host",
+  summary: "Forward a local port to a service or container on any host",
   details: `Forwards TCP connections until Ctrl-C, through the daemon in DOCKER_HOST or the one on this host. No port is published,
 and root is not needed. Containers on other nodes are reached through a manager. Each new connection goes to the
 service's first healthy task.`,

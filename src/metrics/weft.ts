@@ -58,7 +58,7 @@ export class WeftMetrics {
     this.#stalls = this.#counter("weft_stalls_total", "Stalls of weftd's main thread", []);
     this.#stalledSeconds = this.#counter("weft_stalled_seconds_total", "Time that weftd's main thread was stalled", []);
     this.#dns = this.#counter("weft_dns_requests_total", "Answered DNS queries of containers", ["source", "rcode"]);
-    this.#flows = this.#counter("weft_flow_connections_total", "Connections that network policy has judged", [
+    this.#flows = this.#counter("weft_flow_connections_total", "Connections that network policy has evaluated", [
       "service",
       "side",
       "verdict",

@@ -128,7 +128,7 @@ const defaultStopSeconds = 10;
 
 function downtime(running: readonly ContainerRecord[]): Finding {
   const max = Math.max(...running.map(({ spec }) => spec.stopTimeoutSeconds ?? defaultStopSeconds));
-  const text = `containers are down while Docker stops (up to ${max} s, if one does not heed its stop signal) and Weft starts (some seconds)`;
+  const text = `containers are down while Docker stops (up to ${max} s, if one ignores its stop signal) and Weft starts (some seconds)`;
   return { kind: "differs", about: "downtime", text };
 }
 

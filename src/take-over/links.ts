@@ -73,7 +73,7 @@ export class Links implements AsyncDisposable {
         this.#done.add(key);
       } catch (error) {
         signal.throwIfAborted();
-        this.#log.warn("an image does not come", { image: image.names[0] ?? image.id, why: messageOf(error) });
+        this.#log.warn("an image is not migrated", { image: image.names[0] ?? image.id, why: messageOf(error) });
       }
     }
     for (const { record } of containers) {

@@ -18,10 +18,10 @@ export async function checkTakeOver(
 }
 
 const titles: readonly (readonly [Finding["kind"], string])[] = [
-  ["stops", "In the way"],
-  ["stays", "Does not come (needs --leave)"],
+  ["stops", "Blocks the migration"],
+  ["stays", "Will not be migrated (needs --leave)"],
   ["differs", "Will be different"],
-  ["comes", "Comes"],
+  ["comes", "Will be migrated"],
 ];
 
 /** The report for a person. Pure. */

@@ -48,7 +48,7 @@ export async function takeOver(
   // If dockerd runs again, the state that was prepared is out of date.
   if (earlier?.phase === "switched" && findDockerd(earlier.dockerd).pid === undefined) {
     await explained(() => startWeft(earlier, print));
-    print("Weft answers, and starts what ran");
+    print("Weft is up, and starts the containers that were running");
     return;
   }
   const facts = await gatherFacts(unlockKey, signal);
@@ -105,7 +105,7 @@ export async function takeOver(
     await startWeft(switched, print);
   });
   print(
-    `Weft answers ${since(stopping)} after Docker was asked to stop, and starts what ran (containers: ${ran.length})`,
+    `Weft is up ${since(stopping)} after Docker was asked to stop, and starts the containers that were running (${ran.length})`,
   );
 }
 

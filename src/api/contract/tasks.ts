@@ -4,7 +4,7 @@ import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const taskUsage = namedObject("TaskUsage", {
   health: z.enum(["", "healthy", "starting", "unhealthy"]).describe("Empty without a health check."),
-  cpuPercent: z.number().describe("100 is one processor."),
+  cpuPercent: z.number().describe("100 is one CPU."),
   memoryBytes: z.number().describe("Without inactive files, as in `docker stats`."),
   memoryLimitBytes: z.number().describe("The node's memory if the task has no limit."),
 });
@@ -31,7 +31,7 @@ export const taskOperations = {
     summary: "List the tasks that have not ended",
     query: z.object({
       name: z.string().optional().describe("A stack, a service, a slot such as `web.2`, or a task's name or id."),
-      usage: z.boolean().optional().describe("Ask the nodes for health, processor and memory."),
+      usage: z.boolean().optional().describe("Ask the nodes for health, CPU and memory."),
     }),
     response: tasksReport,
   },

@@ -233,7 +233,7 @@ export type TaskUsage = Message<"weft.node.TaskUsage"> & {
   health: string;
 
   /**
-   * 100 is one processor.
+   * 100 is one CPU.
    *
    * @generated from field: double cpu_percent = 3;
    */

@@ -35,9 +35,9 @@ test("weft take-over brings a host with the containerd image store, and back", a
   const check = await host.ok("weft take-over --check");
   assert.match(check, /^ {2}images: they get new ids, /m);
   assert.match(check, /^ {2}images: Weft keeps one platform of each image, so 1 further /m);
-  assert.doesNotMatch(check, /In the way|Does not come/);
+  assert.doesNotMatch(check, /Blocks the migration|Will not be migrated/);
   const output = await host.ok("weft take-over 2>&1");
-  assert.doesNotMatch(output, /does not come/);
+  assert.doesNotMatch(output, /is not migrated/);
   await eventually("what ran runs again", scaledTimeout(30_000), async () => {
     return (await host.ok("docker ps -q -f status=running")).split("\n").length === 8;
   });

@@ -22,7 +22,7 @@ test("weft take-over brings a host of Docker with all that it has, and back", as
   assert.match(check, /^ {2}containers: 10, with their files and logs; 7 run now and will run again$/m);
   assert.match(check, /^ {2}networks: 2, /m);
   assert.match(check, /^ {2}plugins: the plugin made:latest cannot come, /m);
-  assert.doesNotMatch(check, /In the way|Does not come/);
+  assert.doesNotMatch(check, /Blocks the migration|Will not be migrated/);
   assert.deepEqual(unnamedDifferences(before, await inspectAll(host)), [], "the check changes nothing");
 
   const client = await Client.open(host);

@@ -49,7 +49,7 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     assert.match(check, /^ {2}swarm: this host stays the manager of its swarm: 2 services, 1 secret, /m);
     assert.match(check, /^ {2}swarm: 1 other node will find this manager again/m);
     assert.match(check, /^ {2}security: the authorization plugin guard is asked as before$/m);
-    assert.doesNotMatch(check, /In the way|Does not come/);
+    assert.doesNotMatch(check, /Blocks the migration|Will not be migrated/);
 
     t.diagnostic(await host.ok("weft take-over"));
     await allReady(host);
