@@ -77,6 +77,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   installed: ["host"],
   "installed/first-install": ["daemon", "engine/builds", "engine/runtime-spec"],
   "installed/database": ["manager/volumes", "manager/volume-moves", "swarm/volumes"],
+  "installed/deploy": ["deploy", "node/images", "node/volumes", "manager/volume-moves", "api/routes/remote-tasks"],
   "installed/docker-host": ["daemon", "cli"],
   "installed/monitoring": ["daemon", "engine/containers", "engine/lifecycle"],
   "installed/host-updates": ["engine/containerd", "doctor/host"],
