@@ -3,7 +3,9 @@ import type { Random } from "./random.ts";
 
 /** A new id of 64 lower-case hex digits, for containers, images, local networks, endpoints and sandboxes. */
 export function newHexId(random: Random): string {
-  return Buffer.from(random.bytes(32)).toString("hex");
+  const id = Buffer.from(random.bytes(32)).toString("hex");
+  // The short id is a container's host name. Resolvers take a name without letters for an address.
+  return /^\d+$/.test(shortId(id)) ? `f${id.slice(1)}` : id;
 }
 
 /** A new id of 25 base-36 characters, for swarm objects (reference: swarm-control-plane 1). */
