@@ -19,7 +19,7 @@ test("a compose project on three hosts", async (t) => {
   ];
   const hosts = [manager, ...workers];
   const current = await currentPackage();
-  for (const host of hosts) await install(host, current, host === manager ? "" : "--no-install-recommends");
+  for (const host of hosts) await install(host, current, host === manager ? "" : "--no-install-recommends rsync");
   await manager.ok(`docker swarm init --advertise-addr ${manager.address}`);
   const token = await manager.ok("docker swarm join-token -q worker");
   for (const host of workers) await host.ok(`docker swarm join --token ${token} ${manager.address}:2377`);
@@ -29,7 +29,7 @@ test("a compose project on three hosts", async (t) => {
   for (const [name, text] of Object.entries(shopFiles)) manager.write(`/root/shop/${name}`, text);
 
   const urls = hosts.map(({ address }) => `http://${address}:8080/`);
-  const pages = () => manager.ok(`curl -s ${urls.join(" ")}`);
+  const pages = () => manager.ok(`docker run --rm --network host toolbox curl -s ${urls.join(" ")}`);
   const deploy = () => manager.ok("cd shop; weft deploy");
   const sql = (query: string) => `weft exec shop_db psql -Atc '${query}'`;
   const nodeOf = (service: string) =>
