@@ -8,7 +8,7 @@ import { command, eventually, withLab } from "../test/support/lab.ts";
 import { quantile } from "./figures.ts";
 
 const runs = Number(process.argv[2] ?? "5");
-const seconds = 8;
+const seconds = 4;
 const connections = 32;
 
 const nginx = `daemon off; user root; pid /tmp/pid; error_log stderr; worker_processes 1; events {}
