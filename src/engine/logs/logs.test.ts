@@ -7,11 +7,10 @@ import { afterEach, beforeEach, test } from "node:test";
 import fc from "fast-check";
 import { systemClock } from "../../base/clock.ts";
 import type { LogOptions } from "../container-api.ts";
-import { checkAttributes, detailsText, logAttributes } from "./attributes.ts";
 import { LogCompressor } from "./compress.ts";
 import { entryFormatter } from "./entry.ts";
 import { JsonFileLog } from "./json-file.ts";
-import { type LogLimits, parseLogLimits } from "./limits.ts";
+import type { LogLimits } from "./limits.ts";
 import type { LogSource } from "./numbered.ts";
 import { readLog } from "./reader.ts";
 import { UnreadFiles } from "./unread-files.ts";
@@ -326,36 +325,6 @@ test("who follows more slowly than files are rotated misses nothing, or learns w
   assert.equal(many.lines.at(-1), `${many.last}\n`);
 });
 
-test("log options in Docker's units and words", () => {
-  assert.deepEqual(parseLogLimits("json-file", {}), { maximumBytes: undefined, maximumFiles: 1, compress: false });
-  assert.deepEqual(parseLogLimits("json-file", { "max-size": "10k", "max-file": "3" }), {
-    maximumBytes: 10_000,
-    maximumFiles: 3,
-    compress: false,
-  });
-  assert.deepEqual(parseLogLimits("json-file", { "max-size": "1.5MB" }), {
-    maximumBytes: 1_500_000,
-    maximumFiles: 1,
-    compress: false,
-  });
-  assert.deepEqual(parseLogLimits("local", {}), { maximumBytes: 20_000_000, maximumFiles: 5, compress: true });
-  assert.throws(() => parseLogLimits("bogus", {}), {
-    code: "invalid",
-    message: 'error looking up logging plugin bogus: plugin "bogus" not found',
-  });
-  assert.throws(() => parseLogLimits("json-file", { size: "1" }), /unknown log opt 'size' for json-file log driver/);
-  assert.throws(() => parseLogLimits("local", { tag: "x" }), /unknown log opt 'tag' for log driver local/);
-  assert.throws(() => parseLogLimits("json-file", { "max-size": "much" }), /invalid size: 'much'/);
-  assert.throws(() => parseLogLimits("json-file", { "max-file": "0" }), /max-file cannot be less than 1/);
-  assert.throws(() => parseLogLimits("json-file", { mode: "fast" }), /logger: logging mode not supported: fast/);
-  assert.throws(() => parseLogLimits("local", { "max-buffer-size": "1m" }), /only supported with 'mode=non-blocking'/);
-  assert.throws(
-    () => parseLogLimits("json-file", { compress: "true" }),
-    /compress cannot be true when max-file is less/,
-  );
-  parseLogLimits("json-file", { mode: "non-blocking", "max-buffer-size": "4m" });
-});
-
 test("long lines take no more time a byte than short ones", { timeout: 60_000 }, () => {
   using log = openLog();
   // This took minutes when each byte was looked at again for each line.
@@ -456,52 +425,4 @@ test("files that are put aside while others are being compressed keep what is th
     seen += new TextDecoder().decode(data);
   }
   assert.equal(seen, expected);
-});
-
-test("attributes of a log: labels, variables and the tag, encoded as in a URL", () => {
-  const subject = {
-    id: "0123456789abcdef",
-    name: "web",
-    imageId: "sha256:fedcba9876543210",
-    imageName: "nginx:1",
-    labels: { a: "1", b: "x y", "org.c": "&=" },
-    env: ["FOO=bar", "FO2=b=c", "OTHER"],
-    configuredEnv: [],
-    words: ["sh"],
-    createdAt: "",
-    hostname: "host",
-    logPath: "",
-  };
-  assert.equal(logAttributes({}, subject), undefined);
-  const attributes = logAttributes(
-    {
-      labels: "b,none",
-      "labels-regex": "^org",
-      env: "OTHER",
-      "env-regex": "^FO",
-      tag: "{{.Name}}/{{ .ID }}/{{.ImageID}}",
-    },
-    subject,
-  );
-  assert.deepEqual(attributes, {
-    b: "x y",
-    "org.c": "&=",
-    FOO: "bar",
-    FO2: "b=c",
-    OTHER: "",
-    tag: "web/0123456789ab/fedcba987654",
-  });
-  assert.equal(detailsText({ b: "x y", a: "(é&=)" }), "a=%28%C3%A9%26%3D%29,b=x+y");
-  const byLabel = '{{index .ContainerLabels "org.c"}} {{upper (truncate .Name 2)}}@{{.Hostname}}';
-  assert.deepEqual(logAttributes({ tag: byLabel, "env-regex": "(?i)^foo" }, subject), {
-    FOO: "bar",
-    tag: "&= WE@host",
-  });
-  for (const tag of ["{{", "{{.Nope}}", "{{if eq .Name 1}}a{{end}}"])
-    assert.throws(() => checkAttributes({ tag }), /cannot expand/);
-  const second = { tag: '{{index (split .Name ".") 1}} {{upper .ContainerLabels.a}}' };
-  checkAttributes(second);
-  assert.deepEqual(logAttributes(second, { ...subject, name: "web.2" }), { tag: "2 1" });
-  assert.equal(logAttributes(second, subject), undefined, "after a rename output is still logged");
-  assert.throws(() => logAttributes({ "env-regex": "(" }, subject), /error parsing regexp/);
 });

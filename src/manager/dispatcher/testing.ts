@@ -1,0 +1,110 @@
+// A dispatcher for tests, with records in memory and a manual clock.
+import assert from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
+import type { Clock } from "../../base/clock.ts";
+import { systemClock } from "../../base/clock.ts";
+import { silentLog } from "../../base/log.ts";
+import { seededRandom } from "../../base/random.ts";
+import { aesSeal, MemoryStore } from "../../store/mod.ts";
+import { ObjectStore } from "../../swarm/state/objects.ts";
+import { SessionRequestSchema } from "../../wire/gen/swarm_dispatcher_pb.ts";
+import { ClusterSchema, NodeSchema, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State, PeerSchema, TaskState, WeightedPeerSchema } from "../../wire/gen/swarm_types_pb.ts";
+import { Dispatcher } from "./dispatcher.ts";
+
+/** A clock whose timers fire on demand. */
+function manualClock() {
+  let now = 0;
+  const timers = new Set<{ readonly at: number; readonly run: () => void }>();
+  const clock: Clock = {
+    ...systemClock,
+    now: () => now,
+    after(delayMs, run) {
+      const timer = { at: now + delayMs, run };
+      timers.add(timer);
+      return { [Symbol.dispose]: () => timers.delete(timer) };
+    },
+  };
+  const advance = (ms: number) => {
+    const end = now + ms;
+    for (;;) {
+      const next = [...timers].sort((a, b) => a.at - b.at)[0];
+      if (next === undefined || next.at > end) break;
+      timers.delete(next);
+      now = Math.max(now, next.at);
+      next.run();
+    }
+    now = end;
+  };
+  /** Blocks the event loop: nothing runs for a while, then everything is late. */
+  const block = (ms: number) => {
+    now += ms;
+  };
+  return { clock, advance, block };
+}
+
+export async function setUp(options: { readonly nodes?: readonly string[]; readonly periodMs?: number } = {}) {
+  const { clock, advance, block } = manualClock();
+  const store = new MemoryStore();
+  const objects = await ObjectStore.load({ store, seal: aesSeal(new Uint8Array(32)), clock });
+  await objects.write((draft) => {
+    const { periodMs } = options;
+    const spec = periodMs === undefined ? {} : { spec: { dispatcher: { heartbeatPeriod: durationFromMs(periodMs) } } };
+    draft.put("cluster", create(ClusterSchema, { id: "c", rootCa: { caCert: Uint8Array.of(1) }, ...spec }));
+    for (const id of options.nodes ?? ["n1", "n2"])
+      draft.put("node", create(NodeSchema, { id, status: { state: NodeStatus_State.READY } }));
+    draft.put(
+      "task",
+      create(TaskSchema, {
+        id: "t1",
+        nodeId: "n1",
+        status: { state: TaskState.ASSIGNED },
+        spec: { runtime: { case: "attachment", value: {} } },
+      }),
+    );
+  });
+  const peer = create(PeerSchema, { nodeId: "m", addr: "10.0.0.1:2377" });
+  /** Hosts whose kernel answers, although their nodes are silent. */
+  const awake = new Set<string>();
+  const dispatcher = new Dispatcher({
+    objects,
+    clock,
+    random: seededRandom(1),
+    log: silentLog,
+    managers: () => [
+      create(WeightedPeerSchema, { peer, weight: 10n }),
+      ...objects.list("node").flatMap(({ id: nodeId, managerStatus }) => {
+        return managerStatus === undefined
+          ? []
+          : create(WeightedPeerSchema, { peer: { nodeId, addr: managerStatus.addr } });
+      }),
+    ],
+    nodeId: "m",
+    reallocate: () => {},
+    probe: async (address) => (awake.has(address) ? "listening" : "silent"),
+  });
+  const stop = new AbortController();
+  const session = async (nodeId: string, sessionId = "", isOurs = false, signal = stop.signal) => {
+    const address = nodeId === "n1" ? "10.0.0.9" : `10.1.0.${nodeId.slice(1)}`;
+    const stream = dispatcher.session(
+      { nodeId, address, isOurs, advertised: isOurs ? `10.9.0.${nodeId.slice(1)}` : "" },
+      create(SessionRequestSchema, { sessionId }),
+      signal,
+    );
+    const first = await stream.next();
+    assert.ok(first.done !== true);
+    return { stream, message: first.value };
+  };
+  const stateOf = (id: string) => objects.get("node", id)?.status;
+  const settle = () => objects.write(() => {});
+  /** Makes the next write fail. */
+  const failOnce = () => {
+    const { commit } = store;
+    store.commit = () => {
+      store.commit = commit;
+      return Promise.reject(new Error("the disk is full"));
+    };
+  };
+  return { objects, failOnce, dispatcher, advance, block, awake, session, stateOf, settle, stop };
+}
