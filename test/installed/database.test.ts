@@ -110,7 +110,7 @@ test("a database keeps its rows", async (t) => {
       if ((await manager.run(`${psql} 'insert into visits values (${++id})'`)).code === 0) acknowledged.push(id);
       return /^three Running/.test(await manager.ok(`${tasks} --format '{{.Node}} {{.CurrentState}}'`));
     });
-    await second.until("docker volume ls -q", /^shop_data\.old-\w+$/);
+    await second.until("docker volume ls -q", /^shop_data\.old-\w+\n$/);
     await checkAndInsert();
     const stored = (await manager.ok(`${psql} 'select id from visits'`)).split("\n").map(Number);
     assert.deepEqual([...new Set(acknowledged).difference(new Set(stored))], []);
