@@ -40,7 +40,8 @@ export const volumeCommands: readonly Command[] = [
       const response = await callWeft("POST /weft/volumes/move", { body, timeoutMs: noTimeout }, signal);
       const { move } = response;
       if (move?.phase === "failed" && !has("json")) throw new EngineError("conflict", describeMove(move));
-      print(`${move === null ? `${name} stays on ${node}` : describeMove(move)}\n`, response, has("json"));
+      const next = move?.phase === "moved" ? `\nits services are starting on ${move.to}: see weft ps` : "";
+      print(`${move === null ? `${name} stays on ${node}` : describeMove(move)}${next}\n`, response, has("json"));
       return move?.phase === "failed" ? 1 : 0;
     },
   },
