@@ -82,7 +82,9 @@ export function upgradeAtDaemon(
 }
 
 function unreachable(endpoint: Endpoint, cause: unknown): EngineError {
-  return new EngineError("unavailable", `Cannot reach weftd at ${endpoint.name}: ${reasonOf(cause)}`, { cause });
+  return new EngineError("unavailable", `Cannot reach weftd at ${endpoint.name}: ${reasonOf(cause, endpoint)}`, {
+    cause,
+  });
 }
 
 async function refusalIn(reply: IncomingMessage, request: { endpoint: Endpoint; path: string }): Promise<EngineError> {
@@ -106,14 +108,16 @@ const clientAdvice = "name a Weft host with DOCKER_HOST=ssh://USER@HOST or 'dock
 const startAdvice =
   installation === "client" ? clientAdvice : "start weftd with 'weft up', or set DOCKER_HOST to another daemon";
 
-function reasonOf(error: unknown): string {
+function reasonOf(error: unknown, { name }: Endpoint): string {
   switch ((error as NodeJS.ErrnoException).code) {
     case "ENOENT":
       return `weftd does not run, because its socket does not exist; ${startAdvice}`;
     case "ECONNREFUSED":
       return `nothing listens there; ${startAdvice}`;
     case "ECONNRESET":
-      return "it closed the connection; it may be restarting";
+      return name.startsWith("ssh://")
+        ? "ssh has ended; check that you can log in there, and that 'docker version' works"
+        : "it closed the connection; it may be restarting";
     case "EACCES":
       return "permission denied; use sudo, or join the socket's group";
     default:

@@ -76,6 +76,9 @@ function withoutBrackets(hostname: string): string {
   return hostname.replace(/^\[(.*)\]$/, "$1");
 }
 
+/** Each connection is a login, so a command's requests to one address share the idle ones. */
+const sshAgents = new Map<string, http.Agent>();
+
 /** Connects by ssh as the docker command does: the docker command on the other host connects to its daemon. */
 function overSsh(url: URL): Endpoint {
   const { hostname, port, username, pathname } = url;
@@ -87,7 +90,8 @@ function overSsh(url: URL): Endpoint {
   // The path is quoted, because the shell on the other host parses the command again.
   const socket = pathname.length > 1 ? ["--host", quoted(`unix://${decoded(pathname)}`)] : [];
   const args = [...options, "--", withoutBrackets(hostname), "docker", ...socket, "system", "dial-stdio"];
-  const agent = new http.Agent({ keepAlive: true });
+  const agent = sshAgents.get(url.href) ?? new http.Agent({ keepAlive: true });
+  sshAgents.set(url.href, agent);
   agent.createConnection = () => new CommandSocket("ssh", args);
   return { name: url.href, request: (wanted, onResponse) => http.request({ ...wanted, agent }, onResponse) };
 }
