@@ -1,11 +1,16 @@
 // A service with `weft.volumes=keep` that stores numbers in its volume, and a client that notes which it has acknowledged.
+import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import * as z from "zod";
+import { callDaemon } from "../../src/cli/daemon.ts";
 import { lan, pageAt } from "../support/edge.ts";
 import type { TestLab } from "../support/lab.ts";
 
 const name = "records";
 const port = 8090;
 const pauseMs = 300;
+const movePauseMs = 4000;
+const moved = z.object({ move: z.object({ phase: z.literal("moved") }) });
 const overlapFile = "two-writers";
 
 /** A number is a file, which is synced before the response. A task that stops checks that no other has started. */
@@ -21,6 +26,7 @@ export class KeptVolume {
   readonly #lab: TestLab;
   readonly #acknowledged: string[] = [];
   #sent = 0;
+  #moves = 0;
 
   private constructor(lab: TestLab) {
     this.#lab = lab;
@@ -38,14 +44,20 @@ export class KeptVolume {
     return this.#acknowledged.length;
   }
 
-  /** Has the task replaced once, and writes through each host in turn until `signal` aborts. */
+  /** How many moves were acknowledged as done. */
+  get moves(): number {
+    return this.#moves;
+  }
+
+  /** Has the task replaced once and the volume moved, and writes through each host in turn until `signal` aborts. */
   async write(signal: AbortSignal): Promise<void> {
     const replacing = this.#lab.docker(1, "service", "update", "-d", "--no-resolve-image", "--force", name);
+    const moving = this.#move(signal);
     while (!signal.aborted) {
       await this.#put();
       await sleep(pauseMs);
     }
-    await replacing;
+    await Promise.all([replacing, moving]);
   }
 
   /** @returns a line for each promise that is not held. */
@@ -54,10 +66,28 @@ export class KeptVolume {
     const files = new Set((await this.#request("list"))?.split("\n"));
     if (!files.has("end")) return [`service ${name} does not list its volume`];
     const lost = this.#acknowledged.filter((number) => !files.has(number));
+    const copies = this.#lab.hosts.flatMap(({ hostname, dataRoot }) =>
+      readdirSync(`${dataRoot}/volumes`)
+        .filter((entry) => entry === name || entry.startsWith(".weft-move-"))
+        .map((entry) => `${entry} on ${hostname}`),
+    );
     return [
+      ...(copies.length === 1 ? [] : [`volume ${name} should exist once, found: ${copies.join(", ")}`]),
       ...(lost.length === 0 ? [] : [`service ${name} has lost ${lost.length} acknowledged writes, first ${lost[0]}`]),
       ...(files.has(overlapFile) ? [`two tasks of service ${name} had its volume at once`] : []),
     ];
+  }
+
+  async #move(signal: AbortSignal): Promise<void> {
+    const { hosts } = this.#lab;
+    const environment = { DOCKER_HOST: `unix://${this.#lab.host(1).socket}` };
+    for (let turn = 0; !signal.aborted; turn++) {
+      const body = { name, node: hosts[turn % hosts.length]?.hostname };
+      // Faults may make it fail, and it goes on without this client.
+      const response = await callDaemon("/weft/volumes/move", environment, signal, body).catch(() => undefined);
+      if (moved.safeParse(response).success) this.#moves += 1;
+      await sleep(movePauseMs);
+    }
   }
 
   async #put(): Promise<boolean> {

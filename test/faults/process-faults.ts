@@ -86,6 +86,7 @@ const steps = [
   ...["endpoint.store", "endpoint.leave", "endpoint.delete", "network.ensure", "network.store", "network.remove"],
   ...["overlay.endpoint", "overlay.peer", "overlay.publish", "mesh.task", "mesh.publish", "swarm.commit"],
   ...["task.assigned", "task.created", "task.starting", "task.started", "task.stopped", "task.removed", "log.write"],
+  ...["move.sent", "move.received", "move.received-last", "move.stopped", "move.installed", "move.switched"],
 ];
 
 const killedAtStep: Fault = {

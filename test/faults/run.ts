@@ -107,7 +107,7 @@ async function round(
     .finally(() => roundOver.abort());
   const { answered, failed, wrong } = await visiting;
   print(`      # ${ledger.acknowledged} changes acknowledged, ${ledger.unanswered} without a clear answer so far`);
-  print(`      # ${kept.acknowledged} writes to the kept volume acknowledged so far`);
+  print(`      # ${kept.acknowledged} writes to the kept volume and ${kept.moves} moves of it acknowledged so far`);
   print(`      # ${answered} visits answered, ${failed} failed; well again after ${(tookMs / 1000).toFixed(1)} s`);
   const recoveredAt = performance.now();
   const silent = broken.length === 0 ? await flows.silent(patienceMs) : [];
