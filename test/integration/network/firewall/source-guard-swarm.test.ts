@@ -55,7 +55,7 @@ inOwnMachine(import.meta.filename, () => {
       if (portOf(mesh.mac) === portOf(bridge.mac)) stolen.add("mesh's hardware address");
     }
     host.sh("ip neigh flush dev docker_gwbridge");
-    return [...(await server.received()), ...[...stolen].sort()];
+    return [...(await server.received()), ...[...stolen].sort((a, b) => a.localeCompare(b))];
   }
 
   before(async () => {
