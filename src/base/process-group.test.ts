@@ -6,7 +6,7 @@ import { runInGroup } from "./process-group.ts";
 
 test("a program's status and complaint are returned", async ({ signal }) => {
   assert.deepEqual(await runInGroup(["sh", "-c", "echo no >&2; exit 3"], {}, signal), { status: 3, stderr: "no\n" });
-  await assert.rejects(runInGroup(["/nonexistent"], {}, signal), /ENOENT/);
+  await assert.rejects(runInGroup(["/no/such/program"], {}, signal), /ENOENT/);
 });
 
 test("an aborted script leaves no command behind, even one that ignores SIGTERM", { timeout: 60_000 }, async () => {

@@ -74,10 +74,13 @@ test("a daemon is reached by ssh, through the docker command over there", () =>
       assert.deepEqual(await callDaemon("/info", environment, signal), { asked: "/info" });
       const output = "-l me -p 2222 -- host1 docker --host 'unix:///run/it'\\''s;id/$x.sock' system dial-stdio\n";
       assert.equal((await readFile(`${directory}/said`, "utf8")).replace(/^.*-T /, ""), output);
+      const other = { DOCKER_HOST: "ssh://me@host2" };
       await writeFile(ssh, "#!/bin/sh\nexec sleep 600\n");
-      await assert.rejects(sendToDaemon({ path: "/info", timeoutMs: 50 }, environment, signal), /no answer in 0.05 s/);
+      await assert.rejects(sendToDaemon({ path: "/info", timeoutMs: 50 }, other, signal), /no answer in 0.05 s/);
       await writeFile(ssh, "#!/bin/sh\nexit 255\n");
-      await assert.rejects(callDaemon("/info", environment, signal), /Cannot reach weftd at ssh:\/\/me@host1:2222/);
+      await assert.rejects(callDaemon("/info", other, signal), /Cannot reach weftd at ssh:\/\/me@host2: ssh has ended/);
+      // The first login serves further requests.
+      assert.deepEqual(await callDaemon("/version", environment, signal), { asked: "/version" });
     } finally {
       process.env["PATH"] = PATH;
       server.close();

@@ -170,7 +170,7 @@ test("tasks of services", async (t) => {
           "type=bind,source=/nope,target=/x",
           image,
         ],
-        ["lamed", "Rejected", /function "printf" not defined/, "--hostname", '{{printf "x"}}', image],
+        ["lamed", "Rejected", /function "sprintf" not defined/, "--hostname", '{{sprintf "x"}}', image],
         ["noimage", "Rejected", /No such image: localhost:1\/none:latest: .*refused/, "localhost:1/none:latest"],
       ] as const;
       for (const [name, , , ...words] of rows) {
@@ -187,7 +187,7 @@ test("tasks of services", async (t) => {
         );
         // Mistakes that can be found without a node may be refused at once.
         if (name !== "lamed") assert.equal(result.code, 0, result.output);
-        if (result.code !== 0) assert.match(result.output, /printf/);
+        if (result.code !== 0) assert.match(result.output, /sprintf/);
       }
       for (const [name, state, why] of rows) {
         if ((await lab.docker(1, "service", "inspect", name)).code !== 0) continue;
