@@ -31,7 +31,7 @@ stat -c '%t:%T' files/device; [ $(stat -c %b files/sparse) -lt 100 ]`;
 const sh = (script: string, path: string) => succeeds(script, () => command(["sh", "-ec", script, "sh", path]));
 
 test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
-  await withLab("wmoves", 3, async (lab) => {
+  await withLab("wvmoves", 3, async (lab) => {
     const volumesOf = (host: number) => join(lab.host(host).dataRoot, "volumes");
     const files = (host: number, name: string) => join(volumesOf(host), name, "_data");
     const set = (host: number, state: string) => lab.ok(1, "node", "update", "--availability", state, `host${host}`);
