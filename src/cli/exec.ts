@@ -32,7 +32,10 @@ Run it on a manager, or name one in DOCKER_HOST.`,
       Cmd: command.length === 0 ? ["sh"] : command,
       User: value("user"),
       WorkingDir: value("workdir"),
-      ...{ Tty, AttachStdin: true, AttachStdout: true, AttachStderr: true },
+      Tty,
+      AttachStdin: true,
+      AttachStdout: true,
+      AttachStderr: true,
     };
     const path = `/exec/${encodeURIComponent(await createExec(name, exec, signal))}`;
     const { rows, columns } = process.stdout;

@@ -34,7 +34,7 @@ describe("Dispatcher with agents of our own", () => {
       }
     };
     const isReady = (id: string) => world.stateOf(id)?.state === NodeStatus_State.READY;
-    return { ...world, ids, told: reported, ends, join, beat, isReady };
+    return { ...world, ids, reported, ends, join, beat, isReady };
   }
 
   it("requests a heartbeat every half second, of foreign ones every five", async () => {
@@ -47,7 +47,7 @@ describe("Dispatcher with agents of our own", () => {
 
   it("has a node down after three periods of the user's own, however often its heartbeats come", async () => {
     for (const periodMs of [1000, 20_000]) {
-      const { told: reported, beat, isReady } = await swarm({ periodMs });
+      const { reported, beat, isReady } = await swarm({ periodMs });
       await beat(2000, nodes.slice(1));
       assert.deepEqual(reported.get("n2"), ["10.9.0.1"]);
       await beat(3 * periodMs - 2500, nodes.slice(1));
@@ -58,7 +58,7 @@ describe("Dispatcher with agents of our own", () => {
   });
 
   it("notifies the others of a host that lost its power, has it down after Docker's time, and takes that back when it returns", async () => {
-    const { told: reported, beat, isReady, stateOf, join } = await swarm();
+    const { reported, beat, isReady, stateOf, join } = await swarm();
     await beat(2000, nodes.slice(1));
     assert.deepEqual(reported.get("n2"), ["10.9.0.1"], "by the address it advertised");
     await beat(12_500, nodes.slice(1));
@@ -74,7 +74,7 @@ describe("Dispatcher with agents of our own", () => {
   });
 
   it("leaves a node alone whose weftd was stopped or killed, until Docker would give it up", async () => {
-    const { told: reported, beat, isReady, ends, dispatcher } = await swarm();
+    const { reported, beat, isReady, ends, dispatcher } = await swarm();
     ends.get("n1")?.abort(new Error("reset"));
     await beat(14_000, nodes.slice(1));
     assert.ok(isReady("n1"));
@@ -101,7 +101,7 @@ describe("Dispatcher with agents of our own", () => {
   });
 
   it("takes a stream that is opened anew for no end", async () => {
-    const { beat, told: reported, ends, join } = await swarm();
+    const { beat, reported, ends, join } = await swarm();
     const before = ends.get("n1");
     await join("n1");
     before?.abort(new Error("reset"));
@@ -110,7 +110,7 @@ describe("Dispatcher with agents of our own", () => {
   });
 
   it("waits for a stuck process on a host that answers, and for itself", async () => {
-    const { told: reported, beat, isReady, awake, block } = await swarm();
+    const { reported, beat, isReady, awake, block } = await swarm();
     awake.add("10.0.0.9");
     await beat(8000, nodes.slice(1));
     assert.ok(isReady("n1"));
@@ -133,7 +133,7 @@ describe("Dispatcher with agents of our own", () => {
   });
 
   it("calls a node that leaves down at once", async () => {
-    const { dispatcher, ids, beat, isReady, told: reported } = await swarm();
+    const { dispatcher, ids, beat, isReady, reported } = await swarm();
     dispatcher.goodbye("n1", ids.get("n1") ?? "");
     await beat(100, []);
     assert.ok(!isReady("n1"));
@@ -141,7 +141,7 @@ describe("Dispatcher with agents of our own", () => {
   });
 
   it("forgets a node that is removed, and does not blame a new one on the same address", async () => {
-    const { dispatcher, objects, ids, beat, told: reported } = await swarm();
+    const { dispatcher, objects, ids, beat, reported } = await swarm();
     dispatcher.goodbye("n1", ids.get("n1") ?? "");
     await beat(100, []);
     await objects.write((draft) => draft.delete("node", "n1"));
