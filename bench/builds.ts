@@ -29,13 +29,17 @@ export async function builds(engines: readonly Engine[], runs: number): Promise<
         const docker = ["env", setting, "docker", "-H", `unix://${engine.hosts[0]?.socket}`];
         return must([...docker, "build", "-t", "bench", join(directory, context)]);
       };
-      const measure = async (what: string, prepare: (run: number) => Promise<string>, bar?: number): Promise<void> => {
+      const measure = async (
+        what: string,
+        prepare: (run: number) => Promise<string>,
+        target?: number,
+      ): Promise<void> => {
         const row = { name: `docker build, ${builder}: ${what}`, unit: "ms", better: "less" } as const;
-        const barred = bar === undefined ? row : { ...row, bar };
+        const withTarget = target === undefined ? row : { ...row, target };
         // Each first build of a large context leaves its files in both engines.
         const count = what.startsWith("500 MB") ? Math.min(runs, 3) : runs;
         rows.push(
-          await interleaved(barred, engines, count, async (engine, run) => {
+          await interleaved(withTarget, engines, count, async (engine, run) => {
             const context = await prepare(run);
             return await timed(() => build(engine, context));
           }),

@@ -9,10 +9,10 @@ export interface Row {
   readonly docker: number[];
   /** Bare hosts, where that is measured. */
   readonly bare?: number[];
-  /** Ratio weft/docker that must hold. */
-  readonly bar?: number;
-  /** Ratio weft/bare that must hold. */
-  readonly bareBar?: number;
+  /** Ratio weft/docker that we aim for. */
+  readonly target?: number;
+  /** Ratio weft/bare that we aim for. */
+  readonly bareTarget?: number;
 }
 
 export function quantile(values: readonly number[], q: number): number {
@@ -34,23 +34,23 @@ function figure(values: readonly number[]): string {
 
 const median = (values: readonly number[] = []) => quantile(values, 0.5);
 
-function barOf({ better }: Row, ratio: number, bar: number | undefined, of: string): string {
-  if (bar === undefined || Number.isNaN(ratio)) return "";
-  const isHeld = better === "less" ? ratio <= bar : ratio >= bar;
-  return `${better === "less" ? "at most" : "at least"} ${bar}${of}: ${isHeld ? "held" : `MISSED, ${ratio.toFixed(2)}`}`;
+function verdictOf({ better }: Row, ratio: number, target: number | undefined, of: string): string {
+  if (target === undefined || Number.isNaN(ratio)) return "";
+  const isMet = better === "less" ? ratio <= target : ratio >= target;
+  return `${better === "less" ? "at most" : "at least"} ${target}${of}: ${isMet ? "met" : `missed, ${ratio.toFixed(2)}`}`;
 }
 
-/** Markdown: median (least..most) of each, and the ratio of the medians against its bar. */
+/** Markdown: median (least..most) of each, and the ratio of the medians against its target. */
 export function table(rows: readonly Row[]): string {
-  const lines = ["| what | unit | weft | docker 28 | bare | weft/docker | bar |", "|---|---|---|---|---|---|---|"];
+  const lines = ["| what | unit | weft | docker 28 | bare | weft/docker | target |", "|---|---|---|---|---|---|---|"];
   for (const row of rows) {
     const ratio = median(row.weft) / median(row.docker);
-    const bars = [
-      barOf(row, ratio, row.bar, ""),
-      barOf(row, median(row.weft) / median(row.bare), row.bareBar, " of bare"),
+    const verdicts = [
+      verdictOf(row, ratio, row.target, ""),
+      verdictOf(row, median(row.weft) / median(row.bare), row.bareTarget, " of bare"),
     ];
     lines.push(
-      `| ${row.name} | ${row.unit} | ${figure(row.weft)} | ${figure(row.docker)} | ${figure(row.bare ?? [])} | ${Number.isFinite(ratio) ? ratio.toFixed(2) : "-"} | ${bars.join("")} |`,
+      `| ${row.name} | ${row.unit} | ${figure(row.weft)} | ${figure(row.docker)} | ${figure(row.bare ?? [])} | ${Number.isFinite(ratio) ? ratio.toFixed(2) : "-"} | ${verdicts.join("")} |`,
     );
   }
   return lines.join("\n");

@@ -20,9 +20,9 @@ export interface Measure {
   readonly endpoints: number;
   readonly networks: number;
   readonly medianMs: number;
-  /** The processor time of this process, with the kernel's work for it. */
+  /** The CPU time of this process, with the kernel's work for it. */
   readonly medianCpuMs: number;
-  /** The processor time of one act. */
+  /** The CPU time of one act. */
   readonly operations: Readonly<KernelOperations>;
 }
 

@@ -29,7 +29,7 @@ const keyring = keyringOf([{ key: random.bytes(16), lamportTime: 1n }]);
 const packing = { keyring, random, withCrc: true };
 
 class Cluster {
-  /** This node's processor time in milliseconds. */
+  /** This node's CPU time in milliseconds. */
   cpuMs = 0;
   sentBytes = 0;
   readonly #members: readonly Member[];

@@ -51,10 +51,10 @@ async function discardOutput(engine: Engine, words: string, expectedBytes: numbe
 export async function execs(samples: Samples): Promise<void> {
   await using _ = await runContainers(samples, ["shell"], () => sleeper);
   for (const turn of samples.turns()) {
-    await samples.time(turn, { name: `${inRow} times docker exec true`, bar: 0.9 }, () =>
+    await samples.time(turn, { name: `${inRow} times docker exec true`, target: 0.9 }, () =>
       repeat(turn.engine, "exec", "shell", "true"),
     );
-    await samples.time(turn, { name: "500 MB out of docker exec", bar: 1 }, () =>
+    await samples.time(turn, { name: "500 MB out of docker exec", target: 1 }, () =>
       discardOutput(turn.engine, "exec shell dd if=/dev/zero bs=1000000 count=500", 500e6),
     );
   }
@@ -66,7 +66,7 @@ export async function logs(samples: Samples): Promise<void> {
   // `--since 0s` means the current second.
   await sleep(1000);
   for (const turn of samples.turns()) {
-    await samples.time(turn, { name: "docker logs --since 0s, two million lines", bar: 0.1 }, () =>
+    await samples.time(turn, { name: "docker logs --since 0s, two million lines", target: 0.1 }, () =>
       discardOutput(turn.engine, "logs --since 0s talker", 0),
     );
   }
@@ -108,13 +108,13 @@ export async function idleHost(samples: Samples): Promise<void> {
       const turn = { engine, run };
       const cost = await samples.cost(turn, name, () => sleep(idleMs, undefined, { signal }));
       const share = (cpuSeconds: number) => (1000 * cpuSeconds) / cost.seconds;
-      samples.add(turn, { name: `${name}: daemon`, unit: "ms/s", bar: 1 }, share(cost.daemonCpuSeconds));
-      samples.add(turn, { name: `${name}: processor time`, unit: "ms/s" }, share(cost.cpuSeconds));
+      samples.add(turn, { name: `${name}: daemon`, unit: "ms/s", target: 1 }, share(cost.daemonCpuSeconds));
+      samples.add(turn, { name: `${name}: CPU time`, unit: "ms/s" }, share(cost.cpuSeconds));
     };
     await Promise.all(engines.map(measure));
   }
   for (const turn of samples.turns()) {
-    const heading = { name: `${inRow} times docker ps with them`, unit: "s", bar: 1 };
+    const heading = { name: `${inRow} times docker ps with them`, unit: "s", target: 1 };
     samples.add(turn, heading, (await samples.cost(turn, heading.name, () => repeat(turn.engine, "ps"))).seconds);
   }
 }

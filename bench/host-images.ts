@@ -35,10 +35,10 @@ export async function images(
     const { namespace = "", socket = "" } = engine.hosts[0] ?? {};
     const cli = (...words: readonly string[]) =>
       must(["env", `DOCKER_CONFIG=${plugins.path}`, "docker", "-H", `unix://${socket}`, ...words]);
-    const time = async (name: string, bar: number, act: () => Promise<unknown>) => {
+    const time = async (name: string, target: number, act: () => Promise<unknown>) => {
       // No act pays for what an earlier one has left to write.
       await must(["sync", "--file-system", directory.path]);
-      await samples.time(turn, { name, bar }, act);
+      await samples.time(turn, { name, target }, act);
     };
     // No engine has seen these layers.
     for (const at of layerSources.keys()) await writeFile(join(context, `${at}/run`), `${run}`);
@@ -54,7 +54,7 @@ export async function images(
         "application/vnd.oci.image.manifest.v1+json,application/vnd.docker.distribution.manifest.v2+json";
       const manifest = await registry.curl("-H", `Accept: ${accepted}`, `${registry.host}/v2/bench/manifests/latest`);
       const pushedBytes = Manifest.parse(JSON.parse(manifest)).layers.reduce((sum, { size }) => sum + size, 0);
-      samples.add(turn, { name: "pushed layers", unit: "MB", bar: 1.05 }, pushedBytes / 1e6);
+      samples.add(turn, { name: "pushed layers", unit: "MB", target: 1.05 }, pushedBytes / 1e6);
       await time("docker save", 0.9, () => cli("save", "-o", archive, name));
       await forget();
       await time("docker load", 0.9, () => cli("load", "-i", archive));
@@ -104,7 +104,7 @@ async function whileResolving(samples: Samples, turn: Turn, act: () => Promise<u
     child.kill("SIGINT");
   }
   const times = [...(await output).matchAll(/^> NOERROR .* ([\d.]+)$/gm)].map(([, seconds]) => Number(seconds) * 1000);
-  samples.add(turn, { name: "DNS during the build, 99th percentile", unit: "ms", bar: 1 }, quantile(times, 0.99));
+  samples.add(turn, { name: "DNS during the build, 99th percentile", unit: "ms", target: 1 }, quantile(times, 0.99));
 }
 
 /** Runs `body` with a registry on the host's loopback. The engine reaches it at `address`. */

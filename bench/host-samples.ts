@@ -1,4 +1,4 @@
-// Collects the figures of `./weft bench host`: for each act its time, its processor time and the daemon's peak of memory.
+// Collects the figures of `./weft bench host`: for each act its time, its CPU time and the daemon's peak of memory.
 import { dirname, join } from "node:path";
 import type { Engine } from "./engines.ts";
 import type { Row } from "./figures.ts";
@@ -11,7 +11,7 @@ export interface Turn {
   readonly run: number;
 }
 
-type Heading = Pick<Row, "name" | "unit" | "bar"> & Partial<Pick<Row, "better">>;
+type Heading = Pick<Row, "name" | "unit" | "target"> & Partial<Pick<Row, "better">>;
 
 export interface Cost {
   readonly seconds: number;
@@ -25,7 +25,14 @@ export class Samples {
   readonly runs: number;
   readonly signal: AbortSignal;
   readonly #rows = new Map<string, Row>();
-  readonly #peaks: Row = { name: "daemon's peak memory", unit: "MiB", better: "less", bar: 1.5, weft: [], docker: [] };
+  readonly #peaks: Row = {
+    name: "daemon's peak memory",
+    unit: "MiB",
+    better: "less",
+    target: 1.5,
+    weft: [],
+    docker: [],
+  };
 
   constructor(engines: readonly Engine[], runs: number, signal: AbortSignal) {
     this.engines = engines;
@@ -49,11 +56,11 @@ export class Samples {
     row[engine.name].push(value);
   }
 
-  /** Adds a row for the time of an act, and one for its processor time. */
+  /** Adds a row for the time of an act, and one for its CPU time. */
   async time(turn: Turn, heading: Omit<Heading, "unit">, act: () => Promise<unknown>): Promise<void> {
     const { seconds, cpuSeconds } = await this.cost(turn, heading.name, act);
     this.add(turn, { ...heading, unit: "s" }, seconds);
-    this.add(turn, { name: `${heading.name}: processor time`, unit: "s" }, cpuSeconds);
+    this.add(turn, { name: `${heading.name}: CPU time`, unit: "s" }, cpuSeconds);
   }
 
   /** Measures an act without adding a row. It counts for the peak of memory. */

@@ -28,7 +28,7 @@ const port = (containerPort: number, hostPort: number) => ({
   hostPortLast: hostPort,
 });
 
-/** Bar: 10 ms for an endpoint with a published port. */
+/** Target: 10 ms for an endpoint with a published port. */
 async function endpoints(world: World): Promise<void> {
   await world.room.networks.create(testSpec("front"), signal);
   const requests = Array.from({ length: 15 }, (_, n) =>
@@ -43,14 +43,14 @@ async function endpoints(world: World): Promise<void> {
   await measure("an endpoint with 200 ports", 1, () => world.room.containers.openSandbox(wide, signal));
 }
 
-/** A packet socket for each announcement would take 6 to 23 ms of the main thread: they share one. Bar: 100 ms for 20. */
+/** A packet socket for each announcement would take 6 to 23 ms of the main thread: they share one. Target: 100 ms for 20. */
 async function announcements({ kernel, outside }: World): Promise<void> {
   await measure("20 announcements", 5, () => {
     for (let n = 0; n < 20; n++) kernel.announce(outside, "eth0", parseIp("192.0.2.2"), parseMac("02:42:0a:01:00:01"));
   });
 }
 
-/** One more costs the same whatever is there. Bar: 5 ms. */
+/** One more costs the same whatever is there. Target: 5 ms. */
 async function elements({ kernel, outside: ns }: World): Promise<void> {
   const body = "map m { type ipv4_addr . inet_service : ipv4_addr; }";
   const element = (key: string): KernelObject => ({

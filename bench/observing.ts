@@ -49,7 +49,7 @@ await withLab("wwatch", 2, async (lab) => {
   const before = await Promise.all(pids.map(spent));
   await sleep(seconds * 1000);
   const after = await Promise.all(pids.map(spent));
-  console.log(`| with ${containers} containers | memory, MiB | processor time in ${seconds} s, s |\n|---|---|---|`);
+  console.log(`| with ${containers} containers | memory, MiB | CPU time in ${seconds} s, s |\n|---|---|---|`);
   for (const [at, name] of ["not watched", "watched"].entries()) {
     const [was, is] = [before[at], after[at]];
     if (was !== undefined && is !== undefined)

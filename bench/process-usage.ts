@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 const tickMs = 10;
 
 export interface Usage {
-  /** Processor time of all threads, and of child processes that have ended, such as iptables. */
+  /** CPU time of all threads, and of child processes that have ended, such as iptables. */
   readonly cpuMs: number;
   readonly residentMiB: number;
   /** The traffic that the daemon's host has sent on `eth0`. */
@@ -33,7 +33,7 @@ function cpuMsOf(pid: number | string): number {
   return times.reduce((sum, ticks) => sum + Number(ticks) * tickMs, 0);
 }
 
-/** The processor time of the containerd and the shims of the daemon with this exec root, with their ended children. */
+/** The CPU time of the containerd and the shims of the daemon with this exec root, with their ended children. */
 export function helpersCpuMs(execRoot: string): number {
   let totalMs = 0;
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {

@@ -24,9 +24,9 @@ const addressOf = (engine: Engine, host: number, name: string) =>
   docker(engine, host, "inspect", "-f", '{{(index .NetworkSettings.Networks "bench").IPAddress}}', name);
 
 async function dockerRuns(engines: readonly Engine[]): Promise<Row[]> {
-  const run = (network: string, bar: number) =>
+  const run = (kind: string, target: number, network = kind) =>
     interleaved(
-      { name: `docker run --rm, ${network}`, unit: "ms", better: "less", bar },
+      { name: `docker run --rm, ${kind}`, unit: "ms", better: "less", target },
       engines,
       runs,
       async (engine) => {
@@ -39,7 +39,7 @@ async function dockerRuns(engines: readonly Engine[]): Promise<Row[]> {
   return [
     await run("none", 0.7),
     await run("bridge", 0.5),
-    await run("bench", 0.35),
+    await run("overlay", 0.35, "bench"),
     await interleaved(
       { name: `docker run --rm, bridge, each of ${inRow} in a row`, unit: "ms", better: "less" },
       engines,
@@ -115,7 +115,7 @@ async function traffic(engines: readonly Engine[]): Promise<Row[]> {
     );
   };
   const throughput = await interleaved(
-    { name: "TCP throughput across hosts", unit: "Gbit/s", better: "more", bar: 1.05, bare: bare.throughput },
+    { name: "TCP throughput across hosts", unit: "Gbit/s", better: "more", target: 1.05, bare: bare.throughput },
     engines,
     runs,
     async (engine, run) => {
@@ -142,7 +142,7 @@ async function traffic(engines: readonly Engine[]): Promise<Row[]> {
       name: "HTTP request on an open connection, across hosts",
       unit: "us",
       better: "less",
-      bareBar: 1.1,
+      bareTarget: 1.1,
       bare: bare.request,
     },
     engines,
@@ -159,7 +159,7 @@ async function dns(engines: readonly Engine[]): Promise<Row> {
   const questions = `${home}/.weft/bench-dns.txt`;
   await must(["sh", "-c", `printf 'left A\\nright A\\n' > ${questions}`]);
   return interleaved(
-    { name: "embedded DNS", unit: "queries/s", better: "more", bar: 1.3 },
+    { name: "embedded DNS", unit: "queries/s", better: "more", target: 1.3 },
     engines,
     runs,
     async (engine) => {
@@ -219,8 +219,15 @@ function nameUsable(engines: readonly Engine[]): Promise<Row> {
   );
 }
 
-async function memory(engines: readonly Engine[], name: string, host = 0, bar?: number): Promise<Row> {
-  const row: Row = { name, unit: "MiB", better: "less", weft: [], docker: [], ...(bar === undefined ? {} : { bar }) };
+async function memory(engines: readonly Engine[], name: string, host = 0, target?: number): Promise<Row> {
+  const row: Row = {
+    name,
+    unit: "MiB",
+    better: "less",
+    weft: [],
+    docker: [],
+    ...(target === undefined ? {} : { target }),
+  };
   for (const engine of engines) row[engine.name].push(usageOf(await engine.daemonPid(host)).residentMiB);
   return row;
 }
@@ -281,7 +288,7 @@ async function main(): Promise<void> {
   const usable = rows.find((row) => row.name.startsWith("name usable"));
   if (usable !== undefined) {
     process.stdout.write(
-      `\nname usable: weft median ${quantile(usable.weft, 0.5).toFixed(0)} ms, 95th percentile ${quantile(usable.weft, 0.95).toFixed(0)} ms (bars 200 and 300)\n`,
+      `\nname usable: weft median ${quantile(usable.weft, 0.5).toFixed(0)} ms, 95th percentile ${quantile(usable.weft, 0.95).toFixed(0)} ms (targets 200 and 300)\n`,
     );
   }
   await command(["rm", "-f", `${home}/.weft/bench-dns.txt`]);

@@ -26,10 +26,15 @@ const workload = {
 type Results = Partial<Record<Engine["name"], ScaleFigures>>;
 
 function rowsOf(results: Results): Row[] {
-  const row = (name: string, unit: string, read: (figures: ScaleFigures) => number | undefined, bar?: number): Row => {
+  const row = (
+    name: string,
+    unit: string,
+    read: (figures: ScaleFigures) => number | undefined,
+    target?: number,
+  ): Row => {
     const values = (figures?: ScaleFigures) => [figures && read(figures)].filter((value) => value !== undefined);
     const [weft, docker] = [values(results.weft), values(results.docker)];
-    return { name, unit, better: "less", weft, docker, ...(bar === undefined ? {} : { bar }) };
+    return { name, unit, better: "less", weft, docker, ...(target === undefined ? {} : { target }) };
   };
   const sum = (field: keyof HostFigures) => (figures: ScaleFigures) =>
     figures.hosts.reduce((total, host) => total + host[field], 0);

@@ -19,7 +19,7 @@ export interface Ends {
   readonly portOffset?: number;
 }
 
-/** An amount of work in each second, and in each second of processor time of both ends. */
+/** An amount of work in each second, and in each second of CPU time of both ends. */
 interface Rates {
   readonly wall: number;
   readonly cpu: number;
@@ -81,7 +81,7 @@ export async function sampleInTurn(all: readonly Traffic[], runIndex: number): P
   }
 }
 
-const shares = ["of none", "by processor time"];
+const shares = ["of none", "by CPU time"];
 export const trafficHead = ["Gbit/s", ...shares, "1,000 new connections/s", ...shares];
 
 /** The cells below `trafficHead`. Neighbours in time meet the same load, so each ratio is taken within one run. */
