@@ -124,14 +124,44 @@ export class Hub<T> {
  * ignored.
  */
 export async function withSignal<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  promise.catch(() => {});
+  const waiters = waitersOf(promise);
   signal.throwIfAborted();
-  const aborted = Promise.withResolvers<never>();
-  const onAbort = () => aborted.reject(signal.reason);
+  const waiter = Promise.withResolvers<T>();
+  // The microtask lets `promise` win if it has settled first.
+  const onAbort = () => queueMicrotask(() => waiter.reject(signal.reason));
+  waiters.add(waiter);
   signal.addEventListener("abort", onAbort, { once: true });
   try {
-    return await Promise.race([promise, aborted.promise]);
+    return await waiter.promise;
   } finally {
+    waiters.delete(waiter);
     signal.removeEventListener("abort", onAbort);
   }
+}
+
+interface Waiter<T> {
+  resolve(value: T): void;
+  reject(reason: unknown): void;
+}
+
+const waitersByPromise = new WeakMap<Promise<unknown>, Set<Waiter<unknown>>>();
+
+/**
+ * A pending promise holds every callback that `then` or `Promise.race` gave it. So it gets only one, for all its
+ * waiters. Otherwise a loop that waits for a rare event with a timeout would leak each of its waits.
+ */
+function waitersOf<T>(promise: Promise<T>): Set<Waiter<T>> {
+  const known = waitersByPromise.get(promise);
+  if (known !== undefined) return known;
+  const waiters = new Set<Waiter<T>>();
+  waitersByPromise.set(promise, waiters);
+  const settle = (notify: (waiter: Waiter<T>) => void) => {
+    waitersByPromise.delete(promise);
+    for (const waiter of waiters) notify(waiter);
+  };
+  promise.then(
+    (value) => settle((waiter) => waiter.resolve(value)),
+    (error: unknown) => settle((waiter) => waiter.reject(error)),
+  );
+  return waiters;
 }
