@@ -40,7 +40,7 @@ function commandsPage(): string {
   const daemon = helpText().trim().replaceAll(`${homedir()}/.docker`, "~/.docker");
   return `# All commands and flags
 
-This page is made from the help texts: \`weft COMMAND --help\` prints the same. In a checkout the command is \`./weft\`.
+This page is generated from \`weft COMMAND --help\`. In a checkout, run \`./weft\`.
 
 | command | what it does |
 |---|---|

@@ -7,16 +7,16 @@ import { callWeft, noTimeout } from "./weft-api.ts";
 export const addressCommands: readonly Command[] = [
   {
     name: "address add",
-    summary: "Give the swarm an address that one healthy node holds",
-    details: `Published ports answer at the address, and nothing else does. It moves when its node is lost or drained.
-Run it on a manager, or name one in DOCKER_HOST.`,
+    summary: "Add a floating address that fails over between nodes",
+    details: `Only published ports are reachable at the address. It moves when its node fails or is drained.
+Run it on a manager, or point DOCKER_HOST at one.`,
     takes: [{ name: "ADDRESS", about: "a free IPv4 or IPv6 address, usually in the nodes' subnet" }],
     options: {
-      interface: { value: "NAME", about: "the interface that gets it (default: the one in its subnet)" },
+      interface: { value: "NAME", about: "the interface to add it to (default: the one in its subnet)" },
       "on-move": {
         value: "PROGRAM",
         about:
-          "a program that a node runs with the address as its argument when it takes over, for clouds; only nodes that have it take part",
+          "for clouds: a program that a node runs on failover, with the address as its argument; nodes without it cannot hold the address",
       },
     },
     example: "weft address add 192.0.2.50",

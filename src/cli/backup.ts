@@ -17,26 +17,26 @@ import { callWeft, noTimeout, openWeft } from "./weft-api.ts";
 const passphrase = {
   "passphrase-file": {
     value: "PATH",
-    about: "a file whose first line is the passphrase; to open the backup of a locked manager: its unlock key",
+    about: "a file whose first line is the passphrase; to read a locked manager's backup, use its unlock key",
   },
 } as const;
 /** How long weftd may take to restart. A host with many containers can need this long. */
 const restartTimeoutMs = 120_000;
-const asks = "Talks to the weftd in DOCKER_HOST, or to the one on this host.";
+const asks = "Connects to DOCKER_HOST, or to the local weftd.";
 
 /** The commands `weft backup` and `weft restore`. */
 export const backupCommands: readonly Command[] = [
   {
     name: "backup",
-    summary: "Write this host's swarm, containers, networks and images to one file, while everything runs",
-    details: `${asks} Files in volumes are left out unless you give --volumes.
-If autolock is on, the backup is encrypted with the unlock key. Otherwise it contains the host's keys in the clear: encrypt it with --passphrase-file, or keep it as safe as the host.`,
+    summary: "Back up this host's swarm, containers, networks and images to a file, without downtime",
+    details: `${asks} Volume data is included only with --volumes.
+If autolock is on, the backup is encrypted with the unlock key. Otherwise it contains the host's keys unencrypted: use --passphrase-file, or store it securely.`,
     takes: [
       { name: "FILE", about: "the file to write; - for standard output" },
       { name: "VOLUME", about: "only these volumes", requires: ["volumes"], isOptional: true, isRepeated: true },
     ],
     options: {
-      volumes: { about: "include the files in volumes: in those named after FILE, or in all" },
+      volumes: { about: "include the data of the listed volumes, or of all volumes" },
       images: { about: "include all images, so that restoring needs no registry" },
       list: {
         about: "show what FILE contains and whether it is complete; write nothing",

@@ -6,10 +6,10 @@ import { callWeft } from "./weft-api.ts";
 
 export const bugReportCommand: Command = {
   name: "bugreport",
-  summary: "Write a report for the maintainers to a file",
-  details: `Talks to the weftd in DOCKER_HOST, or to the one on this host. The file is JSON. It contains names and addresses of
-hosts, networks and containers, what weft doctor finds, and the end of weftd's log. It contains no environments,
-commands, labels, secrets, configs, logins, keys or tokens.`,
+  summary: "Write diagnostic information to a file, for a bug report",
+  details: `Connects to DOCKER_HOST, or to the local weftd. The file is JSON. It contains names and addresses of
+hosts, networks and containers, the results of weft doctor, and the end of weftd's log. It contains no environment
+variables, commands, labels, secrets, configs, credentials, keys or tokens.`,
   takes: [{ name: "FILE", about: "the file to write (default weft-bugreport-ID.json)", isOptional: true }],
   example: "weft bugreport",
   run: async ({ words: [path] }, signal) => {

@@ -36,7 +36,7 @@ interface Section {
 export const sections: readonly Section[] = [
   { title: "Run this host", commands: [...hostCommands, takeOverCommand] },
   { title: "Back up a host", commands: backupCommands },
-  { title: "Find problems", commands: [...doctorCommands, dashboardCommand, firewallCommand, bugReportCommand] },
+  { title: "Troubleshoot", commands: [...doctorCommands, dashboardCommand, firewallCommand, bugReportCommand] },
   {
     title: "Manage services",
     commands: [

@@ -12,16 +12,16 @@ const loopback = /^(127\.\d+\.\d+\.\d+|::1|localhost)$/;
 export const dashboardCommand: Command = {
   name: "dashboard",
   summary: "Open a live web page with nodes, services, networks and problems",
-  details: `Prints a link and serves the page until Ctrl-C. Only people with the link can open it. The page is read-only.
-It talks to the daemon in DOCKER_HOST, or to the one on this host. On a manager it shows the whole swarm.`,
+  details: `Prints a link and serves the page until Ctrl-C. The page is read-only, and only that link opens it.
+It connects to DOCKER_HOST, or to the local weftd. On a manager it shows the whole swarm.`,
   options: {
-    listen: { value: "ADDRESS:PORT", about: `the address for browsers (default 127.0.0.1:${usualPort})` },
+    listen: { value: "ADDRESS:PORT", about: `the address to listen on (default 127.0.0.1:${usualPort})` },
     tlscert: {
       value: "FILE",
-      about: "the page's certificate; required unless the address is a loopback address",
+      about: "the TLS certificate; required except on a loopback address",
       requires: ["tlskey"],
     },
-    tlskey: { value: "FILE", about: "the certificate's key", requires: ["tlscert"] },
+    tlskey: { value: "FILE", about: "the TLS private key", requires: ["tlscert"] },
   },
   example: "weft dashboard",
   run: async ({ value }, signal) => {

@@ -11,7 +11,7 @@ function commandFor(kind: "secret" | "config"): Command {
   return {
     name: `${kind} update`,
     summary: `Replace the data of a ${kind}, and update the services that use it`,
-    details: "Run it on a manager, or name one in DOCKER_HOST.",
+    details: "Run it on a manager, or point DOCKER_HOST at one.",
     takes: [
       { name: "NAME", about: `the name of the ${kind}` },
       { name: "FILE", about: "the file with the new data; - for standard input" },

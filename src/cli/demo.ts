@@ -25,7 +25,7 @@ export const demoCommands: readonly Command[] = [
   },
   {
     name: "demo policy",
-    summary: "Show network policy on three hosts: a stack under requests is audited and locked down",
+    summary: "Show network policy on three hosts: audit and lock down a stack while it serves requests",
     example: "weft demo policy",
     run: async (_given, signal) => {
       const { demoPolicy, openLabPaths } = await loadLab();

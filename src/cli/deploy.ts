@@ -12,27 +12,27 @@ const defaultTimeoutMs = 600_000;
 
 export const deployCommand: Command = {
   name: "deploy",
-  summary: "Build a compose project, run it on the swarm, and wait until it is healthy",
-  details: `Run it in the project's folder, on a manager or with one in DOCKER_HOST. It needs docker compose.
+  summary: "Build a Compose project, deploy it to the swarm, and wait until it is healthy",
+  details: `Run it in the project directory, on a manager or with DOCKER_HOST pointing at one. It requires docker compose.
 If a service fails, its last log lines are printed, the services are rolled back, and the exit status is 1.`,
   options: {
     file: {
       short: "f",
       value: "FILE",
-      about: "a compose file (default: as docker compose finds it)",
+      about: "a Compose file (default: the same as docker compose)",
       isRepeated: true,
     },
     "project-name": { short: "p", value: "NAME", about: "the stack's name (default: the project's)" },
     profile: { value: "NAME", about: "also deploy the services of this profile", isRepeated: true },
-    "env-file": { value: "FILE", about: "a file with variables (default .env)", isRepeated: true },
+    "env-file": { value: "FILE", about: "an environment file (default .env)", isRepeated: true },
     "dry-run": { about: "build, and list the changes without making them" },
     json: { about: "print JSON", requires: ["dry-run"] },
-    "no-build": { about: "use the images that the manager has" },
-    pull: { about: "update services whose tags name newer images in their registries" },
-    prune: { about: "remove the stack's services that the project does not have" },
+    "no-build": { about: "do not build; use the manager's images" },
+    pull: { about: "update services whose tags point to newer images in the registry" },
+    prune: { about: "remove services that are not in the project" },
     timeout: {
       value: "TIME",
-      about: "how long the services may take to become healthy (default 10m)",
+      about: "how long to wait for services to become healthy (default 10m)",
       takes: { expected: "a time such as 90s or 5m", fits: (text) => (parseGoDuration(text) ?? 0) > 0 },
     },
   },

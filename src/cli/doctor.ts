@@ -6,20 +6,19 @@ import { portNumber } from "./option-values.ts";
 import { print } from "./output.ts";
 import { callWeft } from "./weft-api.ts";
 
-const requested =
-  "Talks to the weftd in DOCKER_HOST, or to the one on this host. The exit status is 1 if something is wrong.";
+const requested = "Connects to DOCKER_HOST, or to the local weftd. The exit status is 1 if it finds a problem.";
 
 /** The commands that report what is wrong, with evidence and a remedy. The exit status is 1 if anything is wrong. */
 export const doctorCommands: readonly Command[] = [
   {
     name: "doctor",
-    summary: "Find out what is wrong on this host, or why container A cannot reach container B",
+    summary: "Diagnose problems on this host, or why container A cannot reach container B",
     details: `${requested}
-A and B are names or ids of containers, tasks (web.1) or services. On a manager they may be on any Weft node. Packets
-go from A to B and back, and a TCP connection is opened to each port that B serves. The exit status is 2 if nothing was
-found but no packets could be sent between them.`,
+A and B are names or IDs of containers, tasks (web.1) or services. On a manager, they can be on any Weft node. The
+command sends packets from A to B and back, and connects to each TCP port that B serves. The exit status is 2 if it
+found no problem but could not send packets.`,
     takes: [
-      { name: "A", about: "the container that connects", isOptional: true, requires: ["B"] },
+      { name: "A", about: "the source container", isOptional: true, requires: ["B"] },
       { name: "B", about: "the container that it cannot reach", isOptional: true },
     ],
     options: {

@@ -11,19 +11,19 @@ import { callWeft } from "./weft-api.ts";
 export const execCommand: Command = {
   name: "exec",
   summary: "Run a command in a task on any node",
-  details: `The command gets your input, and a terminal if you have one. Its exit status becomes that of weft exec.
-Run it on a manager, or name one in DOCKER_HOST.`,
+  details: `Standard input is attached, with a terminal if you have one. weft exec returns the command's exit status.
+Run it on a manager, or point DOCKER_HOST at one.`,
   takes: [
-    { name: "SERVICE", about: "a service for its first running task, a slot such as db.2, or a task's name or id" },
+    { name: "SERVICE", about: "a task name or ID, a slot such as db.2, or a service for its first running task" },
     { name: "COMMAND", about: "the command and its arguments (default: sh)", isOptional: true, isRepeated: true },
   ],
   hasOptionsFirst: true,
   options: {
     user: { short: "u", value: "USER", about: "run as this user, or USER:GROUP" },
     workdir: { short: "w", value: "PATH", about: "run in this directory" },
-    tty: { short: "t", about: "give it a terminal even if you have none", excludes: ["no-tty"] },
-    "no-tty": { short: "T", about: "give it no terminal" },
-    interactive: { short: "i", about: "has no effect; it is accepted as in docker exec" },
+    tty: { short: "t", about: "always allocate a terminal", excludes: ["no-tty"] },
+    "no-tty": { short: "T", about: "never allocate a terminal" },
+    interactive: { short: "i", about: "ignored; accepted for compatibility with docker exec" },
   },
   example: "weft exec shop_db psql -U postgres",
   run: async ({ words: [name = "", ...command], has, value }, signal) => {

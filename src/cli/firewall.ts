@@ -6,7 +6,7 @@ import { callWeft } from "./weft-api.ts";
 export const firewallCommand: Command = {
   name: "firewall",
   summary: "List published ports, who can reach each, and why",
-  details: "Talks to the weftd in DOCKER_HOST, or to the one on this host.",
+  details: "Connects to DOCKER_HOST, or to the local weftd.",
   options: { json: { about: "print JSON" } },
   example: "weft firewall",
   run: async ({ has }, signal) => {

@@ -14,19 +14,19 @@ function parseAge(text: string): number | undefined {
 
 const age: OptionValue = { expected: "a duration such as 10m, 12h or 2d", fits: (text) => (parseAge(text) ?? 0) > 0 };
 
-export const sinceOption = { value: "DURATION", about: "only flows seen in this time (default 7d)", takes: age };
+export const sinceOption = { value: "DURATION", about: "only flows in this period (default 7d)", takes: age };
 
 export const flowsCommand: Command = {
   name: "flows",
-  summary: "List who has called whom, and what network policy has refused",
+  summary: "List the connections that network policy allowed or denied",
   details: `Flows are recorded where network policy is enforced or audited, and kept for a week.
-On a manager it shows the whole swarm, elsewhere this host.`,
-  takes: [{ name: "NAME", about: "a service, container, stack or outside host (default: all)", isOptional: true }],
+A manager shows the whole swarm; other hosts show their own flows.`,
+  takes: [{ name: "NAME", about: "a service, container, stack or external host (default: all)", isOptional: true }],
   options: {
     follow: { short: "f", about: "print new flows until Ctrl-C", excludes: ["since"] },
     since: sinceOption,
-    refused: { about: "only flows that were refused, or would be without audit mode" },
-    json: { about: "print JSON; with --follow, one flow in each line" },
+    refused: { about: "only denied flows, including those that audit mode let through" },
+    json: { about: "print JSON; with --follow, one flow per line" },
   },
   example: "weft flows shop --refused --follow",
   run: async ({ words: [name = ""], has, value }, signal) => {

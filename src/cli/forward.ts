@@ -14,14 +14,14 @@ import { callWeft } from "./weft-api.ts";
 export const forwardCommand: Command = {
   name: "forward",
   summary: "Forward a local port to a service or container on any host",
-  details: `Forwards TCP connections until Ctrl-C, through the daemon in DOCKER_HOST or the one on this host. No port is published,
+  details: `Forwards TCP connections until Ctrl-C, through DOCKER_HOST or the local weftd. No port is published,
 and root is not needed. Containers on other nodes are reached through a manager. Each new connection goes to the
 service's first healthy task.`,
   takes: [
     { name: "TARGET", about: "a service, one of its tasks such as db.2, or a container" },
     {
       name: "[LOCAL:]PORT",
-      about: "the container's port; LOCAL is the same number by default, or any free one if that cannot be used",
+      about: "the container's port; LOCAL defaults to the same number, or to a free port if that is unavailable",
       isRepeated: true,
     },
   ],

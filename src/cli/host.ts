@@ -27,8 +27,8 @@ export const hostCommands: readonly Command[] = [
   },
   {
     name: "status",
-    summary: "Show whether weftd runs on this host, and where its socket and log are",
-    details: "The exit status is 0 if weftd answers, 1 if it runs but does not answer, and 3 if it does not run.",
+    summary: "Show whether weftd is running, and the paths of its socket and log",
+    details: "The exit status is 0 if weftd responds, 1 if it is running but unresponsive, and 3 if it is stopped.",
     example: "weft status",
     run: async () => {
       const { hostStatus } = await loadHost();
@@ -49,10 +49,12 @@ export const hostCommands: readonly Command[] = [
   {
     name: "down",
     summary: "Stop weftd and its containers; keep images, volumes and networks",
-    details: "Tasks of services keep running without --all, and with --live-restore all containers do.",
+    details: "Without --all, service tasks keep running. With --live-restore, so do all other containers.",
     options: {
       all: { about: "stop every container, and remove Weft's interfaces and firewall rules" },
-      release: { about: "as --all, and give Docker's socket, units and data back; removing the package does this" },
+      release: {
+        about: "like --all, and return Docker's socket, units and data to it; removing the package does this",
+      },
     },
     example: "weft down --all",
     run: async (given, signal) => {

@@ -8,7 +8,7 @@ import { print, table } from "./output.ts";
 import { readTraefikFiles } from "./traefik-files.ts";
 import { callWeft } from "./weft-api.ts";
 
-const asks = "Run it on a manager, or name one in DOCKER_HOST.";
+const asks = "Run it on a manager, or point DOCKER_HOST at one.";
 
 const logLevels = ["errors", "all"] as const;
 const challenges = ["http", "dns"] as const;
@@ -24,8 +24,8 @@ export const httpCommands: readonly Command[] = [
     name: "http enable",
     summary: "Route HTTP requests to services by host name and path, on every node",
     details: `${asks}
-Run it again to change options. Options that you leave out stay as they are.
-A service is served if it has the label com.docker.lb.hosts=NAME.`,
+Run it again to change options. Options that you omit keep their values.
+To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
     options: {
       http: { value: "PORT", about: "the port for HTTP on every node (default 80)", takes: portNumber },
       https: { value: "PORT", about: "the port for HTTPS on every node (default 443)", takes: portNumber },
@@ -41,7 +41,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
       "ca-root": { value: "FILE", about: "the root certificate for connecting to the ACME server" },
       eab: {
         value: "FILE",
-        about: "a file with the key id and HMAC key from the authority (External Account Binding)",
+        about: "a file with the key ID and HMAC key from the CA (External Account Binding)",
       },
       dns: {
         value: "FILE",
@@ -49,43 +49,43 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
       },
       "dns-provider": {
         value: "NAME",
-        about: "write DNS records at this provider of lego, such as cloudflare or route53; '' for none",
+        about: "write DNS records with this lego provider, such as cloudflare or route53; '' for none",
       },
       "dns-secret": {
         value: "NAME",
-        about: "the secret with the provider's variables, as lines NAME=value",
+        about: "the secret with the provider's variables, as NAME=value lines",
         requires: ["dns-provider"],
       },
       "dns-resolvers": {
         value: "HOST:PORT,...",
-        about: "public name servers for checking the records, if the managers' own have another view of the domain",
+        about: "public name servers for checking the records, if the managers use split-horizon DNS",
         requires: ["dns-provider"],
       },
       challenge: {
         value: "KIND",
-        about: "http or dns: how the authority checks ordinary names (default http; dns with --dns-provider)",
+        about: "http or dns: how the CA validates non-wildcard names (default http; dns with --dns-provider)",
         takes: oneOf(...challenges),
       },
       log: {
         value: "WHAT",
-        about: "errors or all: the requests in docker service logs weft-http (default errors)",
+        about: "errors or all: which requests appear in docker service logs weft-http (default errors)",
         takes: oneOf(...logLevels),
       },
       "traefik-labels": { about: "also read Traefik's labels, and keep the settings of the swarm's Traefik service" },
       "traefik-service": {
         value: "NAME",
-        about: "like --traefik-labels, with the settings of this service; '' to go by labels alone",
+        about: "like --traefik-labels, with the settings of this service; '' to use only labels",
       },
       "traefik-file": {
         value: "PATH",
         about: "like --traefik-labels, with Traefik's YAML or TOML file, or a directory of them; can be repeated",
         isRepeated: true,
       },
-      "dry-run": { about: "list each route as served or not, and change nothing" },
+      "dry-run": { about: "show which routes would be served; change nothing" },
       json: { about: "print JSON", requires: ["dry-run"] },
       entrypoint: {
         value: "NAME=PORT,...",
-        about: "the port, or ADDRESS:PORT, of each entry point that Traefik's labels name; '' for none",
+        about: "the port, or ADDRESS:PORT, of each entry point in Traefik's labels; '' for none",
         takes: listOf(
           (text) => isPort(entryPoint.exec(text)?.[3] ?? ""),
           "NAME=PORT or NAME=ADDRESS:PORT, such as internal=8080",
@@ -93,7 +93,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
       },
       trust: {
         value: "CIDR,...",
-        about: "addresses of proxies in front whose X-Forwarded-For to trust; '' for none",
+        about: "trust X-Forwarded-For from proxies at these addresses; '' for none",
         takes: networks,
       },
       cluster: clusterOption,
@@ -132,7 +132,7 @@ A service is served if it has the label com.docker.lb.hosts=NAME.`,
   },
   {
     name: "http status",
-    summary: "List the routes, and why one is not served",
+    summary: "List the routes, with the reason for any that are not served",
     details: asks,
     options: { json: { about: "print JSON" } },
     example: "weft http status",

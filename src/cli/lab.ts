@@ -12,7 +12,7 @@ export const loadLab = () => import("../lab/mod.ts");
 export const labCommands: readonly Command[] = [
   {
     name: "lab up",
-    summary: "Start hosts in network namespaces of this machine, each with its own weftd",
+    summary: "Start hosts in network namespaces on this machine, each with its own weftd",
     details:
       "If the lab is up, only missing hosts are added. Set WEFT_LAB to a name for a second lab.\nThis machine reaches published ports at the hosts' addresses, which 'weft lab status' lists.\nFlags for weftd follow two dashes. They apply to each weftd that starts, until 'weft lab down'.",
     takes: [
@@ -40,8 +40,8 @@ export const labCommands: readonly Command[] = [
   },
   {
     name: "lab env",
-    summary: "Print shell lines that point the docker command at the lab's hosts",
-    takes: [{ name: "I", about: "the number of the host that plain docker commands go to", isOptional: true }],
+    summary: "Print shell commands that point the docker command at the lab's hosts",
+    takes: [{ name: "I", about: "the number of the host that docker uses by default", isOptional: true }],
     example: 'eval "$(./weft lab env 1)"',
     run: async ({ words: [host] }) => {
       const { labEnv, openLabPaths } = await loadLab();
@@ -52,7 +52,7 @@ export const labCommands: readonly Command[] = [
   },
   {
     name: "lab status",
-    summary: "List the lab's hosts and whether they answer",
+    summary: "List the lab's hosts and whether they respond",
     options: { json: { about: "print JSON" } },
     example: "weft lab status",
     run: async ({ has }) => {
@@ -71,7 +71,7 @@ export const labCommands: readonly Command[] = [
   },
   {
     name: "lab down",
-    summary: "Remove the lab with all its hosts",
+    summary: "Remove the lab and all its hosts",
     example: "weft lab down",
     run: async () => {
       const { labDown, openLabPaths } = await loadLab();

@@ -12,21 +12,20 @@ import { callWeft, noTimeout } from "./weft-api.ts";
 const addCommand: Command = {
   name: "peer add",
   summary: "Let a laptop or phone reach networks through the WireGuard app",
-  details: `Prints the file for the app, and on a terminal also its QR code. The private key in it is stored nowhere else.
-The device then reaches SERVICE.NETWORK.weft and the addresses on these networks, and nothing else.
-Run it on a manager, or name one in DOCKER_HOST.`,
+  details: `Prints the app's configuration file and, on a terminal, a QR code. The private key is stored nowhere else.
+The device can reach only SERVICE.NETWORK.weft and the addresses on these networks.
+Run it on a manager, or point DOCKER_HOST at one.`,
   takes: [{ name: "NAME", about: "the device's name, as policy and the flow log show it" }],
   options: {
     network: {
       value: "NETWORK",
-      about: "an overlay that it may reach (may be repeated)",
+      about: "an overlay that it can reach; can be repeated",
       isRequired: true,
       isRepeated: true,
     },
     via: {
       value: "NODE[=HOST]",
-      about:
-        "a node at which its tunnels end, and the address or DNS name to reach it (up to three; default: two nodes)",
+      about: "a gateway node, and its address or DNS name (up to three; default: two nodes)",
       isRepeated: true,
     },
     port: {
@@ -72,8 +71,9 @@ export const peerCommands: readonly Command[] = [
   },
   {
     name: "peer rm",
-    summary: "Remove a WireGuard peer and end its connections",
-    details: "The exit status is 1 if a node has not confirmed it. That node follows when it reaches a manager again.",
+    summary: "Remove a WireGuard peer and close its connections",
+    details:
+      "The exit status is 1 if a node has not confirmed. That node removes the peer when it reconnects to a manager.",
     takes: [{ name: "NAME", about: "the peer" }],
     example: "weft peer rm alice",
     run: async ({ words: [name = ""] }, signal) => {

@@ -6,11 +6,11 @@ import { callWeft } from "./weft-api.ts";
 
 export const policyListCommand: Command = {
   name: "policy ls",
-  summary: "List services as open, audited or enforced, with their rules and recent refusals",
-  details: "On a manager it lists the swarm's services, and on every host the containers that run there.",
-  takes: [{ name: "NAME", about: "a stack, service, compose project or container (default: all)", isOptional: true }],
+  summary: "List services as open, audited or enforced, with their rules and recently denied connections",
+  details: "It lists this host's containers and, on a manager, the swarm's services.",
+  takes: [{ name: "NAME", about: "a stack, service, Compose project or container (default: all)", isOptional: true }],
   options: {
-    since: { ...sinceOption, about: "only refusals seen in this time (default 1h)" },
+    since: { ...sinceOption, about: "only connections denied in this period (default 1h)" },
     json: { about: "print JSON" },
   },
   example: "weft policy ls shop",

@@ -15,8 +15,8 @@ function modeCommand(mode: "audit" | "enforce", summary: string): Command {
   return {
     name: `policy ${mode}`,
     summary,
-    details: `It sets the label weft.policy=${mode} without restarting tasks, and returns when all nodes follow it.
-Run it on a manager. Containers of compose get the label from their file.`,
+    details: `It sets the label weft.policy=${mode} without restarting tasks, and returns when all nodes have applied it.
+Run it on a manager. With Compose, set the label in the Compose file.`,
     takes: [stackArgument],
     options: { network: { about: "NAME is a network: change all services on it" } },
     example: `weft policy ${mode} shop`,
@@ -30,9 +30,9 @@ Run it on a manager. Containers of compose get the label from their file.`,
 
 const checkCommand: Command = {
   name: "policy check",
-  summary: "Say whether the rules allow a connection, without sending anything",
-  details: `The exit status is 0 if they allow it, and ${refusedStatus} if they refuse it or would without audit mode.
-A DNS name is taken to have a public address.`,
+  summary: "Check whether the rules allow a connection, without sending traffic",
+  details: `The exit status is 0 if they allow it, and ${refusedStatus} if they deny it, even in audit mode.
+A DNS name is assumed to resolve to a public address.`,
   takes: [
     { name: "FROM", about: "a service, a running container, or the address of a client" },
     { name: "TO:PORT", about: "a service, container, DNS name or address, with a port such as 80, 53/udp or icmp" },
@@ -50,14 +50,14 @@ A DNS name is taken to have a public address.`,
   },
 };
 
-const lockArgument = { name: "STACK", about: "a stack, or a service that is in none" };
+const lockArgument = { name: "STACK", about: "a stack, or a service outside any stack" };
 
 const lockCommands: readonly Command[] = [
   {
     name: "policy lock",
-    summary: "Refuse every change that would open a service of a stack",
-    details: `Lists of rules can still be changed, but not removed, set to any or audited. The lock outlasts docker stack rm.
-Run it on a manager.`,
+    summary: "Reject changes that would leave a stack's services unprotected",
+    details: `You can still edit a list of rules, but not remove it, set it to "any", or switch to audit mode.
+The lock survives docker stack rm. Run it on a manager.`,
     takes: [lockArgument],
     example: "weft policy lock shop",
     run: async ({ words: [name = ""] }, signal) => {
@@ -69,7 +69,7 @@ Run it on a manager.`,
   },
   {
     name: "policy unlock",
-    summary: "Remove the lock of a stack, and keep its rules",
+    summary: "Unlock a stack, keeping its rules",
     takes: [lockArgument],
     example: "weft policy unlock shop",
     run: async ({ words: [name = ""] }, signal) => {
@@ -84,12 +84,12 @@ const networkLabels = { from: "weft.allow.from", mode: "weft.policy" } as const;
 
 const networkCommand: Command = {
   name: "policy network",
-  summary: "Change the rules of an overlay network that exists",
+  summary: "Change the rules of an existing overlay network",
   details: `The docker command sends a network's labels only when it creates the network. This changes them without
-restarting tasks, and returns when all nodes follow. Run it on a manager.`,
+restarting tasks, and returns when all nodes have applied them. Run it on a manager.`,
   takes: [{ name: "NETWORK", about: "an overlay network of the swarm" }],
   options: {
-    from: { value: "LIST", about: `set ${networkLabels.from}: who may call its members`, isRepeated: true },
+    from: { value: "LIST", about: `set ${networkLabels.from}: who can connect to its members`, isRepeated: true },
     mode: { value: "MODE", about: `set ${networkLabels.mode}: audit or enforce` },
     clear: { about: "first remove both labels" },
   },
@@ -135,28 +135,28 @@ async function suggest({ words: [name = ""], has, value }: ParsedArguments, sign
 
 export const policyCommands: readonly Command[] = [
   policyListCommand,
-  modeCommand("audit", "Record the flows of a stack, service or network, and refuse nothing"),
+  modeCommand("audit", "Record the flows of a stack, service or network, without denying any"),
   {
     name: "policy suggest",
-    summary: "Print the labels that allow what a stack has done during an audit",
-    details: "Rules that it has are kept. Read the result: it allows whatever was seen, wanted or not.",
-    takes: [{ ...stackArgument, about: "a stack, service, compose project or container" }],
+    summary: "Print labels that allow the traffic recorded in an audit",
+    details: "Existing rules are kept. Review the result: it allows all recorded traffic, wanted or not.",
+    takes: [{ ...stackArgument, about: "a stack, service, Compose project or container" }],
     options: {
       apply: { about: "also set the labels on the services, and enforce them" },
-      write: { value: "FILE", about: "also put the labels into this compose or stack file" },
+      write: { value: "FILE", about: "also write the labels to this Compose or stack file" },
       since: sinceOption,
       json,
     },
     example: "weft policy suggest shop --apply --write shop.yml",
     run: suggest,
   },
-  modeCommand("enforce", "Refuse what the rules of a stack, service or network do not allow"),
+  modeCommand("enforce", "Enforce the rules of a stack, service or network: deny all other traffic"),
   ...lockCommands,
   networkCommand,
   checkCommand,
   {
     name: "policy status",
-    summary: "Wait until every node enforces the present rules, and list the nodes",
+    summary: "Wait until every node enforces the current rules, and list the nodes",
     details: "Run it on a manager. The exit status is 1 if a node has not confirmed within 5 seconds.",
     options: { json },
     example: "weft policy status",

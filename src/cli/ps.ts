@@ -6,8 +6,8 @@ import { callWeft } from "./weft-api.ts";
 
 export const psCommand: Command = {
   name: "ps",
-  summary: "List the tasks of all nodes, with health, CPU and memory",
-  details: "Run it on a manager, or name one in DOCKER_HOST.",
+  summary: "List the tasks on all nodes, with health, CPU and memory",
+  details: "Run it on a manager, or point DOCKER_HOST at one.",
   takes: [{ name: "NAME", about: "only this stack, service or task", isOptional: true }],
   options: { json: { about: "print JSON" } },
   example: "weft ps shop",

@@ -5,8 +5,8 @@ import { callWeft } from "./weft-api.ts";
 
 export const rebalanceCommand: Command = {
   name: "rebalance",
-  summary: "Spread the tasks of services over the nodes again, one task at a time",
-  details: "Run it on a manager, or name one in DOCKER_HOST.",
+  summary: "Rebalance service tasks across nodes, one task at a time",
+  details: "Run it on a manager, or point DOCKER_HOST at one.",
   takes: [
     { name: "SERVICE", about: "move only tasks of these services (default all)", isOptional: true, isRepeated: true },
   ],

@@ -3,14 +3,14 @@ import type { Command } from "./command.ts";
 import { print, table } from "./output.ts";
 import { callWeft } from "./weft-api.ts";
 
-const server = { name: "SERVER[/PATH]", about: "the registry, or a part of it such as registry.example.com/team" };
+const server = { name: "SERVER[/PATH]", about: "the registry, or a path in it such as registry.example.com/team" };
 
 /** The commands for registry logins, which services' tasks use. */
 export const registryCommands: readonly Command[] = [
   {
     name: "registry login",
     summary: "Store registry credentials that all services use to pull images",
-    details: "Run it on a manager, or name one in DOCKER_HOST. The credentials are checked with the registry first.",
+    details: "Run it on a manager, or point DOCKER_HOST at one. The credentials are checked with the registry first.",
     takes: [server],
     options: {
       username: { short: "u", value: "USER", about: "the user name", isRequired: true },

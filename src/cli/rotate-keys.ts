@@ -4,8 +4,8 @@ import { callWeft } from "./weft-api.ts";
 
 export const rotateKeysCommand: Command = {
   name: "rotate-keys",
-  summary: "Replace the keys for gossip and for encrypted networks",
-  details: "Run it on a manager, or name one in DOCKER_HOST. They are also replaced automatically every 12 hours.",
+  summary: "Rotate the keys for gossip and encrypted networks",
+  details: "Run it on a manager, or point DOCKER_HOST at one. Keys also rotate automatically every 12 hours.",
   example: "weft rotate-keys",
   run: async (_given, signal) => {
     const report = await callWeft("POST /weft/rotate-keys", {}, signal);

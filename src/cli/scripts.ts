@@ -4,12 +4,12 @@ import type { Command, ParsedArguments } from "./command.ts";
 import { oneOf, wholeNumber } from "./option-values.ts";
 
 const seed = {
-  about: "the number that decides all random choices (default: a random one)",
+  about: "the random seed (default: random)",
   value: "N",
   takes: wholeNumber,
 };
 const managers = { about: "how many hosts are managers (default 3)", value: "COUNT", takes: wholeNumber };
-const minutes = (usual: number) => ({ about: `how long to go on (default ${usual})`, value: "M", takes: wholeNumber });
+const minutes = (usual: number) => ({ about: `how long to run (default ${usual})`, value: "M", takes: wholeNumber });
 const hosts = (usual: number) => ({
   about: `the number of hosts (default ${usual})`,
   value: "COUNT",
@@ -27,15 +27,15 @@ export const scriptCommands: readonly Command[] = [
     name: "test",
     summary: "Run the checks, the unit tests and the most important integration tests",
     details:
-      "`all` runs every test but those in emulated machines, `kernel` runs those, and `changed` the tests for the sources that you have changed. Any part of a path, such as network/dns, chooses the files that have it. Part of a test's name may follow.",
+      "`all` runs every test but those in emulated machines, `kernel` runs those, and `changed` the tests for the sources that you changed. Part of a path, such as network/dns, selects the matching files. Part of a test name can follow.",
     takes: [{ name: "WHAT", about: "all, kernel, changed, a part, or a path", isOptional: true, isRepeated: true }],
-    options: { coverage: { about: "report by module what the tests and their daemons have run" } },
+    options: { coverage: { about: "report code coverage by module, including the daemons" } },
     example: "weft test changed",
     run: ({ words, has }) => runScript("tools/test-runner/main.ts", has("coverage") ? ["--coverage", ...words] : words),
   },
   {
     name: "test faults",
-    summary: "Break a swarm in many ways at once, and check that nothing is lost",
+    summary: "Inject many faults into a swarm at once, and check that nothing is lost",
     details: "The same seed gives the same faults at the same moments.",
     options: { seed, minutes: minutes(5), hosts: hosts(3), managers },
     example: "weft test faults --seed 7 --minutes 20",
@@ -43,7 +43,7 @@ export const scriptCommands: readonly Command[] = [
   },
   {
     name: "test simulated-faults",
-    summary: "Break simulated swarms, one for each seed, and check that their hosts agree afterwards",
+    summary: "Inject faults into simulated swarms, one per seed, and check that their hosts converge",
     details: "The hosts have no kernel, and their time is virtual. The same seed gives the same run.",
     options: { seed, minutes: minutes(5), hosts: hosts(10) },
     example: "weft test simulated-faults --minutes 480",
@@ -59,7 +59,7 @@ export const scriptCommands: readonly Command[] = [
   },
   {
     name: "test fuzz",
-    summary: "Give Weft's parsers damaged input, and check that they read or refuse it",
+    summary: "Fuzz Weft's parsers, and check that they accept or reject each input",
     details: "The same seed gives the same inputs.",
     takes: [{ name: "TARGET", about: "only this parser, such as daemon-json (default: all)", isOptional: true }],
     options: { seed, minutes: minutes(5) },
@@ -73,7 +73,7 @@ export const scriptCommands: readonly Command[] = [
     name: "bench",
     summary: "Measure Weft and Docker 28 side by side",
     takes: [
-      { name: "RUNS", about: "how often to measure each (default 7)", isOptional: true },
+      { name: "RUNS", about: "the number of runs per measurement (default 7)", isOptional: true },
       { name: "PART", about: "run only this part", isOptional: true },
     ],
     example: "weft bench 3",
@@ -81,14 +81,14 @@ export const scriptCommands: readonly Command[] = [
   },
   {
     name: "bench scale",
-    summary: "Start many tasks in a swarm of Weft and then in one of Docker 28, and compare time, CPU and memory",
-    details: "The hosts are namespaces of this machine, with real daemons and containers. Both engines use runc.",
+    summary: "Start many tasks in a Weft swarm and a Docker 28 swarm in turn, and compare time, CPU and memory",
+    details: "The hosts are namespaces on this machine, with real daemons and containers. Both engines use runc.",
     options: {
       hosts: hosts(20),
-      tasks: { about: "the number of tasks, ten to a service (default 400)", value: "COUNT", takes: wholeNumber },
+      tasks: { about: "the number of tasks, ten per service (default 400)", value: "COUNT", takes: wholeNumber },
       engine: { about: "run only this engine", value: "NAME", takes: oneOf("weft", "docker") },
       mesh: { about: "give each service a virtual IP and a published port; runs Weft alone" },
-      minutes: { about: "how long an engine may take until all tasks run (default 8)", value: "M", takes: wholeNumber },
+      minutes: { about: "how long to wait for all tasks to start (default 8)", value: "M", takes: wholeNumber },
       idle: { about: "how long to measure the idle swarm (default 60)", value: "SECONDS", takes: wholeNumber },
     },
     example: "weft bench scale --hosts 10 --tasks 200",
@@ -99,13 +99,13 @@ export const scriptCommands: readonly Command[] = [
   },
   {
     name: "bench host",
-    summary: "Measure images, exec, logs and health checks on one host of Weft and one of Docker 28",
+    summary: "Measure images, exec, logs and health checks on a Weft host and a Docker 28 host",
     details: "Both engines use runc. The parts are images, exec, logs, names and idle.",
     options: {
       parts: { about: "run only these parts, separated by commas", value: "NAMES" },
-      runs: { about: "how often to measure each (default 5)", value: "COUNT", takes: wholeNumber },
+      runs: { about: "the number of runs per measurement (default 5)", value: "COUNT", takes: wholeNumber },
       "image-mb": { about: "the size of the image (default 342)", value: "MB", takes: wholeNumber },
-      "slow-link": { about: "reach the registry with 100 Mbit/s and a round trip of 50 ms" },
+      "slow-link": { about: "limit the registry link to 100 Mbit/s, with a 50 ms round trip" },
       engine: { about: "run only this engine", value: "NAME", takes: oneOf("weft", "docker") },
     },
     example: "weft bench host --parts images --image-mb 3420 --runs 1",

@@ -5,16 +5,16 @@ import { print, printLine } from "./output.ts";
 
 export const takeOverCommand: Command = {
   name: "take-over",
-  summary: "Take this host over from Docker, with its containers, images, volumes and networks",
-  details: `Nothing is copied, and you can go back. Containers are down while Docker stops and Weft starts.
---check changes nothing, and Docker goes on running.`,
+  summary: "Migrate this host from Docker, including its containers, images, volumes and networks",
+  details: `Nothing is copied, and you can roll back. Containers are down while Docker stops and Weft starts.
+--check changes nothing, and Docker keeps running.`,
   options: {
-    check: { about: "only say what will come, what will not and why", excludes: ["back", "finish"] },
+    check: { about: "only report what can and cannot be migrated, and why", excludes: ["back", "finish"] },
     json: { about: "print JSON", requires: ["check"] },
-    leave: { about: "go on even if something cannot come along" },
-    "unlock-key-file": { value: "PATH", about: "a file with the unlock key of a swarm whose managers are locked" },
-    back: { about: "go back to Docker, with the newest files of its containers and volumes", excludes: ["finish"] },
-    finish: { about: "later: make Weft independent of Docker's directories; there is no way back then" },
+    leave: { about: "continue even if something cannot be migrated" },
+    "unlock-key-file": { value: "PATH", about: "a file containing the unlock key of a locked swarm" },
+    back: { about: "roll back to Docker, keeping the latest files in containers and volumes", excludes: ["finish"] },
+    finish: { about: "make Weft independent of Docker's directories; you cannot roll back afterwards" },
   },
   example: "weft take-over --check",
   run: async (given, signal) => {

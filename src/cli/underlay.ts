@@ -5,7 +5,7 @@ import { isPort, portNumber } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
 import { callWeft } from "./weft-api.ts";
 
-const onManager = "Run it on a manager, or name one in DOCKER_HOST.";
+const onManager = "Run it on a manager, or point DOCKER_HOST at one.";
 /** `enable` waits so long for direct paths, so that it shows what will stay. */
 const settle = { looks: 12, apartMs: 500 } as const;
 
@@ -13,18 +13,18 @@ const settle = { looks: 12, apartMs: 500 } as const;
 export const underlayCommands: readonly Command[] = [
   {
     name: "underlay enable",
-    summary: "Connect the swarm's hosts by WireGuard tunnels, so that hosts behind NAT can join",
+    summary: "Connect the swarm's hosts with WireGuard tunnels, so that hosts behind NAT can join",
     details: `${onManager} Containers keep running. Run it again to change an option.`,
     options: {
       port: { value: "PORT", takes: portNumber, about: "the UDP port of the tunnels on all hosts (default 51820)" },
       "fallback-port": {
         value: "PORT",
         takes: { expected: "a port from 1 to 65535, or 0 for none", fits: (text) => text === "0" || isPort(text) },
-        about: "a second port, such as 443, for hosts whose firewall lets only that one out (TCP or UDP)",
+        about: "a second port, such as 443, for hosts whose firewall blocks other outbound ports (TCP or UDP)",
       },
       subnet: { value: "SUBNET", about: "a free IPv4 /16 for the hosts' tunnel addresses (default 198.19.0.0/16)" },
       "allow-partial": {
-        about: "admit both dockerd nodes and nodes behind NAT, although they cannot reach each other",
+        about: "allow both dockerd nodes and nodes behind NAT, although they cannot reach each other",
       },
     },
     example: "weft underlay enable",
@@ -52,7 +52,7 @@ export const underlayCommands: readonly Command[] = [
   {
     name: "underlay status",
     summary: "Show the path, latency and MTU between each pair of hosts",
-    details: "A manager shows all pairs, a worker its own.",
+    details: "A manager shows all pairs; a worker shows only its own.",
     options: { json: { about: "print JSON" } },
     example: "weft underlay status",
     run: async ({ has }, signal) => {
@@ -63,8 +63,8 @@ export const underlayCommands: readonly Command[] = [
   },
   {
     name: "underlay disable",
-    summary: "Remove the tunnels, so that hosts talk to each other directly",
-    details: `${onManager} It is refused while a node is behind NAT.`,
+    summary: "Remove the tunnels, so that hosts connect directly",
+    details: `${onManager} It fails if any node is behind NAT.`,
     example: "weft underlay disable",
     run: async (_given, signal) => {
       await callWeft("POST /weft/underlay/disable", {}, signal);

@@ -6,7 +6,7 @@ import type { Command } from "./command.ts";
 import { print, printLine, table } from "./output.ts";
 import { callWeft, noTimeout } from "./weft-api.ts";
 
-const onManager = "Run it on a manager, or name one in DOCKER_HOST.";
+const onManager = "Run it on a manager, or point DOCKER_HOST at one.";
 const volume = { name: "VOLUME", about: "the name that weft volume ls shows" };
 const service = { value: "NAME", about: "only for this service (default: all that use the volume)" };
 
@@ -27,11 +27,13 @@ export const volumeCommands: readonly Command[] = [
   {
     name: "volume move",
     summary: "Move a volume and the services that use it to another node",
-    details: `The services stop only for the last changes. The old copy is kept under another name. The move goes on if this command is interrupted; to cancel it, name the node that has the volume. ${onManager}`,
-    takes: [volume, { name: "NODE", about: "the node that gets it" }],
+    details: `The services stop only for the final sync. The old copy is renamed and kept. If you interrupt this command, the move
+continues. To cancel it, specify the node that has the volume.
+${onManager}`,
+    takes: [volume, { name: "NODE", about: "the destination node" }],
     options: {
-      service: { value: "NAME", about: "move the copy of this service, if several nodes have one" },
-      detach: { about: "do not wait for the end" },
+      service: { value: "NAME", about: "move this service's copy, if several nodes have one" },
+      detach: { about: "do not wait for the move to finish" },
       json: { about: "print JSON" },
     },
     example: "weft volume move shop_data host3",
@@ -47,7 +49,7 @@ export const volumeCommands: readonly Command[] = [
   },
   {
     name: "volume use",
-    summary: "Choose the node whose copy of a volume has the data",
+    summary: "Choose which node's copy of a volume to use",
     details: `New tasks start on that node. No file is copied or deleted. ${onManager}`,
     takes: [volume, { name: "NODE", about: "a node that has a volume of that name" }],
     options: { service },
@@ -65,8 +67,8 @@ export const volumeCommands: readonly Command[] = [
   },
   {
     name: "volume start-empty",
-    summary: "Let tasks that wait for a volume start with an empty one on another node",
-    details: `The old files are not deleted, and weft volume use returns to them. ${onManager}`,
+    summary: "Start tasks that are waiting for a volume on another node, with an empty one",
+    details: `The old files are kept, and weft volume use switches back to them. ${onManager}`,
     takes: [volume],
     options: { service },
     example: "weft volume start-empty shop_data",

@@ -10,7 +10,7 @@ export function helpText(): string {
     "Usage:  weftd [OPTIONS]",
     "",
     "The network engine for containers on many Linux hosts, driven by the docker command.",
-    "Takes dockerd's options. [no effect]: accepted and ignored. [not supported]: weftd refuses to start with it.",
+    "Accepts dockerd's options. [no effect]: accepted and ignored. [not supported]: weftd refuses to start with it.",
     "",
     "Options:",
     ...lines,

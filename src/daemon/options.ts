@@ -94,7 +94,7 @@ export const options: readonly Option[] = [
     key: undefined,
     fallback: "/etc/docker/daemon.json",
   }),
-  option("containerd", "text", "containerd grpc address; without it weftd starts one of its own", done),
+  option("containerd", "text", "containerd grpc address; by default, weftd starts its own", done),
   option("containerd-namespace", "text", "Containerd namespace to use", done, { fallback: "moby" }),
   option(
     "containerd-plugins-namespace",
@@ -294,7 +294,7 @@ export const options: readonly Option[] = [
   ),
   option("api-cors-header", "text", "Set CORS headers in the Engine API", ignored("use a proxy that sets them")),
   option("cluster-advertise", "text", "Address or interface name to advertise", done),
-  option("cluster-store", "text", "Consul or etcd that hosts without a swarm share their networks in", done),
+  option("cluster-store", "text", "Consul or etcd URL for sharing networks without a swarm", done),
   option("cluster-store-opt", "map", "Set cluster store options", done, { key: "cluster-store-opts" }),
   option("graph", "text", "Root directory of persistent state; the old name of --data-root", done, { short: "g" }),
   option("oom-score-adjust", "integer", "Set the oom_score_adj for the daemon", done, { fallback: "0" }),
@@ -303,16 +303,11 @@ export const options: readonly Option[] = [
     key: undefined,
   }),
   // These are Weft's own options.
-  option(
-    "published-ports-obey-input",
-    "flag",
-    "Let the host's own input rules decide who reaches published ports",
-    done,
-  ),
+  option("published-ports-obey-input", "flag", "Apply the host's input firewall rules to published ports", done),
   option(
     "insecure-tcp-without-tls",
     "flag",
-    "Serve the API on tcp:// without TLS: everybody who reaches the port is root on this host",
+    "Serve the API on tcp:// without TLS: anyone who can reach the port gets root on this host",
     done,
   ),
 ];

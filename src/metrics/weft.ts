@@ -161,9 +161,9 @@ export class WeftMetrics {
   #sampleLoad({ load }: HostSummary): void {
     const set = (name: string, help: string, value: number | undefined) =>
       this.#set(name, `${help}, in the last minute`, value === undefined ? [] : [[{}, value]]);
-    set("weft_cpu_pressure_ratio", "Part of the time in which a process waited for a processor", load.cpuPressure);
+    set("weft_cpu_pressure_ratio", "Fraction of time that a process waited for a CPU", load.cpuPressure);
     set("weft_cpu_steal_ratio", "Part of the processors' time that the hypervisor withheld", load.cpuSteal);
-    set("weft_io_pressure_ratio", "Part of the time in which all work waited for a disk", load.ioPressure);
+    set("weft_io_pressure_ratio", "Fraction of time that all work waited for a disk", load.ioPressure);
     set("weft_store_slowest_write_seconds", "The longest write of weftd's store", load.slowestWriteMs / 1000);
   }
 

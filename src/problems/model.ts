@@ -1,9 +1,9 @@
 /** The doctor's codes for the problems that this module finds. */
 export const workloadCauses = {
   WEFT610: "a service runs fewer tasks than it should",
-  WEFT611: "the tasks of a service keep failing",
-  WEFT612: "an update or rollback of a service is paused",
-  WEFT613: "a task of a job has failed",
+  WEFT611: "a service's tasks keep failing",
+  WEFT612: "a service's update or rollback is paused",
+  WEFT613: "a job's task has failed",
   WEFT614: "a container is unhealthy",
   WEFT615: "a container keeps restarting",
 } as const;

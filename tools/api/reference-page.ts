@@ -26,18 +26,18 @@ export function apiPage(): string {
     .map(([code, status]) => `| \`${code}\` | ${status} |`);
   return `# Weft's own API
 
-The \`weft\` command and the dashboard use these routes, and so can your programs. weftd serves them beside Docker's API,
-on the same sockets and with the same rights. Routes about the whole swarm need a manager. Send JSON with
-\`Content-Type: application/json\`. This page and [openapi.yaml](openapi.yaml) are made from \`src/api/contract\`.
+The \`weft\` command and the dashboard use these routes, and so can your programs. weftd serves them alongside Docker's API,
+on the same sockets and with the same permissions. Swarm-wide routes require a manager. Send JSON with
+\`Content-Type: application/json\`. This page and [openapi.yaml](openapi.yaml) are generated from \`src/api/contract\`.
 
     sudo curl --unix-socket /run/weft/docker.sock http://localhost/weft/doctor
 
-Released routes and fields stay. Later releases may add fields and values, so accept those that you do not know.
+Released routes and fields are stable. Later releases may add fields and values, so tolerate unknown ones.
 
 ## Errors
 
 An error is \`{"message": "…", "code": "not-found"}\`. Programs should read the code, because messages may change.
-There is no code if the daemon does not know the route (status 404), or is of release 0.2.0 or older.
+There is no code if the daemon does not know the route (status 404), or is version 0.2.0 or older.
 
 | code | status |
 |---|---|

@@ -4,16 +4,15 @@ import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const addressStatus = namedObject("AddressStatus", {
   address: z.string(),
-  link: z
-    .string()
-    .optional()
-    .describe("The interface that gets the address. By default it is the one whose subnet contains the address."),
+  link: z.string().optional().describe("The interface for the address. Defaults to the one whose subnet contains it."),
   program: z
     .string()
     .optional()
-    .describe("The program that a node runs when it takes the address. Only nodes that have it can hold the address."),
+    .describe(
+      "The program that a node runs when it acquires the address. Only nodes that have it can hold the address.",
+    ),
   holder: z.string().nullable().describe("Null if no node holds it, or one is still running its program."),
-  standby: z.array(z.string()).describe("The nodes that would take it over."),
+  standby: z.array(z.string()).describe("The nodes that it can fail over to."),
   unable: z.array(z.object({ node: z.string(), reason: z.string() })),
 });
 export type AddressStatus = JsonOf<typeof addressStatus>;

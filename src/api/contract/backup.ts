@@ -24,7 +24,7 @@ const backupContents = namedObject("BackupContents", {
       parent: z
         .string()
         .describe(
-          "The name of the image snapshot below the container's files. It is empty if the image is gone; then the backup has all of the container's files.",
+          "The image snapshot under the container's files. Empty if the image is missing; the backup then contains all the container's files.",
         ),
       bytes: z.number().describe("The size of the files that the container has changed, as a tar."),
     }),
@@ -34,7 +34,7 @@ const backupContents = namedObject("BackupContents", {
       id: z.string(),
       names: z.array(z.string()),
       digests: z.array(z.string()).describe("The names in registries, such as `name@sha256:…`."),
-      isWhole: z.boolean().describe("Whether the backup has the layers of the image."),
+      isWhole: z.boolean().describe("Whether the backup includes the image's layers."),
       bytes: z.number().describe("The image's size on disk."),
     }),
   ),
@@ -54,7 +54,7 @@ export type BackupContents = JsonOf<typeof backupContents>;
 
 const restoreReport = namedObject("RestoreReport", {
   contents: backupContents,
-  warnings: z.array(z.string()).describe("The things that could not be restored, described for a person."),
+  warnings: z.array(z.string()).describe("What could not be restored, in human-readable form."),
 });
 
 const volumeRestoreReport = namedObject("VolumeRestoreReport", {
@@ -69,12 +69,12 @@ const keyHeader = z.object({
 
 export const backupOperations = {
   "POST /weft/backup": {
-    summary: "Make a backup of this host",
+    summary: "Back up this host",
     body: backupBody,
     stream: "file",
-    responseHeaders: z.object({ "Weft-Backup": z.string().describe("The id of the backup.") }),
+    responseHeaders: z.object({ "Weft-Backup": z.string().describe("The ID of the backup.") }),
   },
-  "GET /weft/backup/{id}": { summary: "Show the contents of a backup that was just made", response: backupContents },
+  "GET /weft/backup/{id}": { summary: "Show the contents of a backup that was just created", response: backupContents },
   "POST /weft/backup/read": {
     summary: "Check a backup and show its contents",
     upload: true,
@@ -82,7 +82,7 @@ export const backupOperations = {
     response: backupContents,
   },
   "GET /weft/restore": {
-    summary: "List what keeps a backup from being restored on this host",
+    summary: "List the objects that prevent a restore on this host",
     response: z.object({ occupants: z.array(z.string()) }),
   },
   "POST /weft/restore": {

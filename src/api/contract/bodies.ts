@@ -31,13 +31,13 @@ const authorityBody = z.object({
   dnsProvider: z
     .object({
       name: z.string(),
-      secret: z.string().min(1).describe("The name of the secret with lines NAME=value."),
+      secret: z.string().min(1).describe("The name of the secret with NAME=value lines."),
       resolvers: z.array(z.string()).max(10).default([]),
     })
     .nullable()
     .optional()
     .describe("Writes DNS records with lego; null for none."),
-  challenge: z.enum(["http", "dns"]).optional().describe("How the authority checks names without `*`."),
+  challenge: z.enum(["http", "dns"]).optional().describe("How the CA validates non-wildcard names."),
   binding: z
     .object({ keyId: z.string().regex(/^\S{1,500}$/), macKey: z.string().regex(/^[\w-]{1,1000}={0,2}$/) })
     .optional(),
@@ -54,9 +54,9 @@ export const httpSettingsBody = z.object({
     .array(z.object({ name: z.string(), text: z.string() }))
     .max(200)
     .exactOptional()
-    .describe("Traefik's static settings and the files of its file provider. Names end with `.yml` or `.toml`."),
+    .describe("Traefik's static configuration and file provider files. Names end with `.yml` or `.toml`."),
   httpsPort: fields.httpsPort.exactOptional(),
-  entryPoints: fields.entryPoints.exactOptional().describe("The ports by the names that Traefik's labels use."),
+  entryPoints: fields.entryPoints.exactOptional().describe("The port of each entry point in Traefik's labels."),
   authority: authorityBody.nullable().optional().describe("The ACME server and account; null for no certificates."),
   trusted: fields.trusted.exactOptional(),
 });
@@ -97,5 +97,5 @@ export const underlayBody = z.object({
 export const volumeBody = z.strictObject({ name: z.string().min(1), service: z.string().min(1).optional() });
 export const useVolumeBody = volumeBody.extend({ node: z.string().min(1) });
 export const moveVolumeBody = useVolumeBody.extend({
-  detach: z.boolean().optional().describe("Respond when the move has begun, not when it has ended."),
+  detach: z.boolean().optional().describe("Respond as soon as the move starts."),
 });

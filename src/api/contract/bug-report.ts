@@ -14,7 +14,7 @@ const bugReport = namedObject("BugReport", {
     kernelVersion: z.string(),
     operatingSystem: z.string(),
     osVersion: z.string(),
-    architecture: z.string().describe("Docker's name for the processor, for `version`: amd64, arm64."),
+    architecture: z.string().describe("Docker's name for the CPU architecture, for `version`: amd64, arm64."),
     machine: z.string().describe("The name that `uname -m` prints, for `info`: x86_64, aarch64."),
     cpus: z.number(),
     memoryBytes: z.number(),
@@ -118,5 +118,5 @@ const bugReport = namedObject("BugReport", {
 });
 
 export const bugReportOperations = {
-  "GET /weft/bugreport": { summary: "Collect facts for the maintainers, without secrets", response: bugReport },
+  "GET /weft/bugreport": { summary: "Collect diagnostics for a bug report, without secrets", response: bugReport },
 } satisfies Operations;

@@ -10,12 +10,12 @@ export type VersionReport = JsonOf<typeof versionReport>;
 
 export const dataOperations = {
   "POST /weft/secrets/{id}/data": {
-    summary: "Replace the data of a secret, given by name or id",
+    summary: "Replace the data of a secret, by name or ID",
     body: dataBody,
     response: versionReport,
   },
   "POST /weft/configs/{id}/data": {
-    summary: "Replace the data of a config, given by name or id",
+    summary: "Replace the data of a config, by name or ID",
     body: dataBody,
     response: versionReport,
   },

@@ -5,19 +5,19 @@ const finding = namedObject("Finding", {
   code: z.string().describe("A code such as `WEFT101`, which stays the same in all releases."),
   severity: z
     .enum(["error", "warning"])
-    .describe("`error`: traffic or the swarm suffers now. `warning`: it will suffer, or may."),
+    .describe("`error`: traffic or the swarm is affected now. `warning`: it may be affected later."),
   what: z.string().describe("One sentence with the names of hosts and containers."),
-  evidence: z.array(z.string()).describe("The facts that prove it, one on each line."),
-  remedy: z.string().describe("A command or setting that cures it."),
+  evidence: z.array(z.string()).describe("The evidence, one fact per line."),
+  remedy: z.string().describe("A command or setting that fixes it."),
   node: z.string().describe("The host where the cause is."),
-  network: z.string().optional().describe("The name of the network that suffers, if it is a single one."),
+  network: z.string().optional().describe("The affected network, if there is only one."),
 });
 export type Finding = JsonOf<typeof finding>;
 
 const check = namedObject("Check", {
   name: z.string(),
   outcome: z.enum(["ok", "problem", "untested"]),
-  detail: z.string().describe("Reports what the check saw, or why it could test nothing."),
+  detail: z.string().describe("What the check found, or why it could not run."),
 });
 export type Check = JsonOf<typeof check>;
 
@@ -42,28 +42,28 @@ const pathReport = namedObject("PathReport", {
     .string()
     .nullable()
     .describe(
-      "The reason why no packets could be sent between them although they should. If this is set, missing findings do not mean that all is well.",
+      "Why no test packets could be sent. If this is set, an empty `findings` does not mean that the path works.",
     ),
 });
 export type PathReport = JsonOf<typeof pathReport>;
 
 export const doctorOperations = {
   "GET /weft/doctor": {
-    summary: "Find out what is wrong on this host",
+    summary: "Diagnose problems on this host",
     query: z.object({
-      check: z.array(z.string()).optional().describe("Make only these checks. Repeat the parameter for each."),
+      check: z.array(z.string()).optional().describe("Run only these checks. Repeat the parameter for each."),
     }),
     response: doctorReport,
   },
   "GET /weft/doctor/production": {
-    summary: "List the open items of the production checklist",
+    summary: "List unmet items of the production checklist",
     response: doctorReport,
   },
   "GET /weft/doctor/path": {
-    summary: "Find out why one container cannot reach another",
+    summary: "Diagnose why one container cannot reach another",
     query: z.object({
-      from: z.string().describe("The container, task or service that connects."),
-      to: z.string().describe("The one that it calls."),
+      from: z.string().describe("The source container, task or service."),
+      to: z.string().describe("The destination."),
       port: z.number().optional().describe("Test only this TCP port."),
     }),
     response: pathReport,

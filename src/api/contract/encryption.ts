@@ -18,7 +18,7 @@ const encryptionResponsePeer = namedObject("EncryptionResponsePeer", {
 export type EncryptionResponsePeer = JsonOf<typeof encryptionResponsePeer>;
 
 export const encryptionResponse = namedObject("EncryptionResponse", {
-  fault: z.string().nullable().describe("The reason why this host cannot encrypt; null if it can."),
+  fault: z.string().nullable().describe("Why this host cannot encrypt; null if it can."),
   keyTags: z.array(z.number()).describe("The tags of the keys, oldest first. The second key is used for sending."),
   keysAgeS: z.number().nullable().describe("The number of seconds since the keys arrived; null: never."),
   networks: z.array(
@@ -48,7 +48,7 @@ const keyRotationReport = namedObject("KeyRotationReport", {
   encryption: keyTags,
   told: z
     .array(z.string())
-    .describe("The host names of nodes that have the new keys. `away` has those that get them when they return."),
+    .describe("The nodes that have the new keys, by host name. Those in `away` get them when they reconnect."),
   away: z.array(z.string()),
 });
 export type KeyRotationReport = JsonOf<typeof keyRotationReport>;
@@ -56,7 +56,7 @@ export type KeyRotationReport = JsonOf<typeof keyRotationReport>;
 export const encryptionOperations = {
   "GET /weft/encryption": { summary: "Show the state of this host's encrypted networks", response: encryptionResponse },
   "POST /weft/rotate-keys": {
-    summary: "Replace the keys for gossip and for encrypted networks",
+    summary: "Rotate the keys for gossip and encrypted networks",
     response: keyRotationReport,
   },
 } satisfies Operations;

@@ -15,12 +15,12 @@ const portReport = namedObject("PortReport", {
   network: z.string(),
   target: z.string().describe("The container's address, such as `172.17.0.2:80`."),
   reach: z.array(reach),
-  warnings: z.array(z.string()).describe("Facts that an administrator may not expect."),
+  warnings: z.array(z.string()).describe("Behaviour that an administrator may not expect."),
   taken: z
     .string()
     .optional()
     .describe(
-      "Set if another program has the port, so that it is not published, or not everywhere on this host. The text is the reason if it is known.",
+      "Set if another program uses the port, so that it is unpublished or only partly published. Contains the reason, if known.",
     ),
 });
 export type PortReport = JsonOf<typeof portReport>;
@@ -31,11 +31,11 @@ const passedChain = namedObject("PassedChain", {
   name: z
     .string()
     .describe("The chain's name, such as `nft inet firewalld filter_FORWARD` or `iptables-legacy filter FORWARD`."),
-  policy: z.enum(["accept", "drop"]).describe("The fate of packets that no rule names."),
+  policy: z.enum(["accept", "drop"]).describe("The verdict for packets that match no rule."),
   hasOurRule: z
     .boolean()
-    .describe("For forward chains: whether a rule of ours accepts what Weft allows before others see it."),
-  opening: z.string().optional().describe("The command that adds such a rule; absent if weftd adds it by itself."),
+    .describe("For forward chains: whether a Weft rule accepts allowed traffic ahead of the other rules."),
+  opening: z.string().optional().describe("The command that adds such a rule; absent if weftd adds it automatically."),
   isEmpty: z.boolean(),
 });
 
@@ -45,7 +45,7 @@ export const firewallReport = namedObject("FirewallReport", {
   userRules: z.number(),
   obeysInput: z.boolean(),
   directRouting: z.boolean(),
-  notes: z.array(z.string()).describe("Further facts that an administrator should know."),
+  notes: z.array(z.string()).describe("Additional notes for the administrator."),
   tunnels: hostTunnels.optional().describe("Absent if the host has no tunnels."),
 });
 export type FirewallReport = JsonOf<typeof firewallReport>;

@@ -5,7 +5,7 @@ const flowEnd = namedObject("FlowEnd", {
   kind: z
     .enum(["address", "client", "container", "domain", "host", "many", "service"])
     .describe(
-      "`client` is a caller that is no container, `domain` the name by which a container found an address, and `many` stands for all peers that did not fit into the log.",
+      "`client` is a source that is not a container, `domain` a name that a container resolved, and `many` all peers that did not fit in the log.",
     ),
   name: z.string(),
   stack: z.string().optional().describe("The stack or Compose project, and the service's name in it."),
@@ -13,9 +13,12 @@ const flowEnd = namedObject("FlowEnd", {
   addressClass: z
     .enum(["host", "private", "internet", "special"])
     .optional()
-    .describe("Set for a callee outside the caller's networks."),
-  aliases: z.array(z.string()).optional().describe("The other names for which the caller got the same address."),
-  mayHaveName: z.boolean().optional().describe("Set for an address if some lookups of the caller are not known."),
+    .describe("Set for a destination outside the source's networks."),
+  aliases: z.array(z.string()).optional().describe("Other names that the source resolved to the same address."),
+  mayHaveName: z
+    .boolean()
+    .optional()
+    .describe("Set for an address if some of the source's DNS lookups were not recorded."),
 });
 export type FlowEnd = JsonOf<typeof flowEnd>;
 
@@ -24,11 +27,11 @@ export const flow = namedObject("Flow", {
   to: flowEnd,
   protocol: z
     .string()
-    .describe("`tcp`, `udp`, `sctp`, `icmp` or a number; `dns` for a lookup; empty if the row stands for several."),
+    .describe("`tcp`, `udp`, `sctp`, `icmp` or a number; `dns` for a lookup; empty if the row combines several."),
   port: z.number().describe("0 if there is none."),
   side: z
     .enum(["clients", "from", "to"])
-    .describe("The label that gave the verdict: `weft.allow.to`, `.from` or `.clients`."),
+    .describe("The label that decided the verdict: `weft.allow.to`, `.from` or `.clients`."),
   verdict: z
     .enum(["allowed", "audited", "refused", "unknown"])
     .describe("`unknown` marks connections whose records were dropped."),
@@ -46,12 +49,12 @@ export type FlowsReport = JsonOf<typeof flowsReport>;
 
 export const flowsOperations = {
   "GET /weft/flows": {
-    summary: "List who has called whom",
+    summary: "List allowed and denied connections",
     query: z.object({
-      name: z.string().optional().describe("A service, container, stack or outside host."),
-      since: z.string().optional().describe("Only flows seen since this time: RFC 3339, or seconds since 1970."),
-      refused: z.boolean().optional().describe("Only flows that were refused, or would be without audit mode."),
-      follow: z.boolean().optional().describe("Stream new flows, with one report in each line."),
+      name: z.string().optional().describe("A service, container, stack or external host."),
+      since: z.string().optional().describe("Only flows seen since this time: RFC 3339 or Unix time."),
+      refused: z.boolean().optional().describe("Only denied flows, including those that audit mode let through."),
+      follow: z.boolean().optional().describe("Stream new flows, one report per line."),
     }),
     response: flowsReport,
   },

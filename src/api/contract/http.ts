@@ -13,7 +13,7 @@ const routeReport = namedObject("RouteReport", {
   faultCode: z
     .string()
     .optional()
-    .describe("`unknown-entry-point`, or empty for faults without a code. Release 0.2.0 does not send it."),
+    .describe("`unknown-entry-point`, or empty for errors without a code. Release 0.2.0 does not send it."),
 });
 
 const routeEffect = namedObject("RouteEffect", {
@@ -36,17 +36,17 @@ const httpStatus = namedObject("HttpStatus", {
   nodes: z.array(z.object({ name: z.string(), isServing: z.boolean(), fault: z.string() })),
   pending: z
     .array(z.object({ command: z.string(), ...effects }))
-    .describe("The routes that an upgrade has left as they were, with the command that changes them."),
+    .describe("The routes that an upgrade left unchanged, with the command to update them."),
 });
 export type HttpStatus = JsonOf<typeof httpStatus>;
 
 const httpEnabled = namedObject("HttpEnabled", {
   httpPort: z.number(),
-  withTraefik: z.array(z.string()).describe("The services whose routes are in Traefik's labels, which are not read."),
+  withTraefik: z.array(z.string()).describe("Services that have Traefik labels, while reading them is disabled."),
   unable: z.array(z.string()).describe("The names of nodes that cannot run a proxy."),
   untrusted: z
     .array(z.string())
-    .describe("The ids of nodes that could run one, but are not trusted with the certificates' keys."),
+    .describe("The IDs of nodes that could run one, but are not trusted with the certificates' keys."),
   ...effects,
 });
 export type HttpEnabled = JsonOf<typeof httpEnabled>;
@@ -54,14 +54,14 @@ export type HttpEnabled = JsonOf<typeof httpEnabled>;
 export const httpOperations = {
   "GET /weft/http": { summary: "List the HTTP routes and proxies", response: httpStatus },
   "POST /weft/http/enable": {
-    summary: "Switch HTTP routing on, or change the settings that are given",
+    summary: "Enable HTTP routing, or change its settings",
     body: httpClusterBody.extend(httpSettingsBody.shape),
     response: httpEnabled,
   },
   "POST /weft/http/preview": {
-    summary: "List what enabling with these settings would do to each route",
+    summary: "Preview how these settings would affect each route",
     body: httpClusterBody.extend(httpSettingsBody.shape),
     response: httpPreview,
   },
-  "POST /weft/http/disable": { summary: "Switch HTTP routing off", body: httpClusterBody, response: z.object({}) },
+  "POST /weft/http/disable": { summary: "Disable HTTP routing", body: httpClusterBody, response: z.object({}) },
 } satisfies Operations;

@@ -7,21 +7,21 @@ const gatewayStatus = namedObject("GatewayStatus", {
     .enum(["absent", "failed", "ready", "starting", "unreachable"])
     .describe("`unreachable`: the node has not responded, and `error` says why."),
   hostname: z.string(),
-  endpoint: z.string().describe("The `host:port` in the peer's file."),
-  error: z.string().describe("Why it has failed."),
+  endpoint: z.string().describe("The `host:port` in the peer's configuration file."),
+  error: z.string().describe("Why it failed."),
   lastContactMs: z
     .number()
     .nullable()
     .describe(
-      "The time since the last handshake, of which a connected peer makes one every two minutes; null if it made none.",
+      "The time since the last handshake; null if there was none. A connected peer makes one every two minutes.",
     ),
-  from: z.string().describe("The address and port from which the peer's packets came last."),
+  from: z.string().describe("The peer's latest source address and port."),
 });
 export type GatewayStatus = JsonOf<typeof gatewayStatus>;
 
 const peerStatus = namedObject("PeerStatus", {
   name: z.string(),
-  networks: z.array(z.string()).describe("Their names, with ` (removed)` after those that are gone."),
+  networks: z.array(z.string()).describe("Their names, with ` (removed)` after deleted ones."),
   gateways: z.array(gatewayStatus),
 });
 export type PeerStatus = JsonOf<typeof peerStatus>;

@@ -6,7 +6,7 @@ import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 const listedRules = namedObject("ListedRules", {
   side: z.enum(["clients", "from", "to"]),
   list: z.string(),
-  note: z.string().describe("Empty for its own label. Otherwise `default`, or the network on which the list holds."),
+  note: z.string().describe("Empty for its own label. Otherwise `default`, or the network where the list applies."),
 });
 
 const policyEntry = namedObject("PolicyEntry", {
@@ -16,7 +16,7 @@ const policyEntry = namedObject("PolicyEntry", {
   state: z.enum(["audited", "enforced", "open"]),
   isLocked: z.boolean().describe("Whether a lock keeps its rules in force."),
   rules: z.array(listedRules),
-  refusedConnections: z.number().describe("All refused connections, also those that `refusals` leaves out."),
+  refusedConnections: z.number().describe("All denied connections, including those omitted from `refusals`."),
   warnings: z.array(z.string()),
   refusals: z.array(flow),
 });
@@ -33,7 +33,7 @@ const policyNodeStatus = namedObject("PolicyNodeStatus", {
   node: z.string(),
   state: z
     .enum(["behind", "enforcing", "unable"])
-    .describe("`unable`: the node cannot enforce policy, so it runs nothing that rules concern."),
+    .describe("`unable`: the node cannot enforce policy, so it runs nothing that rules apply to."),
   reason: z.string(),
 });
 export type PolicyNodeStatus = JsonOf<typeof policyNodeStatus>;
@@ -85,26 +85,26 @@ const suggestedLabels = namedObject("SuggestedLabels", {
 const suggestion = namedObject("Suggestion", {
   members: z.array(suggestedLabels),
   sinceMs: z.number().optional().describe("When the first flow was recorded; absent if there is none."),
-  gaps: z.array(z.string()).describe("Why the rules may lack something that has happened."),
+  gaps: z.array(z.string()).describe("Why the rules may miss some traffic."),
   unwatched: z.array(z.string()).optional().describe("Members whose flows are not recorded. They get no labels."),
   notes: z.array(z.string()).optional().describe("Remarks on the suggested rules."),
 });
 export type Suggestion = JsonOf<typeof suggestion>;
 
 const suggestionQuery = z.object({
-  name: z.string().describe("A stack, service, compose project or container."),
-  since: z.string().optional().describe("Only flows seen since this time: RFC 3339, or seconds since 1970."),
+  name: z.string().describe("A stack, service, Compose project or container."),
+  since: z.string().optional().describe("Only flows seen since this time: RFC 3339 or Unix time."),
 });
 
 export const policyOperations = {
   "GET /weft/policy": {
-    summary: "List services and containers with their rules and refusals",
+    summary: "List services and containers with their rules and denied connections",
     query: z.object({
-      name: z.string().optional().describe("A stack, service, compose project or container."),
+      name: z.string().optional().describe("A stack, service, Compose project or container."),
       since: z
         .string()
         .optional()
-        .describe("Only flows seen since this time: RFC 3339, or seconds since 1970. By default the last hour."),
+        .describe("Only flows seen since this time: RFC 3339 or Unix time. By default the last hour."),
     }),
     response: policyList,
   },
@@ -114,17 +114,17 @@ export const policyOperations = {
     response: networkReport,
   },
   "POST /weft/policy/lock": {
-    summary: "Refuse changes that would open a service of a stack",
+    summary: "Reject changes that would leave a stack's services unprotected",
     body: nameBody,
     response: lockReport,
   },
-  "POST /weft/policy/unlock": { summary: "Remove the lock of a stack", body: nameBody, response: lockReport },
+  "POST /weft/policy/unlock": { summary: "Unlock a stack", body: nameBody, response: lockReport },
   "GET /weft/policy/status": {
-    summary: "Wait until every node enforces the present rules",
+    summary: "Wait until every node enforces the current rules",
     response: z.object({ nodes: z.array(policyNodeStatus) }),
   },
   "GET /weft/policy/check": {
-    summary: "Say whether the rules allow a connection",
+    summary: "Check whether the rules allow a connection",
     query: z.object({
       from: z.string().describe("A service, container or address."),
       to: z.string().describe("A service, container, DNS name or address."),

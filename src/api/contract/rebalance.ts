@@ -13,13 +13,13 @@ const rebalanceMove = namedObject("RebalanceMove", {
 
 const rebalanceReport = namedObject("RebalanceReport", {
   moves: z.array(rebalanceMove),
-  skipped: z.array(z.object({ service: z.string(), why: z.string() })).describe("Services that are left as they are."),
+  skipped: z.array(z.object({ service: z.string(), why: z.string() })).describe("Services that are left unchanged."),
 });
 export type RebalanceReport = JsonOf<typeof rebalanceReport>;
 
 export const rebalanceOperations = {
   "POST /weft/rebalance": {
-    summary: "Spread the tasks of services over the nodes again",
+    summary: "Rebalance service tasks across nodes",
     body: rebalanceBody,
     response: rebalanceReport,
   },

@@ -10,14 +10,14 @@ const registryLogin = namedObject("RegistryLogin", {
 export type RegistryLogin = JsonOf<typeof registryLogin>;
 
 export const registryOperations = {
-  "GET /weft/registries": { summary: "List the stored registry logins", response: z.array(registryLogin) },
+  "GET /weft/registries": { summary: "List stored registry credentials", response: z.array(registryLogin) },
   "POST /weft/registries": {
-    summary: "Check a registry login and store it",
+    summary: "Verify and store registry credentials",
     body: loginBody,
     response: z.object({ server: z.string() }),
   },
   "POST /weft/registries/remove": {
-    summary: "Delete a registry login",
+    summary: "Delete registry credentials",
     body: logoutBody,
     response: z.object({ server: z.string() }),
   },

@@ -17,9 +17,13 @@ const listedTask = namedObject("ListedTask", {
   slot: z.number().nullable().describe("null in a global service."),
   node: z.string().nullable(),
   containerId: z.string().nullable(),
-  state: z.string().describe("As in Docker's API, such as `pending` or `running`. A node that is down has left it so."),
-  isStopping: z.boolean().describe("Whether the managers want it to end."),
-  usage: taskUsage.nullable().describe("null unless it was requested, the container runs, and its node has answered."),
+  state: z
+    .string()
+    .describe("As in Docker's API, such as `pending` or `running`. If the node is down, the last known state."),
+  isStopping: z.boolean().describe("Whether the managers have asked it to stop."),
+  usage: taskUsage
+    .nullable()
+    .describe("null unless it was requested, the container is running, and its node responded."),
 });
 export type ListedTask = JsonOf<typeof listedTask>;
 
@@ -30,8 +34,8 @@ export const taskOperations = {
   "GET /weft/tasks": {
     summary: "List the tasks that have not ended",
     query: z.object({
-      name: z.string().optional().describe("A stack, a service, a slot such as `web.2`, or a task's name or id."),
-      usage: z.boolean().optional().describe("Ask the nodes for health, CPU and memory."),
+      name: z.string().optional().describe("A stack, a service, a slot such as `web.2`, or a task name or ID."),
+      usage: z.boolean().optional().describe("Include health, CPU and memory."),
     }),
     response: tasksReport,
   },

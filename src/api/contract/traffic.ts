@@ -3,8 +3,8 @@ import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const trafficFlow = namedObject("TrafficFlow", {
   peer: z.string().describe("The address as the containers see it. For a service it is often its virtual IP."),
-  port: z.number().describe("The port of the side that serves."),
-  isServed: z.boolean().describe("Whether the owner is the side that serves."),
+  port: z.number().describe("The server's port."),
+  isServed: z.boolean().describe("Whether the owner is the server."),
   open: z.number().describe("The number of open connections."),
   ended: z.number().describe("Those that ended within the last minute."),
   silent: z.number().describe("Those that get no response."),
@@ -14,7 +14,7 @@ const trafficFlow = namedObject("TrafficFlow", {
 export type TrafficFlow = JsonOf<typeof trafficFlow>;
 
 const trafficRow = namedObject("TrafficRow", {
-  owner: z.string().describe("The id of the service or of the plain container."),
+  owner: z.string().describe("The ID of the service or standalone container."),
   network: z.string(),
   received: z.number().describe("Bytes per second, like `sent`."),
   sent: z.number(),

@@ -6,17 +6,14 @@ const peerReport = namedObject("PeerReport", {
   nodeId: z.string(),
   name: z.string(),
   address: z.string().describe("The address by which overlays know the peer's host."),
-  isDown: z.boolean().describe("Whether the managers say that the node is down."),
+  isDown: z.boolean().describe("Whether the managers report the node as down."),
   path: z.enum(["direct", "none", "relayed", "tcp"]),
   via: z.string().describe("The endpoint of a direct path, or the name of the relay."),
   latencyMs: z
     .number()
     .nullable()
-    .describe("The time there and back, including that of both weftd; null without a path."),
-  mtuBytes: z
-    .number()
-    .nullable()
-    .describe("The largest packet of a container, after VXLAN has taken its part; null without a path."),
+    .describe("The round-trip time, including processing in both daemons; null without a path."),
+  mtuBytes: z.number().nullable().describe("The MTU for containers, after VXLAN overhead; null without a path."),
   lastContactMs: z.number().nullable().describe("The time since the last response; null if this process has had none."),
   tried: z.array(z.string()).describe("The endpoints and the names of the relays that are tried."),
   relays: z.array(z.string()),
@@ -27,10 +24,10 @@ export const hostTunnels = namedObject("HostTunnels", {
   device: z.string(),
   runsIn: z.enum(["kernel", "wireguard-go"]).nullable().describe("Null while the device does not work."),
   fault: z.string().describe("Why the device does not work; empty if it does."),
-  address: z.string().describe("The host's tunnel address; empty until the managers have given it one."),
+  address: z.string().describe("The host's tunnel address; empty until the managers assign one."),
   port: z.number(),
   isRelay: z.boolean(),
-  isClosed: z.boolean().describe("Whether VXLAN packets that come from outside the tunnels are dropped."),
+  isClosed: z.boolean().describe("Whether VXLAN packets from outside the tunnels are dropped."),
   peers: z.array(peerReport),
 });
 export type HostTunnels = JsonOf<typeof hostTunnels>;
@@ -39,11 +36,11 @@ const nodeTunnels = namedObject("NodeTunnels", {
   nodeId: z.string(),
   name: z.string(),
   tunnels: hostTunnels.nullable(),
-  unknown: z.string().describe("Why the node has not reported its tunnels; empty if it has."),
+  unknown: z.string().describe("Why the node did not report its tunnels; empty if it did."),
   unknownCode: z
     .string()
     .optional()
-    .describe("The same for programs: `down`, `opening`, `failed`, or empty. Release 0.2.0 does not send it."),
+    .describe("The same as a code: `down`, `opening`, `failed`, or empty. Release 0.2.0 does not send it."),
 });
 export type NodeTunnels = JsonOf<typeof nodeTunnels>;
 
@@ -53,9 +50,9 @@ export type UnderlayStatus = JsonOf<typeof underlayStatus>;
 export const underlayOperations = {
   "GET /weft/underlay": { summary: "Show the tunnels between hosts", response: underlayStatus },
   "POST /weft/underlay/enable": {
-    summary: "Switch the tunnels on, or change their settings",
+    summary: "Enable the tunnels, or change their settings",
     body: underlayBody,
     response: z.object({}),
   },
-  "POST /weft/underlay/disable": { summary: "Switch the tunnels off", response: z.object({}) },
+  "POST /weft/underlay/disable": { summary: "Disable the tunnels", response: z.object({}) },
 } satisfies Operations;

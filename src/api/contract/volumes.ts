@@ -5,13 +5,13 @@ import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 const volumeMove = namedObject("VolumeMove", {
   volumes: z.array(z.string()).describe("The volumes that move together."),
   from: z.string(),
-  to: z.string().nullable().describe("Null if a drain has found no node."),
+  to: z.string().nullable().describe("Null if a drain found no suitable node."),
   phase: z
     .enum(["copying", "failed", "moved", "stopped"])
-    .describe("The services run while it is `copying`, and are `stopped` for the last changes."),
-  isDrain: z.boolean().describe("Whether a drain has begun it."),
-  error: z.string().describe("Why it has `failed`. After it has `moved`, why the old copies are not set aside yet."),
-  oldCopies: z.array(z.string()).describe("The names that the volumes were given on the node that they have left."),
+    .describe("The services run while it is `copying`, and are `stopped` for the final sync."),
+  isDrain: z.boolean().describe("Whether a drain started it."),
+  error: z.string().describe("Why it `failed`. Once it has `moved`, why the old copies are not renamed yet."),
+  oldCopies: z.array(z.string()).describe("The new names of the old copies on the source node."),
 });
 export type VolumeMove = JsonOf<typeof volumeMove>;
 
@@ -20,7 +20,11 @@ const volumeStatus = namedObject("VolumeStatus", {
   service: z.string(),
   node: z.string().nullable().describe("The node with the service's data; null if the next task chooses it."),
   nodeId: z.string().nullable(),
-  sizeBytes: z.number().nullable().optional().describe("On disk. Only with `size`; null if the node cannot tell."),
+  sizeBytes: z
+    .number()
+    .nullable()
+    .optional()
+    .describe("On disk. Only with `size`; null if the node cannot measure it."),
   move: volumeMove.nullable().describe("The last move to or from that node."),
   taskNode: z.string().nullable(),
   otherCopies: z.array(z.string()).describe("The other nodes that have a volume of this name."),
@@ -36,11 +40,11 @@ export type VolumeStatus = JsonOf<typeof volumeStatus>;
 export const volumeOperations = {
   "GET /weft/volumes": {
     summary: "List the local volumes of services",
-    query: z.object({ size: z.boolean().optional().describe("Have the nodes measure them, for at most 20 seconds.") }),
+    query: z.object({ size: z.boolean().optional().describe("Measure their sizes, with a 20-second timeout.") }),
     response: z.array(volumeStatus),
   },
   "POST /weft/volumes/use": {
-    summary: "Choose the node whose copy of a volume has the data",
+    summary: "Choose which node's copy of a volume to use",
     body: useVolumeBody,
     response: z.array(volumeStatus),
   },
@@ -50,7 +54,7 @@ export const volumeOperations = {
     response: z.object({
       move: volumeMove
         .nullable()
-        .describe("Null if the volume is on that node. A move away from it is then cancelled."),
+        .describe("Null if the volume is already on that node. Any move away from it is cancelled."),
     }),
   },
   "POST /weft/volumes/start-empty": {

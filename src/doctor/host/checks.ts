@@ -168,9 +168,9 @@ export const hostChecks: readonly HostCheck[] = [
       if (dropped <= 0) return [];
       return [
         cause("WEFT313", "warning", {
-          what: "this host drops packets because its processors are too slow for them",
+          what: "this host drops packets because its CPUs cannot keep up",
           evidence: [`${dropped} packets dropped just now (/proc/net/softnet_stat)`],
-          remedy: "sysctl -w net.core.netdev_max_backlog=10000; spread the load over more processors or hosts",
+          remedy: "sysctl -w net.core.netdev_max_backlog=10000; spread the load over more CPUs or hosts",
         }),
       ];
     },

@@ -9,7 +9,7 @@ const highSteal = 0.4;
 const slowWriteMs = 1000;
 
 const percent = (ratio: number) => `${Math.round(100 * ratio)} %`;
-const loadText = ({ perProcessor }: HostLoad) => `a load of ${perProcessor.toFixed(1)} for each processor`;
+const loadText = ({ perProcessor }: HostLoad) => `a load of ${perProcessor.toFixed(1)} per CPU`;
 const writeText = ({ slowestWriteMs }: HostLoad) =>
   `the slowest write of the last minute took ${(slowestWriteMs / 1000).toFixed(2)} s`;
 
@@ -30,8 +30,8 @@ export const loadChecks: readonly HostCheck[] = [
             ...(isStolen ? [`the hypervisor withholds ${percent(cpuSteal)} of the time`] : []),
           ],
           remedy: isStolen
-            ? "check the virtual machine's CPU credits, or use a type with dedicated processors"
-            : "find the busy processes with docker stats or top; limit them with --cpus, or add processors",
+            ? "check the virtual machine's CPU credits, or use a type with dedicated CPUs"
+            : "find the busy processes with docker stats or top; limit them with --cpus, or add CPUs",
         }),
       ];
     },

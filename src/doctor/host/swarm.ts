@@ -125,10 +125,10 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
       ? []
       : [
           cause("WEFT408", "warning", {
-            what: "weftd gets too little processor time, so names, tasks and commands are late on this node",
+            what: "weftd does not get enough CPU time, so DNS, tasks and commands are slow on this node",
             evidence: [`late ${late.times} times in the last minute, by up to ${(late.worstMs / 1000).toFixed(1)} s`],
             remedy:
-              "give this host fewer tasks or more processors, or weftd a higher priority: renice -n -10 -p $(pidof weftd)",
+              "give this host fewer tasks or more CPUs, or weftd a higher priority: renice -n -10 -p $(pidof weftd)",
           }),
         ]),
   ];

@@ -62,7 +62,7 @@ export function listens({ from, to, shared, trip }: Path): Step {
       ...common,
       what: `${named(to)} accepts new connections too slowly: its queue is full`,
       evidence: [...evidence, `${to.container.overflows} connections dropped since it started`],
-      remedy: "give it more processors or replicas, or raise its backlog and net.core.somaxconn (docker run --sysctl)",
+      remedy: "give it more CPUs or replicas, or raise its backlog and net.core.somaxconn (docker run --sysctl)",
     });
   }
   if (silent !== undefined) {
@@ -93,7 +93,7 @@ export function balances({ from, shared, trip }: Path): Step {
     return connections.some(({ address }) => address === virtualIp) ? ok(name, virtualIp) : untested(name);
   }
   return bad(name, "WEFT201", {
-    what: `the virtual IP ${virtualIp} of service ${service.name} leads nowhere from ${named(from)}, though the task itself answers`,
+    what: `the virtual IP ${virtualIp} of service ${service.name} is unreachable from ${named(from)}, though the task itself answers`,
     evidence: [`port ${failed.port}: ${failed.outcome}`],
     remedy: `restart weftd on ${from.node}; containers keep running. If it happens again, report it with weft bugreport`,
     node: from.node,

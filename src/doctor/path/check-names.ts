@@ -27,7 +27,7 @@ export function findsName({ from, to, shared, trip }: Path): Step {
   }
   return bad(name, "WEFT102", {
     ...common,
-    what: `on ${from.node} the name ${wanted} leads to ${resolved.join(", ")}, not to ${shared.to.address}`,
+    what: `on ${from.node} the name ${wanted} resolves to ${resolved.join(", ")}, not to ${shared.to.address}`,
     evidence: [`${to.node} has it at ${shared.to.address}`],
     remedy: `another container has the same name or alias: ${shell`docker network inspect ${shared.to.networkName}`} on each node`,
   });

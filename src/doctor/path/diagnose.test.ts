@@ -152,7 +152,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
   [
     "WEFT102",
     withTrip({ lookup: { isAnswered: true, addresses: [virtualIp] } }),
-    /the name db leads to 10\.0\.3\.2, not to 10\.0\.3\.7/,
+    /the name db resolves to 10\.0\.3\.2, not to 10\.0\.3\.7/,
   ],
   [
     "WEFT105",
@@ -167,7 +167,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
         { address: virtualIp, ...closed },
       ],
     }),
-    /virtual IP 10\.0\.3\.2 of service db leads nowhere/,
+    /virtual IP 10\.0\.3\.2 of service db is unreachable/,
   ],
   ["WEFT202", withTrip({ way: { mac: "02:42:0a:00:03:07", host: null } }), /node-a does not know on which host/],
   [

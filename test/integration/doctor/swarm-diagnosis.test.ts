@@ -57,7 +57,12 @@ async function inNames(t: TestContext, lab: TestLab): Promise<void> {
     await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "--subnet", "10.77.2.0/24", "attic");
     await lab.ok(1, "run", "-d", "--name", "other", "--network", "attic", "--network-alias", "far", ...serving);
     await lab.ok(1, "network", "connect", "attic", "near");
-    await blames(lab, ["near", "far"], "WEFT102", /^on host1 the name far leads to 10\.77\.2\.\d+, not to 10\.77\.3\./);
+    await blames(
+      lab,
+      ["near", "far"],
+      "WEFT102",
+      /^on host1 the name far resolves to 10\.77\.2\.\d+, not to 10\.77\.3\./,
+    );
     await lab.ok(1, "network", "disconnect", "attic", "near");
     await lab.ok(1, "rm", "-f", "other");
     await lab.ok(1, "network", "rm", "attic");
@@ -87,7 +92,7 @@ async function onTheWay(t: TestContext, lab: TestLab): Promise<void> {
     const format = "{{range .Endpoint.VirtualIPs}}{{.Addr}} {{end}}";
     const [virtualIp = ""] = (await lab.ok(1, "service", "inspect", "-f", format, "shop")).split("/");
     await withoutWayTo(lab, virtualIp, () =>
-      blames(lab, ["near", "shop"], "WEFT201", /virtual IP \S+ of service shop leads nowhere from near/),
+      blames(lab, ["near", "shop"], "WEFT201", /virtual IP \S+ of service shop is unreachable from near/),
     );
     await lab.ok(1, "service", "rm", "shop");
   });
