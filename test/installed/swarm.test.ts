@@ -1,4 +1,4 @@
-// Three installed hosts with Debian 12 and 13: the upgrade from the last release, the walkthrough, the examples.
+// Three installed hosts with Debian 12 and 13: the upgrade from each earlier release, the walkthrough, the examples.
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test } from "node:test";
@@ -6,49 +6,53 @@ import { home } from "../../src/base/installation.ts";
 import { appImage } from "../support/app-image.ts";
 import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { command, succeeds } from "../support/lab.ts";
-import { currentPackage, importToolbox, install, listRemains, releasedPackage } from "./weft-package.ts";
+import { currentPackage, importToolbox, install, listRemains, releasedPackage, releases } from "./weft-package.ts";
 
 const old = "docker --context weft";
 const tasks = `${old} service ps web --no-trunc --format '{{.ID}} {{.DesiredState}}' | sort`;
 
 test("a swarm of installed hosts", async (t) => {
   await using group = await BootedHosts.open("swarm");
-  const [released, current] = [await releasedPackage(), await currentPackage()];
+  const current = await currentPackage();
   const [manager, second, third] = [
     await group.boot("one", "trixie"),
     await group.boot("two", "bookworm"),
     await group.boot("three", "trixie"),
   ];
   const hosts = [manager, second, third];
-  for (const host of hosts) {
-    await install(host, released, "--no-install-recommends");
-    await importToolbox(host, old);
-  }
   const formSwarm = async () => {
     await manager.ok(`${old} swarm init --advertise-addr ${manager.address}`);
     const token = await manager.ok(`${old} swarm join-token -q worker`);
     for (const host of [second, third]) await host.ok(`${old} swarm join --token ${token} ${manager.address}:2377`);
   };
 
-  await t.test("an upgrade from the last release fails no request and replaces no task", async () => {
-    await formSwarm();
-    const options = "--no-resolve-image --name web --mode global --init -p 8080:80";
-    await manager.ok(`${old} service create -q ${options} toolbox httpd -f -h /etc`);
-    const request = (address: string) => `curl -sf -m 30 -o /dev/null http://${address}:8080/passwd`;
-    const round = hosts
-      .map(({ address }) => `${request(address)} && echo answered || echo failed ${address}`)
-      .join("; ");
-    await third.until(`${old} run --rm toolbox sh -c 'for i in 1 2 3 4 5; do ${round}; done' | sort -u`, "answered");
-    await third.ok(`${old} run -d --name client toolbox sh -c 'while :; do ${round}; sleep 0.2; done'`);
-    const before = await manager.ok(tasks);
-    for (const host of hosts) assert.match(await install(host, current), /weftd has restarted/);
-    await manager.until("docker node ls --format '{{.Status}}' | uniq", "Ready");
-    assert.equal(await manager.ok(tasks), before);
-    t.diagnostic(`requests: ${await third.ok("docker logs client | wc -l")}`);
-    assert.equal(await third.ok("docker logs client | sort -u; docker rm -f client >/dev/null"), "answered");
-    await manager.ok("docker service rm web");
-    for (const host of hosts.toReversed()) await host.ok("docker swarm leave --force; docker network prune -f");
-  });
+  for (const release of releases) {
+    await t.test(`an upgrade from ${release} fails no request and replaces no task`, async () => {
+      const released = await releasedPackage(release);
+      for (const host of hosts) {
+        if (release !== releases[0]) await host.ok("apt-get -y purge weft");
+        await install(host, released, "--no-install-recommends");
+        await importToolbox(host, old);
+      }
+      await formSwarm();
+      const options = "--no-resolve-image --name web --mode global --init -p 8080:80";
+      await manager.ok(`${old} service create -q ${options} toolbox httpd -f -h /etc`);
+      const request = (address: string) => `curl -sf -m 30 -o /dev/null http://${address}:8080/passwd`;
+      const round = hosts
+        .map(({ address }) => `${request(address)} && echo answered || echo failed ${address}`)
+        .join("; ");
+      await third.until(`${old} run --rm toolbox sh -c 'for i in 1 2 3 4 5; do ${round}; done' | sort -u`, "answered");
+      await third.ok(`${old} run -d --name client toolbox sh -c 'while :; do ${round}; sleep 0.2; done'`);
+      const before = await manager.ok(tasks);
+      for (const host of hosts) assert.match(await install(host, current), /weftd has restarted/);
+      await manager.until("docker node ls --format '{{.Status}}' | uniq", "Ready");
+      assert.equal(await manager.ok(tasks), before);
+      t.diagnostic(`requests: ${await third.ok("docker logs client | wc -l")}`);
+      assert.equal(await third.ok("docker logs client | sort -u; docker rm -f client >/dev/null"), "answered");
+      await manager.ok("docker service rm web");
+      for (const host of hosts.toReversed()) await host.ok("docker swarm leave --force; docker network prune -f");
+    });
+  }
 
   await t.test("the conformance walkthrough passes", async () => {
     const lines = (await walkthrough(hosts)).split("\n");
