@@ -6,13 +6,15 @@ import { mkdir } from "node:fs/promises";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { Lab } from "../../../src/lab/mod.ts";
+import { weft } from "../../support/http-routing.ts";
 import { command, eventually, withLab } from "../../support/lab.ts";
 import { tunnelsOf, untilPath } from "../../support/underlay.ts";
 
 const directory = fileURLToPath(new URL("../../old-data/", import.meta.url));
 const roots = readdirSync(directory).filter((name) => name.endsWith(".tar.xz"));
 assert.ok(roots.length > 0);
-const withTunnels = ["2f5c7e8.tar.xz", "4e93dbd.tar.xz", "23c8854.tar.xz"];
+const withoutTunnels = ["a90889c.tar.xz", "9911523.tar.xz", "511bf1e.tar.xz"];
+const withoutLocks = [...withoutTunnels, "2f5c7e8.tar.xz", "4e93dbd.tar.xz", "23c8854.tar.xz"];
 
 for (const root of roots) {
   test(`a host's data as ${root.replace(/\..*/, "")} left it`, async (t) => {
@@ -74,10 +76,22 @@ for (const root of roots) {
           await lab.ok(2, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
         });
 
-        if (withTunnels.includes(root)) {
+        if (!withoutTunnels.includes(root)) {
           await t.test("the tunnels, with the host's place among them", async () => {
             await untilPath(lab, [1, 2], /^direct/);
             assert.equal((await tunnelsOf(lab, 1))?.address, "198.19.0.1");
+          });
+        }
+
+        if (!withoutLocks.includes(root)) {
+          await t.test("a locked stack, whose task returns to the volume that was moved", async () => {
+            const opened = await lab.docker(1, "service", "update", "-d", "--label-rm", "weft.allow.to", "shop_db");
+            assert.match(opened.output, /weft policy unlock shop/);
+            assert.match(await weft(lab, 1, "volume", "ls"), /^rows +shop_db +host1 /m);
+            await eventually("the task has added a line to the two from before", 60_000, async () => {
+              const page = await lab.inHost(2, "curl", "-s", "-m", "5", `http://${lab.host(1).address}:8091/`);
+              return page.stdout === "started\n".repeat(3);
+            });
           });
         }
 
