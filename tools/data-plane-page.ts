@@ -81,18 +81,18 @@ export function dataPlanePage(): string {
   const rangeRows = Object.values(sourceRanges).map(({ subnet, purpose }) => [subnet, purpose]);
   return `# The data plane
 
-What Weft claims in the kernel, and the order in which a packet meets it. Use this page to fit your own firewall or VPN
-beside Weft. It is made from \`src/kernel/data-plane/allocations.ts\`. [Network limits](network-limits.md) has the sizes
-of tables.
+This page lists the marks, routing tables and chains that Weft uses, in packet order. Use it to run your own firewall or
+VPN alongside Weft. It is generated from \`src/kernel/data-plane/allocations.ts\`. For table sizes, see
+[Network limits](network-limits.md).
 
 ## Marks
 
-A mark is present if the bits under its mask have its value. Some marks carry a number in further bits.
+A mark matches if the masked bits equal its value. Some marks carry a number in other bits.
 
 ${table(["value", "mask", "number", "on", "namespace", "meaning"], markRows)}
 
-The flow log uses NFLOG group ${flowLogGroup}. In a task with ports in the routing mesh, each node has a zone of connection
-tracking. Weft uses no zones on the host.
+The flow log uses NFLOG group ${flowLogGroup}. In a task with ports in the routing mesh, each node has its own conntrack
+zone. Weft uses no zones on the host.
 
 ## Routing tables and rules
 
@@ -113,11 +113,11 @@ ${table(["range", "used for"], rangeRows)}
 | to a container or virtual IP on another host | container, overlay, host (as VXLAN), other host, overlay, container |
 | through the routing mesh | host, mesh, overlay \`ingress\`, host (as VXLAN), the task's host, overlay, container |
 
-In each namespace a packet passes \`prerouting\`, and then either \`input\` or \`forward\` and \`postrouting\`. One that starts
-there passes \`output\` and \`postrouting\`. Connection tracking runs at priority ${priorities.conntrack}. Chains of type \`nat\` see only a
+In each namespace a packet passes \`prerouting\`, and then either \`input\` or \`forward\` and \`postrouting\`. A locally generated
+packet passes \`output\` and \`postrouting\`. Connection tracking runs at priority ${priorities.conntrack}. Chains of type \`nat\` see only a
 connection's first packet.
 
-While weftd runs, the host's tables that protect something have a copy, \`NAME-copy\`, which \`nft flush ruleset\` leaves.
+While weftd runs, each protective table on the host has a copy, \`NAME-copy\`, that survives \`nft flush ruleset\`.
 Its chains have the same priorities.
 
 ${Object.entries(headings)

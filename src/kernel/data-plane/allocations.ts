@@ -26,20 +26,20 @@ function bit(value: number) {
 
 // biome-ignore format: a table
 export const marks = {
-  forward: { where: ["host"], on: "packet", ...bit(0x02000000), purpose: "Weft allows this forwarded packet. Its rule in other firewalls accepts by this bit" },
-  bypass: { where: ["host"], on: "packet", ...bit(0x04000000), purpose: "Set by an administrator's rules, to pass the table `weft`" },
+  forward: { where: ["host"], on: "packet", ...bit(0x02000000), purpose: "Weft allows this forwarded packet. Its rule in other firewalls matches this bit" },
+  bypass: { where: ["host"], on: "packet", ...bit(0x04000000), purpose: "Set by an administrator's rules, to bypass the table `weft`" },
   forged: { where: ["host"], on: "packet", ...bit(0x08000000), purpose: "The source does not belong on the masqueraded bridge that the packet came from" },
   reversed: { where: ["host", "overlay"], on: "connection", ...bit(0x10000000), purpose: "Tracking began with a packet from the server" },
   reportedEarly: { where: ["host"], on: "connection", ...bit(0x20000000), purpose: "Network policy has reported the first packet before translation" },
-  sourceRouted: { where: ["host"], on: "connection", ...bit(0x40000000), purpose: "A client of a published port called an address that has routing rules of its own" },
-  calledAddress: { where: ["host"], on: "packet", value: 0x01003000, mask: 0x01003000, data: 0x7f, purpose: "Which of those addresses it called, or 0 for a call by the host itself" },
+  sourceRouted: { where: ["host"], on: "connection", ...bit(0x40000000), purpose: "A client of a published port connected to an address that has routing rules of its own" },
+  calledAddress: { where: ["host"], on: "packet", value: 0x01003000, mask: 0x01003000, data: 0x7f, purpose: "Which of those addresses it used, or 0 for the host's own connections" },
   // compat: dockerd's number, which is also the reqid of IPsec states (reference: network-data-plane 3.4)
   encrypt: { where: ["host"], on: "packet", value: 0xd0c4e3, mask: allBits, purpose: "A VXLAN packet of an encrypted network" },
   identity: { where: ["overlay"], on: "packet", value: 0, mask: 0, data: allBits, purpose: "The identity of the other end, while network policy evaluates a packet" },
   slot: { where: ["mesh"], on: "packet", value: 0, mask: 0, data: allBits, purpose: "The slot that the balancer picked" },
-  entry: { where: ["container"], on: "both", value: 0x57000000, mask: 0xff000000, data: 0xffffff, purpose: "The node by which a client entered the mesh" },
+  entry: { where: ["container"], on: "both", value: 0x57000000, mask: 0xff000000, data: 0xffffff, purpose: "The node through which a client entered the mesh" },
   hostPortReply: { where: ["container"], on: "packet", value: 0x58000000, mask: allBits, purpose: "A UDP reply of a host-mode port, in a task with `weft.egress`" },
-  alias: { where: ["peer"], on: "both", value: 1, mask: allBits, purpose: "The peer called an alias of the subnet" },
+  alias: { where: ["peer"], on: "both", value: 1, mask: allBits, purpose: "The peer connected to an alias of the subnet" },
 } as const satisfies Record<string, Mark>;
 
 /** A routing table, and the priorities of the rules that select it. */
@@ -53,9 +53,9 @@ export interface RoutingTable extends Allocation {
 export const routingTables = {
   // The id is "weft" in ASCII. The rules come before those of VPNs, which take all traffic.
   tunnels: { where: ["host"], id: 0x77656674, firstRule: 5100, ruleCount: 6, purpose: "Routes to other hosts through WireGuard tunnels" },
-  meshReplies: { where: ["container"], id: 0x57000001, firstRule: 5000, ruleCount: 1, purpose: "Replies to clients of the mesh, in a user namespace. Each entry node has a rule, and a table whose id is its mark" },
+  meshReplies: { where: ["container"], id: 0x57000001, firstRule: 5000, ruleCount: 1, purpose: "Replies to clients of the mesh, in a user namespace. Each entry node has a rule, and a table whose ID is its mark" },
   egressReplies: { where: ["container"], id: 0x58000000, firstRule: 29_999, ruleCount: 3, purpose: "Replies of host-mode ports, in a task with `weft.egress`" },
-  egressQueries: { where: ["overlay"], id: 0x59000000, firstRule: 30_000, ruleCount: 1, purpose: "DNS queries for a task with `weft.egress`. The last three bytes of its address are added to the id" },
+  egressQueries: { where: ["overlay"], id: 0x59000000, firstRule: 30_000, ruleCount: 1, purpose: "DNS queries for a task with `weft.egress`. The last three bytes of its address are added to the ID" },
   // The rule comes after the main table.
   meshIpv6: { where: ["container"], id: 0x57000000, firstRule: 40_000, ruleCount: 1, purpose: "Replies to IPv6 clients of the mesh, in a task without a default route" },
 } as const satisfies Record<string, RoutingTable>;
@@ -104,23 +104,23 @@ const [beforeOthers, afterOthers] = [-1000, 1000];
 // biome-ignore format: a table
 export const nftTables = {
   host: { name: "weft", where: ["host"], when: "always", chains: {
-    guard: { hook: "prerouting", priority: raw, purpose: "Keeps others from loopback addresses" },
+    guard: { hook: "prerouting", priority: raw, purpose: "Blocks external access to loopback addresses" },
     // wg-quick overwrites the marks of UDP packets at `mangle`.
     markForged: { hook: "prerouting", priority: mangle + 5, purpose: "Marks forged sources" },
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Translates published ports" },
     toTunnels: { hook: "input", priority: filter - 10, purpose: "Drops containers' VXLAN packets and forged sources" },
-    input: { hook: "input", priority: afterOthers, purpose: "Passes on what the host's input rules allowed, for ports that obey them" },
+    input: { hook: "input", priority: afterOthers, purpose: "Forwards what the host's input rules allowed, for ports subject to them" },
     forward: { hook: "forward", priority: filter - 10, purpose: "Isolates networks, and marks what it allows" },
     output: { type: "nat", hook: "output", priority: dstnat, purpose: "Translates published ports for the host's programs" },
     postrouting: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Masquerades" },
   } },
   replies: { name: "weft-replies", where: ["host"], when: "if the host has `ip rule from ADDRESS`", chains: {
-    called: { hook: "prerouting", priority: dstnat - 5, purpose: "Marks a first packet with the address that it calls" },
+    called: { hook: "prerouting", priority: dstnat - 5, purpose: "Marks a first packet with its destination address" },
     translated: { hook: "prerouting", priority: dstnat + 10, purpose: "Repeats that mark for connections to published ports" },
-    output: { hook: "output", priority: dstnat - 5, purpose: "Marks the host's own calls from such an address" },
+    output: { hook: "output", priority: dstnat - 5, purpose: "Marks the host's own connections from such an address" },
   } },
   anchor: { name: "weft-anchor", where: ["host"], when: "while weftd runs", chains: {
-    postrouting: { type: "nat", hook: "postrouting", priority: srcnat + 50, purpose: "Keeps translation on during a flush" },
+    postrouting: { type: "nat", hook: "postrouting", priority: srcnat + 50, purpose: "Keeps NAT active during a flush" },
   } },
   user: { name: "user-weft", where: ["host"], when: "always", chains: {
     forward: { hook: "forward", priority: filter - 20, purpose: "Holds the administrator's rules" },
@@ -129,24 +129,24 @@ export const nftTables = {
     forward: { hook: "forward", priority: filter - 5, purpose: "Drops what the host did not forward before" },
   } },
   policy: { name: "weft-policy", where: ["host", "overlay"], when: "with network policy", chains: {
-    prerouting: { hook: "prerouting", priority: dstnat - 10, where: ["host"], purpose: "Evaluates containers' calls to published ports" },
+    prerouting: { hook: "prerouting", priority: dstnat - 10, where: ["host"], purpose: "Evaluates containers' connections to published ports" },
     input: { hook: "input", priority: filter - 21, where: ["host"], purpose: "Evaluates connections to the host" },
     forward: { hook: "forward", priority: filter - 21, purpose: "Evaluates containers' connections" },
   } },
   egress: { name: "weft-egress", where: ["host"], when: "with `weft.egress`", chains: {
-    forward: { hook: "forward", priority: filter - 16, purpose: "Refuses what avoids the gateway" },
+    forward: { hook: "forward", priority: filter - 16, purpose: "Rejects traffic that bypasses the gateway" },
     source: { type: "nat", hook: "postrouting", priority: srcnat - 5, purpose: "Gives a gateway's traffic its address" },
   } },
   egressQueries: { name: "weft-queries-", where: ["overlay"], when: "with `weft.egress` and `--dns`", chains: {
     source: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Gives weftd's DNS queries the task's address" },
   } },
   floating: { name: "weft-floating", where: ["host"], when: "with floating addresses", chains: {
-    prerouting: { hook: "prerouting", priority: mangle - 1, purpose: "Refuses a port at addresses that its service does not name" },
+    prerouting: { hook: "prerouting", priority: mangle - 1, purpose: "Rejects a port on addresses that its service does not list" },
     input: { hook: "input", priority: filter - 15, purpose: "Closes the host's own ports at a floating address" },
     forward: { hook: "forward", priority: filter - 15, purpose: "Resets connections that no holder knows" },
   } },
   handover: { name: "weft-handover-", where: ["host"], when: "if a floating address has moved here", chains: {
-    prerouting: { hook: "prerouting", priority: mangle - 10, purpose: "Passes older connections to the previous holder" },
+    prerouting: { hook: "prerouting", priority: mangle - 10, purpose: "Forwards older connections to the previous holder" },
   } },
   underlay: { name: "weft-underlay", where: ["host"], when: "with tunnels", chains: {
     spoofed: { hook: "prerouting", priority: raw - 1, purpose: "Drops tunnel addresses outside the tunnels" },
@@ -159,24 +159,24 @@ export const nftTables = {
     bypassing: { hook: "postrouting", priority: afterOthers, purpose: "Counts encrypted networks' packets outside the tunnels" },
   } },
   encrypted: { name: "weft-encrypted", where: ["host"], when: "with encrypted networks", chains: {
-    coming: { hook: "input", priority: raw, purpose: "Drops frames that came without encryption" },
+    coming: { hook: "input", priority: raw, purpose: "Drops frames that arrived unencrypted" },
     leading: { type: "route", hook: "output", priority: mangle, purpose: "Marks frames for encryption" },
-    leaving: { hook: "postrouting", priority: 2_000_000_000, purpose: "Drops frames that would leave without encryption" },
+    leaving: { hook: "postrouting", priority: 2_000_000_000, purpose: "Drops frames that would leave unencrypted" },
   } },
   doctor: { name: "weft-doctor-", where: ["host"], when: "while `weft doctor` tests a path", chains: {
     in: { hook: "prerouting", priority: -400, purpose: "Counts frames" },
     out: { hook: "postrouting", priority: 400, purpose: "Counts frames" },
   } },
   sourceGuard: { name: "weft-guard", where: ["host", "overlay"], isBridge: true, when: "with the source guard", chains: {
-    prerouting: { hook: "prerouting", priority: -300, purpose: "Passes only a container's own addresses" },
-    input: { hook: "input", priority: -300, purpose: "Keeps router advertisements and tagged frames from the host" },
+    prerouting: { hook: "prerouting", priority: -300, purpose: "Allows only a container's own addresses" },
+    input: { hook: "input", priority: -300, purpose: "Blocks router advertisements and tagged frames to the host" },
   } },
   policyBridge: { name: "weft-policy", where: ["host", "overlay"], isBridge: true, when: "with network policy, beside a copy of `weft-guard prerouting`", chains: {
-    sending: { hook: "prerouting", priority: -290, purpose: "Passes only sources that the rules know" },
-    receiving: { hook: "forward", priority: -300, purpose: "Passes only destinations that the rules know" },
+    sending: { hook: "prerouting", priority: -290, purpose: "Allows only sources that the rules know" },
+    receiving: { hook: "forward", priority: -300, purpose: "Allows only destinations that the rules know" },
   } },
   policyMulticast: { name: "weft-multicast", where: ["host", "overlay"], isBridge: true, when: "with network policy", chains: {
-    forward: { hook: "forward", priority: -301, purpose: "Names the receiver of each copy of a multicast or broadcast packet" },
+    forward: { hook: "forward", priority: -301, purpose: "Identifies the receiver of each copy of a multicast or broadcast packet" },
   } },
   policyIngress: { name: "weft-policy", where: ["overlay"], isBridge: true, when: "with network policy, on `ingress`", chains: {
     forward: { hook: "forward", priority: -299, purpose: "Limits a task to the nodes that evaluate its clients" },
@@ -186,11 +186,11 @@ export const nftTables = {
     postrouting: { hook: "postrouting", priority: 0, purpose: "Carries ARP past the VXLAN device" },
   } },
   audit: { name: "weft-audit", where: ["container"], when: "with `weft.policy=audit`", chains: {
-    input: { hook: "input", priority: filter + 1, purpose: "Reports calls to the container's own addresses, and the multicast that it takes in" },
+    input: { hook: "input", priority: filter + 1, purpose: "Reports connections to the container's own addresses, and the multicast that it receives" },
   } },
   dns: { name: "weft-dns", where: ["container"], when: "with user-defined networks", chains: {
     output: { hook: "output", priority: raw, purpose: "Redirects 127.0.0.11:53 to weftd" },
-    translate: { type: "nat", hook: "output", priority: dstnat + 1, purpose: "Does that instead in a user namespace" },
+    translate: { type: "nat", hook: "output", priority: dstnat + 1, purpose: "Redirects 127.0.0.11:53 in a user namespace" },
   } },
   services: { name: "weft-services", where: ["container", "gateway", "peer"], when: "if a network has services", chains: {
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat + 1, purpose: "Balances virtual IPs for forwarded packets" },
@@ -199,20 +199,20 @@ export const nftTables = {
   } },
   // A task's own rules run between `routed` and the chains at `afterOthers`, so they never see a return address.
   meshTask: { name: "weft-mesh", where: ["container"], when: "if the task has ports in the mesh", chains: {
-    zoning: { hook: "prerouting", priority: raw + 5, purpose: "Tracks each entry node's connections in a zone of their own" },
+    zoning: { hook: "prerouting", priority: raw + 5, purpose: "Tracks each entry node's connections in a separate zone" },
     arrive: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Translates the published port to the task's" },
     entered: { hook: "prerouting", priority: afterOthers, purpose: "Marks a connection with its entry node" },
     input: { hook: "input", priority: mangle, purpose: "Closes other ports on `ingress`" },
     hidden: { type: "nat", hook: "input", priority: srcnat, purpose: "Hides UDP and SCTP clients behind their entry node, in a user namespace" },
     admitted: { hook: "input", priority: afterOthers, purpose: "Remembers UDP and SCTP clients" },
-    answer: { hook: "output", priority: raw + 2, purpose: "Gives UDP replies the address that was called" },
-    output: { hook: "output", priority: filter, purpose: "Refuses the task's own connections on `ingress`" },
+    answer: { hook: "output", priority: raw + 2, purpose: "Sends UDP replies from the request's destination address" },
+    output: { hook: "output", priority: filter, purpose: "Rejects the task's own connections on `ingress`" },
     back: { type: "route", hook: "output", priority: afterOthers, purpose: "Routes replies to the entry node" },
     routed: { hook: "postrouting", priority: beforeOthers, purpose: "Restores the client's address after routing" },
   } },
   mesh: { name: "weft-mesh", where: ["mesh"], when: "always", chains: {
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Picks a task" },
-    forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Passes published ports, and limits the segment size" },
+    forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Allows published ports, and limits the segment size" },
     postrouting: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Hides the client's address where it cannot be kept" },
   } },
   egressTask: { name: "weft-egress", where: ["container"], when: "with `weft.egress` and a UDP port in host mode", chains: {
@@ -220,13 +220,13 @@ export const nftTables = {
     response: { type: "route", hook: "output", priority: afterOthers + 5, purpose: "Routes replies through the task's own host" },
   } },
   gateway: { name: "weft-egress", where: ["gateway"], when: "always", chains: {
-    forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Passes the gateway's users" },
+    forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Allows the gateway's users" },
     source: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Masquerades" },
   } },
   peer: { name: "weft-peer", where: ["peer"], when: "always", chains: {
     to_subnet: { hook: "prerouting", priority: raw, purpose: "Translates aliases to subnets" },
-    input: { hook: "input", priority: filter, purpose: "Admits the peer to its resolver only" },
-    forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Passes the peer to its networks" },
+    input: { hook: "input", priority: filter, purpose: "Lets the peer reach only its resolver" },
+    forward: { hook: "forward", priority: filter, policy: "drop", purpose: "Lets the peer reach its networks" },
     source: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Masquerades" },
     to_alias: { hook: "postrouting", priority: srcnat + 10, purpose: "Translates subnets to aliases" },
   } },
