@@ -1,3 +1,4 @@
+import { addAbortListener } from "node:events";
 import { connect } from "node:net";
 import { type Client, Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
@@ -65,7 +66,7 @@ export class EtcdClient implements Disposable {
    */
   async *watch(prefix: string, revision: bigint, signal: AbortSignal): AsyncGenerator<readonly Event[]> {
     const over = Promise.withResolvers<void>();
-    signal.addEventListener("abort", () => over.resolve(), { once: true });
+    using _listening = addAbortListener(signal, () => over.resolve());
     async function* requests() {
       const value = { key: encode(prefix), rangeEnd: endOf(prefix), startRevision: revision };
       yield { requestUnion: { case: "createRequest" as const, value } };
