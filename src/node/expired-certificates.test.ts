@@ -5,16 +5,14 @@ import { systemClock } from "../base/clock.ts";
 import { hasCode } from "../base/errors.ts";
 import { silentLog } from "../base/log.ts";
 import { systemRandom } from "../base/random.ts";
-import { Secret } from "../base/secret.ts";
 import { type Change, openSqliteStore, type Seal } from "../store/mod.ts";
-import { createAuthority, signNodeCertificate } from "../swarm/ca/authority.ts";
-import { CertificateStore } from "../swarm/ca/certificate-store.ts";
+import { createAuthority } from "../swarm/ca/authority.ts";
 import { parseBundle } from "../swarm/ca/chain.ts";
 import { createCertificateRequest } from "../swarm/ca/request.ts";
-import { SwarmKeys } from "../swarm/state/swarm-keys.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import { expiredRoot } from "./credentials.ts";
 import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
+import { certificateStoreOf, giveOldCertificate, managerSealOf } from "./testing-certificates.ts";
 
 const signal = new AbortController().signal;
 const managerIp = "127.0.34.1";
@@ -40,41 +38,16 @@ describe("certificates that are not valid when a node starts", () => {
     const { tokens } = await manager.swarm.inspect();
     await worker.swarm.join(joinRequest(workerIp, `${managerIp}:2377`, tokens.worker), signal);
   };
-  const storeOf = (node: TestNode, seal: Seal) =>
-    new CertificateStore({ directory: join(node.dataRoot, "swarm/certificates"), seal });
-  const sealOfManager = async () => {
-    const keys = await SwarmKeys.load({ store: manager.store(), seal: manager.seal, random: systemRandom });
-    assert.ok(keys !== "locked");
-    return keys.seal;
-  };
-
-  /**
-   * Gives the node a certificate that is valid for an hour and was signed this long ago. A negative time lies in the
-   * future.
-   */
-  const sign = async (node: TestNode, role: "manager" | "worker", agoMs: number) => {
-    const { cluster } = await manager.swarm.inspect();
-    const certificatePem = cluster.rootCa?.caCert ?? new Uint8Array();
-    const authority = { certificatePem, keyPem: new Secret(new TextDecoder().decode(cluster.rootCa?.caKey)) };
-    const { csrPem, keyPem } = await createCertificateRequest();
-    const identity = { nodeId: node.swarm.info().nodeId, role, clusterId: cluster.id };
-    const clock = { ...systemClock, wall: () => new Date(Date.now() - agoMs) };
-    const chainPem = await signNodeCertificate(
-      authority,
-      { csrPem, identity, validityMs: hourMs },
-      { clock, random: systemRandom },
-    );
-    const seal = role === "manager" ? await sealOfManager() : node.seal;
-    await storeOf(node, seal).save({ keyPem, chainPem, rootPem: certificatePem });
-  };
+  const sealOfManager = () => managerSealOf(manager);
+  const sign = (node: TestNode, agoMs: number) => giveOldCertificate(node, { manager, agoMs });
   const lastDay = async (node: TestNode, seal: Seal) => {
-    const [leaf] = parseBundle((await storeOf(node, seal).load())?.chainPem ?? new Uint8Array());
+    const [leaf] = parseBundle((await certificateStoreOf(node, seal).load())?.chainPem ?? new Uint8Array());
     assert.ok(leaf);
     return leaf.validToDate;
   };
 
   it("a manager whose certificate has expired makes itself another one", async () => {
-    await sign(manager, "manager", 48 * hourMs);
+    await sign(manager, 48 * hourMs);
     assert.ok((await lastDay(manager, await sealOfManager())) < new Date());
     await manager.restart();
     await eventually("active", () => manager.swarm.info().state === "active");
@@ -87,14 +60,14 @@ describe("certificates that are not valid when a node starts", () => {
   });
 
   it("so does one whose key cannot be read", async () => {
-    await sign(manager, "manager", 0);
-    const { chainPem, rootPem } = (await storeOf(manager, await sealOfManager()).load()) ?? {};
+    await sign(manager, 0);
+    const { chainPem, rootPem } = (await certificateStoreOf(manager, await sealOfManager()).load()) ?? {};
     assert.ok(chainPem && rootPem);
     const { keyPem } = await createCertificateRequest();
-    await storeOf(manager, worker.seal).save({ keyPem, chainPem, rootPem });
+    await certificateStoreOf(manager, worker.seal).save({ keyPem, chainPem, rootPem });
     await manager.restart();
     await eventually("active", () => manager.swarm.info().state === "active");
-    assert.notEqual(await storeOf(manager, await sealOfManager()).load(), undefined);
+    assert.notEqual(await certificateStoreOf(manager, await sealOfManager()).load(), undefined);
   });
 
   it("so does one of version 0.1, whose swarm had no keys of its own; its objects are all there", async () => {
@@ -125,7 +98,7 @@ describe("certificates that are not valid when a node starts", () => {
   });
 
   it("a worker says in Docker's words that it has to leave and join again, and then it is back", async () => {
-    await sign(worker, "worker", 48 * hourMs);
+    await sign(worker, 48 * hourMs);
     await worker.restart();
     assert.equal(worker.swarm.info().state, "error");
     assert.equal(worker.swarm.info().error, expiredText);
@@ -145,22 +118,22 @@ describe("certificates that are not valid when a node starts", () => {
   });
 
   it("a manager whose certificate was made under a clock that was ahead makes itself another one", async () => {
-    await sign(manager, "manager", -48 * hourMs);
+    await sign(manager, -48 * hourMs);
     await manager.restart();
     await eventually("active", () => manager.swarm.info().state === "active");
   });
 
   it("a clock that is behind is named, and the node goes on once it has been set", async () => {
-    const good = await storeOf(worker, worker.seal).load();
+    const good = await certificateStoreOf(worker, worker.seal).load();
     assert.ok(good);
-    await sign(worker, "worker", -48 * hourMs);
+    await sign(worker, -48 * hourMs);
     await worker.restart();
     assert.equal(worker.swarm.info().state, "error");
     assert.match(
       worker.swarm.info().error,
       /^this host's clock says 20\d\d-.*Z, but the swarm's certificates are valid from 20\d\d-.*Z on: set the clock/,
     );
-    await storeOf(worker, worker.seal).save(good);
+    await certificateStoreOf(worker, worker.seal).save(good);
     await eventually("it goes on by itself", () => worker.swarm.info().state === "active");
     assert.equal(worker.swarm.info().error, "");
   });

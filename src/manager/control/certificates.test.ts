@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blacklistWith } from "./certificates.ts";
+import { create } from "@bufbuild/protobuf";
+import { aesSeal, MemoryStore } from "../../store/mod.ts";
+import { ObjectStore } from "../../swarm/state/objects.ts";
+import { ClusterSchema, NodeSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
+import { ManualTestClock } from "../orchestrator/testing.ts";
+import { blacklistWith, deleteNode } from "./certificates.ts";
 
 test("the certificates of removed nodes are listed until a week after their expiry", () => {
   const dayMs = 24 * 3_600_000;
@@ -14,4 +20,17 @@ test("the certificates of removed nodes are listed until a week after their expi
     list = blacklistWith(list, { nodeId, notAfter: new Date(nowMs + days * dayMs) }, nowMs);
   }
   assert.deepEqual(Object.keys(list), ["just-over", "valid"]);
+});
+
+test("a node that is removed with a manager's certificate is listed for ever", async () => {
+  const clock = new ManualTestClock();
+  const objects = await ObjectStore.load({ store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)), clock });
+  await objects.write((draft) => draft.put("cluster", create(ClusterSchema, { id: "c" })));
+  const remove = (id: string, role: NodeRole) =>
+    objects.write((draft) => deleteNode(draft, create(NodeSchema, { id, certificate: { role } })));
+  await remove("manager", NodeRole.MANAGER);
+  await remove("worker", NodeRole.WORKER);
+  clock.moveTo(365 * 24 * 3_600_000);
+  await remove("later", NodeRole.WORKER);
+  assert.deepEqual(Object.keys(objects.cluster().blacklistedCertificates), ["manager", "later"]);
 });

@@ -249,7 +249,9 @@ export function deleteNode(draft: Draft, { id, certificate }: Node): void {
   const chain = certificate?.certificate ?? new Uint8Array();
   // swarmkit stores refused requests as nodes without a certificate. These especially must be removable.
   const [leaf] = chain.length === 0 ? [] : parseBundle(chain);
-  const removed = { nodeId: id, notAfter: leaf?.validToDate ?? new Date(draft.nowMs) };
+  // A manager that was demoted while it was off still has the root's key, and renews its own certificate when it starts.
+  const canRenewItself = certificate?.role === NodeRole.MANAGER;
+  const removed = { nodeId: id, notAfter: canRenewItself ? undefined : (leaf?.validToDate ?? new Date(draft.nowMs)) };
   for (const cluster of draft.list("cluster")) {
     const blacklistedCertificates = blacklistWith(cluster.blacklistedCertificates, removed, draft.nowMs);
     draft.put("cluster", { ...cluster, blacklistedCertificates });
@@ -259,13 +261,14 @@ export function deleteNode(draft: Draft, { id, certificate }: Node): void {
 
 type Blacklist = Cluster["blacklistedCertificates"];
 
-/** A removed node's certificate is refused until a week after its expiry. Older entries go. */
+/** A removed node is refused until a week after `notAfter`, or for ever without it. Expired entries go. */
 export function blacklistWith(
   list: Blacklist,
-  removed: { readonly nodeId: string; readonly notAfter: Date },
+  removed: { readonly nodeId: string; readonly notAfter: Date | undefined },
   nowMs: number,
 ): Blacklist {
   const left = Object.entries(list).filter(([, { expiry }]) => expiry === undefined || timestampMs(expiry) > nowMs);
-  const expiry = timestampFromMs(removed.notAfter.getTime() + 7 * 24 * 3_600_000);
-  return { ...Object.fromEntries(left), [removed.nodeId]: create(BlacklistedCertificateSchema, { expiry }) };
+  const { nodeId, notAfter } = removed;
+  const entry = notAfter && { expiry: timestampFromMs(notAfter.getTime() + 7 * 24 * 3_600_000) };
+  return { ...Object.fromEntries(left), [nodeId]: create(BlacklistedCertificateSchema, entry) };
 }
