@@ -60,6 +60,15 @@ test("an hour is kept for a week", async (t) => {
   assert.deepEqual([await history.query(everything), await readdir(directory)], [[], []]);
 });
 
+test("a week of files from a clock that was ahead does not push out the present", async (t) => {
+  const { history } = await setUp(t);
+  history.add(Array.from({ length: 169 }, (_, hour) => flow(`early${hour}`, "db", atHour(9000 + hour))));
+  history.add([flow("web", "db")]);
+  await history.save();
+  assert.equal((await history.query(everything)).length, 169);
+  assert.deepEqual(await history.query({ ...everything, name: "web" }), [flow("web", "db")]);
+});
+
 test("a flood of long names stays within its hour's share of 64 MiB", async (t) => {
   const { history, directory } = await setUp(t);
   history.add([flow("web", "db")]);

@@ -123,9 +123,9 @@ export class FlowHistory implements AsyncDisposable {
       .filter(Number.isFinite)
       .sort((a, b) => a - b);
     const oldestMs = clock.wall().getTime() - maxFiles * hourMs;
-    // The number of files is limited too, because the clock may have been set back.
-    const kept = hours.filter((startMs) => startMs > oldestMs).slice(-maxFiles);
-    for (const startMs of hours.slice(0, hours.length - kept.length)) await rm(this.#pathOf(startMs), { force: true });
+    // The number of files is limited too. Those from a clock that was ahead go first.
+    const kept = hours.filter((startMs) => startMs > oldestMs).slice(0, maxFiles);
+    for (const startMs of new Set(hours).difference(new Set(kept))) await rm(this.#pathOf(startMs), { force: true });
     return kept;
   }
 }

@@ -208,6 +208,16 @@ describe("Renewal", () => {
     assert.equal(node.asked, 0);
   });
 
+  it("replaces a certificate from a clock that was ahead, within the hour after its correction", async () => {
+    await using node = await RenewingNode.open(directory, 1000 * hourMs);
+    await node.settle();
+    node.clock.backMs = -5000 * hourMs;
+    await until(node, () => node.asked === 1);
+    node.clock.backMs = 0;
+    assert.equal(await until(node, () => node.asked === 2), 2 * hourMs);
+    assert.equal(node.lifeMs, 1000 * hourMs);
+  });
+
   it("comes within the hour after a clock was set ahead, or the host slept; an expired one is reported", async () => {
     await using node = await RenewingNode.open(directory, 1000 * hourMs);
     await node.settle();

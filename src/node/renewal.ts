@@ -9,7 +9,7 @@ import { Wakeup } from "../base/wakeup.ts";
 import type { CertificateStore } from "../swarm/ca/certificate-store.ts";
 import { parseBundle, verifyChain, verifyRoots } from "../swarm/ca/chain.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
-import { renewalDelayMs } from "../swarm/ca/renewal.ts";
+import { type FreshPeriod, freshPeriodOf } from "../swarm/ca/renewal.ts";
 import type { ManagerConnection } from "../swarm/connection.ts";
 import { renewCertificate } from "./agent/enrolment.ts";
 
@@ -42,8 +42,8 @@ export class Renewal {
   readonly #saving = new KeyedMutex();
   #credentials: NodeCredentials;
   #isForced = false;
-  /** When to renew the certificate with this chain, in milliseconds of civil time. */
-  #turn: { readonly chainPem: Uint8Array; readonly atMs: number } | undefined;
+  /** Chosen once for each certificate. */
+  #fresh: (FreshPeriod & { readonly chainPem: Uint8Array }) | undefined;
   /** The root that was refused last, so that it is logged once. */
   #refused = "";
 
@@ -106,9 +106,9 @@ export class Renewal {
     const { clock, log } = this.#options;
     let retries = 0;
     for (;;) {
-      const waitMs = this.#turnMs() - clock.wall().getTime();
+      const waitMs = this.#untilDueMs();
       if (!this.#isForced && waitMs > 0) {
-        await this.#rungWithin(Math.min(waitMs, recheckMs), signal);
+        await this.#wakeup.waitAtMost(Math.min(waitMs, recheckMs), clock, signal);
         continue;
       }
       if (this.#isForced) await clock.sleep(forcedRenewalPauseMs, signal);
@@ -120,34 +120,19 @@ export class Renewal {
       } catch (error) {
         if (signal.aborted) return;
         log.warn("cannot renew the certificate, trying again", { error });
-        await this.#rungWithin(backoffMs({ firstMs: renewalRetryMs, maxMs: maxRenewalRetryMs }, retries++), signal);
+        const pauseMs = backoffMs({ firstMs: renewalRetryMs, maxMs: maxRenewalRetryMs }, retries++);
+        await this.#wakeup.waitAtMost(pauseMs, clock, signal);
       }
     }
   }
 
-  /** When to renew the current certificate: a random time that is chosen once for each. */
-  #turnMs(): number {
+  /** A certificate that is not valid yet is due too: a manager signed it for itself while its clock was ahead. */
+  #untilDueMs(): number {
     const { clock, random } = this.#options;
     const { chainPem } = this.#credentials;
-    if (this.#turn?.chainPem !== chainPem) {
-      const now = clock.wall();
-      this.#turn = { chainPem, atMs: now.getTime() + renewalDelayMs(chainPem, now, random) };
-    }
-    return this.#turn.atMs;
-  }
-
-  /** Waits. @returns whether it was woken before the time was over. */
-  async #rungWithin(delayMs: number, signal: AbortSignal): Promise<boolean> {
-    const turn = new AbortController();
-    const until = AbortSignal.any([signal, turn.signal]);
-    const timer = this.#options.clock.sleep(delayMs, until).then(() => false);
-    const bell = this.#wakeup.wait(until).then(() => true);
-    try {
-      return await Promise.race([timer, bell]);
-    } finally {
-      turn.abort(new Error("its turn has come"));
-      await Promise.allSettled([timer, bell]);
-    }
+    if (this.#fresh?.chainPem !== chainPem) this.#fresh = { chainPem, ...freshPeriodOf(chainPem, random) };
+    const nowMs = clock.wall().getTime();
+    return nowMs < this.#fresh.fromMs ? 0 : this.#fresh.untilMs - nowMs;
   }
 
   async #renew(signal: AbortSignal): Promise<void> {

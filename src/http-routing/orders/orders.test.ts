@@ -185,6 +185,18 @@ test("nothing is ordered before the proxies answer for a name, and those that do
   assert.ok(passedMs() - beganMs < 3 * 60_000, "the next look is soon");
 });
 
+test("a failure from a clock that was ahead delays no order", async () => {
+  const { run, done, failures, passedMs } = leader(["a.example"], []);
+  const beganMs = passedMs();
+  failures.set("a.example", { count: 1, atMs: beganMs + 30 * dayMs, reason: "certificate has expired" });
+  const order = async (_account: unknown, names: readonly string[]) => {
+    done.abort();
+    return selfSigned(names);
+  };
+  await run({ order, selfCheck: async () => ({ kind: "open" }) });
+  assert.equal(passedMs(), beganMs);
+});
+
 test("a certificate of several names goes when none of them needs it", async () => {
   const both = stored("both", ["a.example", "gone.a.example"], 1);
   const {

@@ -6,7 +6,7 @@ import type { RoutedService } from "../model.ts";
 import { thumbprintOf } from "./account-key.ts";
 import { NameRefusal } from "./acme.ts";
 import { type AcmeAccount, usesDns } from "./authority.ts";
-import { type Failure, namesByOrder, needlessNames, orderTime, wantedNames } from "./schedule.ts";
+import { type Failure, namesByOrder, needlessNames, orderTime, wantedNames, withoutFutureTimes } from "./schedule.ts";
 import { checkChallengePath, type ProxyNode, type SelfCheckResult } from "./self-check.ts";
 
 /** A secret with a certificate. */
@@ -87,7 +87,7 @@ async function orderNext(options: OrdersOptions, closedSince: Map<string, number
   if (account === undefined) return maxWaitMs;
   const nowMs = clock.wall().getTime();
   const known = (await swarm.certificates()).flatMap(readStored);
-  const failures = await swarm.failures();
+  const failures = withoutFutureTimes(await swarm.failures(), nowMs);
   const wanted = wantedNames(await swarm.services(), account);
   const needless = new Set(needlessNames({ wanted, certificates: known, failures, nowMs }));
   for (const name of needless) {

@@ -113,6 +113,16 @@ export function needlessNames(options: {
   });
 }
 
+/** A failure from a clock that was ahead delays no order. Otherwise the certificate could expire during its pause. */
+export function withoutFutureTimes(
+  failures: ReadonlyMap<string, Failure>,
+  nowMs: number,
+): ReadonlyMap<string, Failure> {
+  return new Map(
+    [...failures].map(([name, failure]) => [name, failure.atMs > nowMs ? { ...failure, atMs: 0 } : failure]),
+  );
+}
+
 export function pauseMs(failures: number): number {
   return pausesMs[failures - 1] ?? maxPauseMs;
 }

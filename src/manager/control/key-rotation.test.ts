@@ -96,6 +96,22 @@ describe("KeyRotation", () => {
     assert.equal(times().at(-1), 5n, "a host's sleep counts");
   });
 
+  it("goes on after a clock that was a year ahead is corrected", async () => {
+    const { open, advance, sleep } = await setUp();
+    const { times } = await open();
+    sleep(365 * 24 * hourMs);
+    await advance(hourMs);
+    assert.deepEqual(times(), second);
+    sleep(-365 * 24 * hourMs);
+    await advance(hourMs);
+    assert.deepEqual(times(), third);
+    sleep(-hourMs);
+    await advance(12 * hourMs);
+    assert.deepEqual(times(), third, "a small correction only delays the next rotation");
+    await advance(hourMs);
+    assert.equal(times().at(-1), 5n);
+  });
+
   it("does so under managers that are restarted every eleven hours, and once after a long absence", async () => {
     const { open, advance } = await setUp();
     let last: bigint | undefined;

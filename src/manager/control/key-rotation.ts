@@ -189,5 +189,6 @@ function untilDueMs(cluster: Cluster, now: Date): number {
   // Without a stored time the keys are as old as the swarm.
   const last = cluster.weftKeysRotatedAt ?? cluster.meta?.createdAt;
   if (last === undefined) return 0;
-  return Math.min(rotationMs, Math.max(0, timestampDate(last).getTime() + rotationMs - now.getTime()));
+  const ageMs = now.getTime() - timestampDate(last).getTime();
+  return Math.abs(ageMs) >= rotationMs ? 0 : rotationMs - ageMs;
 }

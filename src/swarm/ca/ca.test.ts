@@ -14,7 +14,7 @@ import { createAuthority, signNodeCertificate } from "./authority.ts";
 import { CertificateStore } from "./certificate-store.ts";
 import { issuerOf, verifyChain, verifyRoots } from "./chain.ts";
 import type { Authority, Role } from "./model.ts";
-import { renewalDelayMs } from "./renewal.ts";
+import { freshPeriodOf } from "./renewal.ts";
 import { createCertificateRequest } from "./request.ts";
 
 const run = promisify(execFile);
@@ -147,16 +147,16 @@ describe("verifyChain()", () => {
   });
 });
 
-describe("renewalDelayMs()", () => {
-  it("lies between half and four fifths of the certificate's life, and is 0 once it has expired", async () => {
+describe("freshPeriodOf()", () => {
+  it("ends between half and four fifths of the certificate's life", async () => {
     const { chainPem } = await issue("worker", 9 * 3_600_000);
     const leaf = new X509Certificate(chainPem);
     for (let seed = 0; seed < 50; seed++) {
-      const at = Date.now() + renewalDelayMs(chainPem, new Date(), seededRandom(seed));
-      const share = (at - leaf.validFromDate.getTime()) / (leaf.validToDate.getTime() - leaf.validFromDate.getTime());
+      const { fromMs, untilMs } = freshPeriodOf(chainPem, seededRandom(seed));
+      assert.equal(fromMs, leaf.validFromDate.getTime());
+      const share = (untilMs - fromMs) / (leaf.validToDate.getTime() - fromMs);
       assert.ok(share > 0.49 && share < 0.81, String(share));
     }
-    assert.equal(renewalDelayMs(chainPem, new Date(Date.now() + 10 * 3_600_000), seededRandom(1)), 0);
   });
 });
 

@@ -3,16 +3,23 @@ import { parseBundle } from "./chain.ts";
 
 const minuteMs = 60_000;
 
+/** When a certificate needs no renewal, in milliseconds since 1970. */
+export interface FreshPeriod {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
 /**
- * The time until a certificate should be renewed: a random point between half and four fifths of its life, in whole
- * minutes; 0 if it has expired (reference: swarm-control-plane 3.4). Pure.
+ * From the start of a certificate's life to a random point between half and four fifths of it, in whole minutes
+ * (reference: swarm-control-plane 3.4). It does not depend on the clock, which may be wrong. Pure.
  */
-export function renewalDelayMs(chainPem: Uint8Array, now: Date, random: Random): number {
+export function freshPeriodOf(chainPem: Uint8Array, random: Random): FreshPeriod {
   const leaf = parseBundle(chainPem)[0];
-  if (leaf === undefined || leaf.validToDate <= now) return 0;
-  const lifeMinutes = Math.floor((leaf.validToDate.getTime() - leaf.validFromDate.getTime()) / minuteMs);
+  if (leaf === undefined) return { fromMs: 0, untilMs: 0 };
+  const fromMs = leaf.validFromDate.getTime();
+  const lifeMinutes = Math.floor((leaf.validToDate.getTime() - fromMs) / minuteMs);
   const earliest = Math.floor(lifeMinutes * 0.5);
   const latest = Math.floor(lifeMinutes * 0.8);
   const at = earliest + random.below(Math.max(1, latest - earliest));
-  return Math.max(0, leaf.validFromDate.getTime() + at * minuteMs - now.getTime());
+  return { fromMs, untilMs: fromMs + at * minuteMs };
 }
