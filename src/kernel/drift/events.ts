@@ -110,9 +110,11 @@ function linkEvent(message: NetlinkMessage, ns: Netns): readonly DriftEvent[] {
   return [{ kind: "link", ns, record: decodeLink(message), change }];
 }
 
-/** struct ndmsg: 0 u8 family; attributes 1 destination, 2 hardware address. */
+/** struct ndmsg: 0 u8 family; attributes 1 destination, 2 hardware address, 9 bridge. */
 function neighbourEvent(message: NetlinkMessage, ns: Netns): readonly DriftEvent[] {
   const { fixed, attributes } = splitPayload(message, "ndmsg", 12);
+  // A bridge has an entry of its own for each address that it has learnt, which expires after five idle minutes.
+  if (attributes.bytes(9) !== undefined) return [];
   const bytes = attributes.bytes(fixed.getUint8(0) === AF_BRIDGE ? 2 : 1);
   if (bytes?.length === 6) return [{ kind: "peer-gone", ns, address: macFromBytes(bytes) }];
   if (bytes?.length === 4 || bytes?.length === 16) return [{ kind: "peer-gone", ns, address: ipFromBytes(bytes) }];

@@ -104,6 +104,17 @@ test("an overlay, docker_gwbridge and an IPv6 network are put right", { timeout:
     const [, port] = /^(veth[0-9a-f]+)/m.exec(facts) ?? [];
     const peer = `$(bridge fdb show dev ${tunnel} | grep ' dst ' | head -1 | cut -d' ' -f1)`;
 
+    await t.test("an address that the bridge forgets is not reported as a repair", async () => {
+      const repairs = async () => (await readFile(lab.host(1).logFile, "utf8")).match(/^.*"restored what.*$/gm) ?? [];
+      assert.match(await overlay.sh(`bridge fdb del ${peer} dev ${tunnel} master && echo deleted`), /deleted/);
+      // Repairs happen in order, so this one shows that the first event has been handled.
+      await overlay.sh(`ip neigh del 10.77.9.12 dev ${tunnel}`);
+      await eventually("the neighbour is restored", limitMs, async () =>
+        /neighbour\.ensure/.test((await repairs()).join()),
+      );
+      assert.doesNotMatch((await repairs()).join("\n"), /fdb\.ensure/);
+    });
+
     const acts: readonly (readonly [name: string, place: Place, script: string])[] = [
       ["the tunnel's device", overlay, `ip link del ${tunnel}`],
       ["the tunnel is down", overlay, `ip link set ${tunnel} down`],
