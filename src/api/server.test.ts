@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { stat, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { test } from "node:test";
@@ -173,6 +174,21 @@ test("tcp:// serves the same API and says its port", async () => {
   await using _closed = api;
   const response = await fetch(`${(api.addresses[0] ?? "").replace("tcp", "http")}/v1.50/version`);
   assert.equal(((await response.json()) as { readonly ApiVersion: string }).ApiVersion, "1.55");
+});
+
+test("a client that disconnects while it waits is not logged as an error", async (t) => {
+  const [started, logged] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()];
+  for (const level of ["debug", "error"] as const) t.mock.method(silentLog, level, () => logged.resolve(level));
+  await using api = await openFixture();
+  t.mock.method(api.modules.images, "search", async (_: unknown, signal: AbortSignal) => {
+    started.resolve();
+    await once(signal, "abort");
+    throw signal.reason;
+  });
+  const client = api.open("GET /images/search?term=a HTTP/1.1\r\nHost: docker\r\n\r\n");
+  await started.promise;
+  client.socket.end();
+  assert.equal(await logged.promise, "debug");
 });
 
 test("pull: a failure before any progress is a status, later it is the last line", async () => {

@@ -195,7 +195,7 @@ class ApiServer {
       const reply = await authorized(authorizers, { call, route, uri, json }, handle, this.#signal);
       if (reply !== undefined) await send(response, reply);
     } catch (error) {
-      await this.#fail(request, response, error);
+      await this.#fail(request, response, error, gone.signal);
     } finally {
       socket.off("end", onGone);
       // The body must be read before the next request on the connection can be.
@@ -256,7 +256,7 @@ class ApiServer {
         return;
       }
       const response = errorResponse(error instanceof SyntaxError ? invalid(`invalid JSON: ${error.message}`) : error);
-      if (response.isInternal) this.#log.error("a request failed", { method: request.method, url: request.url, error });
+      if (response.isInternal) this.#logFailure(request, error, gone.signal.aborted);
       refuseHijack(socket, {
         status: response.status,
         reason: STATUS_CODES[response.status] ?? "Error",
@@ -293,19 +293,22 @@ class ApiServer {
     ];
   }
 
-  async #fail(request: IncomingMessage, response: ServerResponse, error: unknown): Promise<void> {
+  /** A request that ends because its client has disconnected is not an error of the daemon. */
+  #logFailure({ method, url }: IncomingMessage, error: unknown, isGone: boolean): void {
+    if (isGone) this.#log.debug("a client went away early", { url, error: messageOf(error) });
+    else this.#log.error("a request failed", { method, url, error });
+  }
+
+  async #fail(request: IncomingMessage, response: ServerResponse, error: unknown, gone: AbortSignal): Promise<void> {
     const answer = errorResponse(error);
     if (response.headersSent) {
       // The status was already sent. The client can only be reported by ending the chunked body early.
       if (!response.writableEnded) response.destroy();
       return;
     }
-    if (answer.isInternal && request.destroyed && response.destroyed) {
-      // The client went away during a transfer and reads no response.
-      this.#log.debug("a client went away early", { url: request.url, error: messageOf(error) });
-      return;
-    }
-    if (answer.isInternal) this.#log.error("a request failed", { method: request.method, url: request.url, error });
+    const isClosed = request.destroyed && response.destroyed;
+    if (answer.isInternal) this.#logFailure(request, error, isClosed || gone.aborted);
+    if (answer.isInternal && isClosed) return;
     if (answer.status === 304) {
       response.writeHead(304).end();
       return;
