@@ -83,7 +83,7 @@ function startApart(stack: AsyncDisposableStack, words: readonly string[]): Chil
 /** A client outside the swarm asks each host's published port five times a second. It is not short of CPU itself. */
 async function startClient(stack: AsyncDisposableStack, engine: Engine): Promise<readonly string[]> {
   const urls = engine.hosts.map(({ address }) => `http://${address}:${port}/=web`);
-  const client = [process.execPath, `${home}/test/faults/visitor-child.ts`, "always", ...urls];
+  const client = [process.execPath, `${home}/test/faults/visitor-child.ts`, "200", ...urls];
   const favoured = ["sh", "-c", 'echo -15 2>/dev/null >/proc/self/autogroup; exec nice -n -15 "$@"', "sh"];
   const { stdout } = startApart(stack, [
     ...favoured,

@@ -208,6 +208,11 @@ setup_all_tests() {
   need_packages systemd
 }
 
+# Installs the program that draws the curves of a soak.
+setup_soak() {
+  need_packages gnuplot-nox
+}
+
 # Unpacks the store that 'weft demo cluster-store' uses.
 setup_cluster_store() {
   unpack_packages here etcd etcd-server

@@ -1,6 +1,6 @@
 // `./weft test faults`: several faults at once, at moments that nobody chose, while clients change things and visitors
 // request pages. After each round, everything that clients were told must be true. `./weft test soak` has the same
-// rounds without faults, so that weftd runs for a long time, and there no request may fail.
+// rounds without faults, so that weftd runs for a long time. It adds deployments and monitoring, and no request may fail.
 
 import { randomInt } from "node:crypto";
 import { cpSync } from "node:fs";
@@ -9,11 +9,12 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../src/base/random.ts";
 import { callDocker } from "../support/call-docker.ts";
-import { type Edges, openEdges } from "./edges.ts";
+import { openEdges } from "./edges.ts";
 import "../support/etcd.ts";
 import { eventually, type TestLab, withLab } from "../support/lab.ts";
 import { votersOf } from "../support/managers.ts";
 import { watchReplacements } from "../support/replacements.ts";
+import { DeployedProject } from "./deployed-project.ts";
 import { makeDisks } from "./disk-faults.ts";
 import { promisedMs } from "./fault.ts";
 import { KeptVolume } from "./kept-volume.ts";
@@ -21,8 +22,9 @@ import { Ledger } from "./ledger.ts";
 import { LocalImage } from "./local-image.ts";
 import { warningsOf } from "./log-warnings.ts";
 import { LongFlows } from "./long-flows.ts";
-import { growthOf, type Usage, usageOf } from "./memory.ts";
+import { Monitoring, metricsFlag } from "./monitoring.ts";
 import { describeFault, injectFaults, planFaults, planOverload } from "./plan.ts";
+import { UsageLog } from "./usage.ts";
 import { type Check, findViolations } from "./violations.ts";
 import { openSites, requestSites, siteNames } from "./visitors.ts";
 import { removeAll, work } from "./work.ts";
@@ -40,7 +42,9 @@ const managers = Math.max(1, Math.min(Number(given.managers ?? 3), hosts));
 
 /** A busy machine gets more time than is promised. Whatever is still wrong then stays wrong. */
 const patienceMs = 120_000;
-const calmRoundMs = 30_000;
+const calmRoundMs = 60_000;
+/** The clients of a soak pause longer, so that it does not overload two cores. */
+const pauses = isSoak ? { changeMs: 2000, requestMs: 1000 } : { changeMs: 400, requestMs: 200 };
 /** Rounds whose seed is a multiple of this only have slow hosts, and nothing may be replaced in them. */
 const overloadEvery = 5;
 const logs = fileURLToPath(new URL(`../../.weft/faults/${firstSeed}`, import.meta.url));
@@ -79,12 +83,26 @@ async function recover(lab: TestLab, checks: readonly Check[]): Promise<{ broken
   }
 }
 
-/** One round under load. @returns what clients were told and is not true, or what visitors got wrongly */
-async function round(
-  lab: TestLab,
-  { flows, edges, kept, image }: { flows: LongFlows; edges: Edges; kept: KeptVolume; image: LocalImage },
-  seed: number,
-): Promise<readonly string[]> {
+interface Workload {
+  readonly flows: LongFlows;
+  readonly kept: KeptVolume;
+  readonly image: LocalImage;
+  /** Only the soak has these two, because they may fail during faults. */
+  readonly project: DeployedProject | undefined;
+  readonly monitoring: Monitoring | undefined;
+  readonly checks: readonly Check[];
+}
+
+interface RoundResult {
+  /** Statements to clients that are not true, and wrong responses to visitors. */
+  readonly violations: readonly string[];
+  /** The requests that failed in a soak. The next round does not depend on them. */
+  readonly failures: readonly string[];
+}
+
+/** One round under load. */
+async function round(lab: TestLab, workload: Workload, seed: number): Promise<RoundResult> {
+  const { flows, kept, image, project, monitoring, checks } = workload;
   const random = seededRandom(seed);
   const isOverload = !isSoak && seed % overloadEvery === 0;
   const planned = isSoak ? [] : (isOverload ? planOverload : planFaults)(hosts, random);
@@ -95,29 +113,33 @@ async function round(
   for (const fault of planned) print(`      # ${describeFault(fault)}`);
   const [faultsOver, roundOver] = [new AbortController(), new AbortController()];
   const unansweredBefore = ledger.unanswered;
-  const working = work({ ledger, random, managers: lab.hosts.slice(0, managers) }, lab.hosts, faultsOver.signal);
+  const working = work(
+    { ledger, random, managers: lab.hosts.slice(0, managers), pauseMs: pauses.changeMs },
+    lab.hosts,
+    faultsOver.signal,
+  );
   const replacing = flows.replaceTask();
   const writing = kept.write(faultsOver.signal);
   const updating = image.update(random);
-  const visiting = requestSites(lab, roundOver.signal);
+  const deploying = project?.change().catch((error: Error) => [`a deployment has failed: ${error.message}`]);
+  const visiting = requestSites(lab, pauses.requestMs, roundOver.signal);
   const { broken, tookMs } = await (isSoak ? sleep(calmRoundMs) : injectFaults(lab, planned))
     .finally(() => faultsOver.abort())
-    .then(() => Promise.all([working, replacing, writing, updating]))
-    .then(() => recover(lab, [edges, kept, image]))
+    .then(() => Promise.all([working, replacing, writing, updating, deploying]))
+    .then(() => recover(lab, checks))
     .finally(() => roundOver.abort());
-  const { answered, failed, wrong } = await visiting;
+  const { answered, failed, wrong, failures } = await visiting;
   print(`      # ${ledger.acknowledged} changes acknowledged, ${ledger.unanswered} without a clear answer so far`);
   print(`      # ${kept.acknowledged} writes to the kept volume and ${kept.moves} moves of it acknowledged so far`);
   print(`      # ${answered} visits answered, ${failed} failed; well again after ${(tookMs / 1000).toFixed(1)} s`);
   const recoveredAt = performance.now();
   const silent = broken.length === 0 ? await flows.silent(patienceMs) : [];
   print(`      # long flows checked for ${((performance.now() - recoveredAt) / 1000).toFixed(1)} s after that`);
-  return [
-    ...new Set([...broken, ...wrong, ...silent]),
-    ...((await replaced?.()) ?? []),
-    ...(isSoak && failed > 0 ? [`${failed} visits have failed`] : []),
-    ...(isSoak && ledger.unanswered > unansweredBefore ? [`a change has failed: ${ledger.lastUnanswered}`] : []),
-  ];
+  const violations = [...new Set([...broken, ...wrong, ...silent]), ...((await replaced?.()) ?? [])];
+  if (!isSoak) return { violations, failures: [] };
+  const changes = ledger.unanswered > unansweredBefore ? [`a change has failed: ${ledger.lastUnanswered}`] : [];
+  const others = [await deploying, await monitoring?.check()].flatMap((lines) => lines ?? []);
+  return { violations, failures: [...failures, ...changes, ...others] };
 }
 
 /** Prints the result of a test. @returns whether it has passed */
@@ -136,30 +158,28 @@ async function play(lab: TestLab): Promise<void> {
   using flows = await LongFlows.open(lab);
   const kept = await KeptVolume.open(lab);
   const image = await LocalImage.open(lab);
-  if (!tell("all is well at the start", (await recover(lab, [edges, kept, image])).broken)) return;
+  await using project = isSoak ? await DeployedProject.open(lab) : undefined;
+  const checks = [edges, kept, image, ...(project === undefined ? [] : [project])];
+  if (!tell("all is well at the start", (await recover(lab, checks)).broken)) return;
   if (!tell("UDP senders and TCP connections get answers", await flows.silent(patienceMs))) return;
-  const samples = lab.hosts.map((): Usage[] => []);
+  using monitoring = isSoak ? new Monitoring(lab) : undefined;
+  const usage = new UsageLog(lab, `${logs}/usage.tsv`);
   const end = performance.now() + minutes * 60_000;
   for (let seed = firstSeed; performance.now() < end; seed++) {
-    if (
-      !tell(
-        `all promises hold after the round with seed ${seed}`,
-        await round(lab, { flows, edges, kept, image }, seed),
-      )
-    )
-      return;
-    for (const host of lab.hosts) samples[host.number - 1]?.push(usageOf(host));
+    const { violations, failures } = await round(lab, { flows, kept, image, project, monitoring, checks }, seed);
+    tell(`all promises hold after the round with seed ${seed}`, [...violations, ...failures]);
+    if (violations.length > 0) return;
+    await usage.sample();
   }
-  const growth = samples.flatMap((own, at) =>
-    growthOf(own).map((one) => ({ ...one, text: `host${at + 1}: ${one.text}` })),
-  );
+  const growth = usage.growth();
   for (const { text } of growth) print(`      # ${text}`);
+  if (isSoak) print(`      # the curves are in ${await usage.draw()}`);
   tell(
-    "memory and open files stay flat",
+    "memory, descriptors, kernel objects and the data root level off",
     growth.flatMap(({ text, isFlat }) => (isFlat ? [] : text)),
   );
   await removeAll(ledger, lab.hosts, lab.host(1));
-  tell("everything can be removed", (await recover(lab, [edges, kept, image])).broken);
+  tell("everything can be removed", (await recover(lab, checks)).broken);
   if (isSoak) tell("weftd has logged no warning, error or repair", lab.hosts.flatMap(warningsOf));
 }
 
@@ -175,7 +195,7 @@ await withLab(
     for (const { logFile, hostname } of lab.hosts) cpSync(logFile, `${logs}/${hostname}.log`);
     print(`      # the hosts' logs are in ${logs}`);
   },
-  isSoak ? {} : { prepare: async (lab) => makeDisks(lab, hosts) },
+  isSoak ? { flags: [metricsFlag] } : { prepare: async (lab) => makeDisks(lab, hosts) },
 );
 print(`\n${total.faults} faults\n${total.passed} passed, ${total.failed} failed, 0 skipped`);
 process.exitCode = total.failed === 0 ? 0 : 1;

@@ -1,5 +1,6 @@
-// A visitor inside a network namespace: `visitor-child.ts once|always URL=ANSWER...`. It asks every URL, once or several
-// times a second, and prints a line for each answer: `answered`, `failed URL`, or `wrong URL` with what came instead.
+// A visitor inside a network namespace: `visitor-child.ts once|PAUSE_MS URL=ANSWER...`. It asks every URL, once or
+// repeatedly, and prints a line for each answer: `answered`, `failed URL` with the reason, or `wrong URL` with
+// what came instead.
 // A URL's user name is sent as the host's name.
 // The answer `forbidden` marks a URL that network policy must refuse: a connection to it is wrong, and nothing else is printed.
 import { request } from "node:http";
@@ -7,8 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { addressesOf } from "../support/dns-client.ts";
 
 const [mode, ...targets] = process.argv.slice(2);
-const isLasting = mode === "always";
-const pauseMs = 200;
+const isLasting = mode !== "once";
+const pauseMs = Number(mode);
 const timeoutMs = 3000;
 
 async function get(url: URL, onConnect: () => void): Promise<string> {
@@ -44,9 +45,10 @@ async function visit(target: string): Promise<void> {
   const isForbidden = expected === "forbidden";
   const onConnect = () => isForbidden && process.stdout.write(`wrong ${url} is forbidden, and took a connection\n`);
   do {
-    const answer = await get(url, onConnect).catch(() => undefined);
-    const line =
-      answer === undefined ? `failed ${url}` : answer === expected ? "answered" : `wrong ${url} gave ${answer}`;
+    const line = await get(url, onConnect).then(
+      (answer) => (answer === expected ? "answered" : `wrong ${url} gave ${answer}`),
+      (error: Error) => `failed ${url}: ${error.message}`,
+    );
     if (!isForbidden) process.stdout.write(`${line}\n`);
     if (isLasting) await sleep(pauseMs);
   } while (isLasting);

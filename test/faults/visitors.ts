@@ -20,10 +20,22 @@ export const street = "street";
 /** The published ports of the service `vault`. Its rules let visitors in at its port 81 and nobody at port 80. */
 const vault = { allowed: 8084, forbidden: 8083 } as const;
 
+/** Overloaded hosts must not fail it, because no task may be replaced then. */
+const healthCheck = [
+  "--health-cmd=wget -qO- localhost",
+  "--health-interval=5s",
+  "--health-retries=20",
+  "--health-start-period=1m",
+  "--health-start-interval=500ms",
+];
+const maxFailuresKept = 5;
+
 export interface ClientResults {
   answered: number;
   failed: number;
   readonly wrong: string[];
+  /** The first requests that failed. */
+  readonly failures: string[];
 }
 
 /** Starts the two sites and the containers of visitors. */
@@ -33,7 +45,20 @@ export async function openSites(lab: TestLab): Promise<void> {
   for (const [site, port] of Object.entries(sites)) {
     const serve = `mkdir /w; echo ${site} >/w/index.html; exec httpd -f -p 80 -h /w`;
     const route = labels(`hosts=${site}.test`, "port=80");
-    await lab.ok(1, ...common, ...route, "--name", site, "-p", `${port}:80`, "toolbox", "sh", "-c", serve);
+    await lab.ok(
+      1,
+      ...common,
+      ...route,
+      ...healthCheck,
+      "--name",
+      site,
+      "-p",
+      `${port}:80`,
+      "toolbox",
+      "sh",
+      "-c",
+      serve,
+    );
   }
   const visitors = lab.hosts.map(({ number }) => `${visitor}${number}:81`);
   const rules = labels(`weft.allow.from=${visitors.join()}`, "weft.allow.clients=any:81", "weft.allow.to=none");
@@ -70,15 +95,15 @@ async function trips(lab: TestLab, host: number): Promise<readonly (readonly str
 }
 
 /** Asks both sites from everywhere until `signal` aborts. A visitor whose host loses its power comes back later. */
-export async function requestSites(lab: TestLab, signal: AbortSignal): Promise<ClientResults> {
-  const visits: ClientResults = { answered: 0, failed: 0, wrong: [] };
+export async function requestSites(lab: TestLab, pauseMs: number, signal: AbortSignal): Promise<ClientResults> {
+  const visits: ClientResults = { answered: 0, failed: 0, wrong: [], failures: [] };
   const note = (line: string) => {
     if (line === "answered") visits.answered += 1;
-    else if (line.startsWith("failed")) visits.failed += 1;
-    else visits.wrong.push(line);
+    else if (!line.startsWith("failed")) visits.wrong.push(line);
+    else if (++visits.failed <= maxFailuresKept) visits.failures.push(`${new Date().toISOString()} ${line}`);
   };
   const go = async ([namespace, ...targets]: readonly string[]) => {
-    const words = [`--net=${namespace}`, process.execPath, script, "always", ...targets];
+    const words = [`--net=${namespace}`, process.execPath, script, String(pauseMs), ...targets];
     const child = spawn("nsenter", words, { stdio: ["ignore", "pipe", "ignore"] });
     using _ = { [Symbol.dispose]: () => void child.kill("SIGKILL") };
     createInterface({ input: child.stdout }).on("line", note);

@@ -12,7 +12,6 @@ import { street } from "./visitors.ts";
 export const ours = "shaken";
 /** The number of things of a kind that a client keeps. */
 const most = 3;
-const pauseMs = 400;
 /** A command with output, so that there are logs to damage. It answers on port 80, where no visitor must arrive. */
 const talks = ["sh", "-c", "seq 100; echo stranger >/tmp/index.html; httpd -p 80 -h /tmp; exec sleep 1000000"];
 
@@ -109,11 +108,16 @@ const inSwarm: Readonly<Record<string, Act>> = {
 
 /** Changes things until `signal` aborts. One client after another changes a thing, so its state is known. */
 export async function work(
-  options: { readonly ledger: Ledger; readonly random: Random; readonly managers: readonly LabHost[] },
+  options: {
+    readonly ledger: Ledger;
+    readonly random: Random;
+    readonly managers: readonly LabHost[];
+    readonly pauseMs: number;
+  },
   hosts: readonly LabHost[],
   signal: AbortSignal,
 ): Promise<void> {
-  const { ledger, random, managers } = options;
+  const { ledger, random, managers, pauseMs } = options;
   const run = async (place: string, acts: typeof onHosts, hostOf: () => LabHost) => {
     for (let turn = 0; !signal.aborted; turn++) {
       const kinds = Object.keys(acts);

@@ -233,5 +233,6 @@ if (import.meta.main) {
       : chooseTests(fileURLToPath(new URL("../..", import.meta.url)), words);
   // If the words are invalid, the run itself reports it.
   const needs = typeof selection === "string" ? [] : isFaults ? ["first_tests", "all_tests"] : needsOf(selection.parts);
-  process.stdout.write(`${[...needs, ...(process.argv.includes("--coverage") ? ["coverage"] : [])].join("\n")}\n`);
+  const more = [...(words[0] === "soak" ? ["soak"] : []), ...(process.argv.includes("--coverage") ? ["coverage"] : [])];
+  process.stdout.write(`${[...needs, ...more].join("\n")}\n`);
 }

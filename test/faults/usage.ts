@@ -1,0 +1,103 @@
+// Records what each host uses after every round, and finds what keeps growing.
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import { weftdIn } from "../../src/base/weftd-process.ts";
+import type { LabHost } from "../../src/lab/mod.ts";
+import { command, succeeds, type TestLab } from "../support/lab.ts";
+
+/** Each measure with the growth that caches and the varying number of containers explain. */
+const allowedGrowth = {
+  "weftd memory (MiB)": 25,
+  "weftd descriptors": 50,
+  "containerd, etcd and HAProxy memory (MiB)": 60,
+  "namespaces, mounts and links": 40,
+  "nftables lines, neighbours and forwarding entries": 600,
+  "data root (MiB)": 60,
+} as const;
+
+type Measure = keyof typeof allowedGrowth;
+type Usage = Readonly<Record<Measure, number>>;
+const measures = Object.keys(allowedGrowth) as readonly Measure[];
+
+const linesOf = (text: string) => text.split("\n").filter((line) => line !== "");
+
+/** The memory that the kernel cannot drop; 0 if the process has ended. */
+function anonymousMiB(pid: number | string | undefined): number {
+  try {
+    return Number(/^RssAnon:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0) / 1024;
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes(String((error as NodeJS.ErrnoException).code))) return 0;
+    throw error;
+  }
+}
+
+async function usageOf(lab: TestLab, { number, pidFile, execRoot, dataRoot, namespace }: LabHost): Promise<Usage> {
+  const weftd = weftdIn(pidFile);
+  const inHost = async (...words: readonly string[]) => linesOf((await lab.inHost(number, ...words)).stdout);
+  const namespaces = readdirSync(`${execRoot}/netns`).map((name) => `${execRoot}/netns/${name}`);
+  const mounts = linesOf(readFileSync(`/proc/${weftd}/mounts`, "utf8")).filter((line) =>
+    [execRoot, dataRoot].some((root) => line.includes(`${root}/`)),
+  );
+  const list = 'for ns; do nsenter --net="$ns" sh -c "nft list ruleset; ip neigh show nud permanent; bridge fdb"; done';
+  const entries = await command(["sh", "-c", list, "sh", `/run/netns/${namespace}`, ...namespaces]);
+  const pids = linesOf((await command(["ip", "netns", "pids", namespace])).stdout);
+  const programs = await command(["ps", "-o", "pid=,comm=", "-p", pids.join()]);
+  const others = [...programs.stdout.matchAll(/(\d+) (?:containerd|etcd|haproxy)$/gm)].map(([, pid]) => pid);
+  return {
+    "weftd memory (MiB)": Math.round(anonymousMiB(weftd)),
+    "weftd descriptors": readdirSync(`/proc/${weftd}/fd`).length,
+    "containerd, etcd and HAProxy memory (MiB)": Math.round(others.reduce((sum, pid) => sum + anonymousMiB(pid), 0)),
+    "namespaces, mounts and links": namespaces.length + mounts.length + (await inHost("ip", "-o", "link")).length,
+    "nftables lines, neighbours and forwarding entries": linesOf(entries.stdout).length,
+    "data root (MiB)": Number.parseInt((await command(["du", "-smx", dataRoot])).stdout, 10),
+  };
+}
+
+export class UsageLog {
+  readonly #lab: TestLab;
+  readonly #file: string;
+  readonly #start = performance.now();
+  readonly #samples = new Map<LabHost, Usage[]>();
+
+  /** `file` gets a line of tab-separated values for each sample. */
+  constructor(lab: TestLab, file: string) {
+    this.#lab = lab;
+    this.#file = file;
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, `${["minute", "host", ...measures].join("\t")}\n`);
+  }
+
+  async sample(): Promise<void> {
+    const minute = ((performance.now() - this.#start) / 60_000).toFixed(1);
+    for (const host of this.#lab.hosts) {
+      const usage = await usageOf(this.#lab, host);
+      this.#samples.set(host, [...(this.#samples.get(host) ?? []), usage]);
+      appendFileSync(this.#file, `${[minute, host.number, ...measures.map((name) => usage[name])].join("\t")}\n`);
+    }
+  }
+
+  /** Draws all samples. @returns the picture's path */
+  async draw(): Promise<string> {
+    const picture = `${dirname(this.#file)}/curves.svg`;
+    const script = fileURLToPath(new URL("curves.gnuplot", import.meta.url));
+    await succeeds("gnuplot", () => command(["gnuplot", "-c", script, this.#file, picture]));
+    return picture;
+  }
+
+  /**
+   * The lowest sample in each quarter of the run, since garbage comes and goes. The last quarter is compared with the
+   * second, because the first includes the warm-up.
+   */
+  growth(): readonly { readonly text: string; readonly isFlat: boolean }[] {
+    return measures.flatMap((name) =>
+      [...this.#samples].flatMap(([{ hostname }, samples]) => {
+        if (samples.length < 4) return [];
+        const quarters = Map.groupBy(samples, (_, at) => Math.floor((4 * at) / samples.length));
+        const lowest = [...quarters.values()].map((part) => Math.min(...part.map((usage) => usage[name])));
+        const [, second = 0, , last = 0] = lowest;
+        return { text: `${hostname}, ${name}: ${lowest.join(", ")}`, isFlat: last - second <= allowedGrowth[name] };
+      }),
+    );
+  }
+}
