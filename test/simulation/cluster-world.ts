@@ -13,7 +13,8 @@ import { disagreements } from "./cluster-truth.ts";
 import { foundSwarm } from "./control-plane.ts";
 import { World } from "./gossip-world.ts";
 import { orderFiles } from "./ordered-files.ts";
-import { SimulatedHost } from "./simulated-host.ts";
+import { realWork, SimulatedCertificates } from "./simulated-certificates.ts";
+import { type HostOptions, SimulatedHost } from "./simulated-host.ts";
 import { WeftProcess } from "./weft-process.ts";
 
 orderFiles();
@@ -25,6 +26,8 @@ export interface ClusterOptions {
   readonly lossPercent?: number;
   /** Whether the manager and the nodes also run services. This changes every random choice of a seed. */
   readonly hasServices?: boolean;
+  /** Whether nodes have real certificates, and the manager rotates keys. This changes every random choice too. */
+  readonly hasRotations?: boolean;
   readonly log?: Log;
 }
 
@@ -33,7 +36,6 @@ export interface ClusterOptions {
  * and a clock that only moves when everybody waits for it. All random choices come from the seed.
  */
 export class ClusterWorld implements Disposable {
-  readonly hosts: readonly SimulatedHost[];
   readonly random: Random;
   readonly hasServices: boolean;
   /** Every container name that was ever used. Names of removed containers must not resolve. */
@@ -42,48 +44,45 @@ export class ClusterWorld implements Disposable {
   readonly overlays = new Map<string, string>();
   /** The contradiction that stayed longest in the last `agree`. */
   lastWrong = "";
+  readonly #options: ClusterOptions;
   readonly #wire: World;
-  readonly #directory: string;
+  readonly #hosts: SimulatedHost[] = [];
+  readonly #directory = mkdtempSync(join(tmpdir(), "weft-simulation-"));
 
-  private constructor(wire: World, hosts: readonly SimulatedHost[], directory: string, hasServices: boolean) {
+  private constructor(options: ClusterOptions) {
+    const { seed, lossPercent = 0, hasServices = false } = options;
+    this.#options = options;
+    this.#wire = new World({ seed, lossPercent });
     this.hasServices = hasServices;
-    this.#wire = wire;
-    this.random = wire.random;
-    this.hosts = hosts;
-    this.#directory = directory;
+    this.random = this.#wire.random;
   }
 
   /** Opens a cluster in which all hosts are up and in the swarm. */
   static async open(options: ClusterOptions): Promise<ClusterWorld> {
-    const { seed, hosts: count, lossPercent = 0, hasServices = false } = options;
-    const wire = new World({ seed, lossPercent });
-    const directory = mkdtempSync(join(tmpdir(), "weft-simulation-"));
-    const stores = Array.from({ length: count }, () => new MemoryStore());
-    const hosts: SimulatedHost[] = [];
-    const world = new ClusterWorld(wire, hosts, directory, hasServices);
-    const founding = foundSwarm(stores[0] as MemoryStore, new WeftProcess(wire, wire.random), wire.random, count);
-    const nodeIds = await world.finish(founding);
-    for (const [i, store] of stores.entries()) {
-      hosts.push(
-        new SimulatedHost({
-          world: wire,
-          name: `h${i + 1}`,
-          address: `10.0.0.${i + 1}`,
-          nodeId: nodeIds[i] as string,
-          seed: seed * 1000 + i,
-          manager: () => hosts[0] as SimulatedHost,
-          isManager: i === 0,
-          hasServices,
-          execRoot: directory,
-          store,
-          ...(options.log === undefined ? {} : { log: options.log.child({ host: `h${i + 1}` }) }),
-        }),
-      );
+    const { hosts: count, hasRotations = false } = options;
+    const world = new ClusterWorld(options);
+    const { random } = world;
+    const store = new MemoryStore();
+    const process = new WeftProcess(world.#wire, random);
+    // Workers with certificates join afterwards.
+    const founding = foundSwarm(store, { process, random, count: hasRotations ? 1 : count, hasRotations });
+    for (const [i, nodeId] of (await world.finish(founding)).entries()) {
+      const certificates = hasRotations ? world.#newCertificates() : undefined;
+      world.#place(i + 1, { nodeId, store: i === 0 ? store : new MemoryStore(), certificates });
     }
     await world.finish(world.manager.start());
-    await world.finish(Promise.all(hosts.slice(1).map((host) => host.start())));
+    await world.finish(Promise.all(world.hosts.slice(1).map((host) => host.start())));
+    while (world.hosts.length < count) await world.join(world.hosts.length + 1);
     await world.agree();
     return world;
+  }
+
+  get hosts(): readonly SimulatedHost[] {
+    return this.#hosts;
+  }
+
+  get timers(): number {
+    return this.#wire.timers;
   }
 
   get now(): number {
@@ -115,9 +114,19 @@ export class ClusterWorld implements Disposable {
     return this.hosts.filter((host) => host.isRunning);
   }
 
-  async createNetwork(name: string): Promise<void> {
+  /** Joins a worker without data as this host, as after `docker swarm leave`. This needs `hasRotations`. */
+  async join(number: number): Promise<void> {
+    const { manager } = this.manager;
+    assert.ok(manager !== undefined, "the manager is down");
+    const certificates = this.#newCertificates();
+    const nodeId = await this.finish(certificates.join(manager));
+    this.#place(number, { nodeId, store: new MemoryStore(), certificates });
+    await this.finish(this.host(number).start());
+  }
+
+  async createNetwork(name: string, options: NetworkSpec["options"] = {}): Promise<void> {
     const { network } = await this.finish(
-      this.manager.room.networks.create(overlaySpec(name), new AbortController().signal),
+      this.manager.room.networks.create({ ...overlaySpec(name), options }, new AbortController().signal),
     );
     this.overlays.set(name, network.id);
   }
@@ -185,6 +194,11 @@ export class ClusterWorld implements Disposable {
     this.#wire.runFor(end - this.now);
   }
 
+  /** See `World.skip`. */
+  skip(ms: number): void {
+    this.#wire.skip(ms);
+  }
+
   /** Lets time pass until there are no contradictions. Returns how long that took. */
   async agree(limitMs = 60_000): Promise<number> {
     const start = this.now;
@@ -214,10 +228,33 @@ export class ClusterWorld implements Disposable {
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
+  #newCertificates(): SimulatedCertificates {
+    return new SimulatedCertificates(mkdtempSync(join(this.#directory, "certificates-")));
+  }
+
+  #place(number: number, node: Pick<HostOptions, "nodeId" | "store" | "certificates">): void {
+    const { seed, log } = this.#options;
+    const name = `h${number}`;
+    this.#hosts[number - 1] = new SimulatedHost({
+      ...node,
+      world: this.#wire,
+      name,
+      address: `10.0.0.${number}`,
+      seed: seed * 1000 + number - 1,
+      manager: () => this.manager,
+      isManager: number === 1,
+      hasServices: this.hasServices,
+      execRoot: this.#directory,
+      ...(log === undefined ? {} : { log: log.child({ host: name }) }),
+    });
+  }
+
   /** Waits until nobody has anything to do before the clock moves. */
   async #rest(): Promise<void> {
-    do await nextTurn();
-    while (isBusy());
+    do {
+      if (realWork.size > 0) await Promise.allSettled(realWork);
+      await nextTurn();
+    } while (isBusy() || realWork.size > 0);
   }
 }
 

@@ -14,6 +14,7 @@ import { authorizing, callerKey } from "../../src/manager/control/authorization.
 import { Certificates, newNode } from "../../src/manager/control/certificates.ts";
 import { Control } from "../../src/manager/control/control.ts";
 import { firstNetworks, newCluster } from "../../src/manager/control/first-objects.ts";
+import { KeyRotation } from "../../src/manager/control/key-rotation.ts";
 import { LeaderRouter } from "../../src/manager/control/leader-router.ts";
 import { LegacyNodes } from "../../src/manager/control/legacy-nodes.ts";
 import { NodeLogBroker } from "../../src/manager/control/log-broker.ts";
@@ -26,6 +27,7 @@ import { Orchestrator } from "../../src/manager/orchestrator/orchestrator.ts";
 import { Scheduler } from "../../src/manager/scheduler/scheduler.ts";
 import { VolumeTracker } from "../../src/manager/volumes/tracker.ts";
 import { aesSeal, type Store } from "../../src/store/mod.ts";
+import { createAuthority } from "../../src/swarm/ca/authority.ts";
 import { ExternalCas } from "../../src/swarm/ca/external-cas.ts";
 import { type ManagerConnection, namingOurselves } from "../../src/swarm/connection.ts";
 import { type Draft, ObjectStore } from "../../src/swarm/state/objects.ts";
@@ -60,9 +62,20 @@ export interface SimulatedManager {
  * Writes a swarm's first objects into an empty store: nodes, the first of which is the manager, and the ingress
  * network. Returns the nodes' ids.
  */
-export async function foundSwarm(store: Store, process: WeftProcess, random: Random, count: number): Promise<string[]> {
+export async function foundSwarm(
+  store: Store,
+  swarm: {
+    readonly process: WeftProcess;
+    readonly random: Random;
+    readonly count: number;
+    readonly hasRotations: boolean;
+  },
+): Promise<string[]> {
+  const { process, random, count } = swarm;
   const objects = await ObjectStore.load({ store, seal, clock: process.clock });
-  const authority = { certificatePem: new Uint8Array([1]), keyPem: new Secret("none") };
+  const authority = swarm.hasRotations
+    ? await createAuthority({ clock: process.clock, random })
+    : { certificatePem: new Uint8Array([1]), keyPem: new Secret("none") };
   // Tasks grow with the hosts. A full subnet gives released addresses away at once, which breaks a promise on purpose.
   // The size of subnets only applies to pools that are named.
   const pools = count > 40 ? { addressPools: ["10.0.0.0/8"], subnetSize: 20 } : { addressPools: [], subnetSize: 24 };
@@ -87,6 +100,7 @@ export async function openManager(options: {
   readonly nodeId: string;
   readonly address: string;
   readonly hasServices: boolean;
+  readonly hasRotations: boolean;
 }): Promise<SimulatedManager> {
   const { store, process, random, nodeId, address } = options;
   const { clock } = process;
@@ -126,6 +140,7 @@ export async function openManager(options: {
     new Allocator({ ...common, pointers: { addresses: pointers, ports: new PortPointers() } }).start();
     new Scheduler({ ...common, reallocate }).start();
   }
+  if (options.hasRotations) new KeyRotation({ ...common, keyDelivery: dispatcher.keys }).start();
   return {
     objects,
     lead: new LeaderRouter(clock, { kind: "here", local: parts }),
@@ -231,7 +246,7 @@ class Line {
     const tell = (reason: unknown) => {
       if (!this.#world.isCut(from, to)) heard.abort(reason);
     };
-    closed.addEventListener("abort", () => tell(closed.reason));
+    closed.addEventListener("abort", () => tell(closed.reason), { signal: heard.signal });
     // A machine without power cannot give up a call any more.
     signal.addEventListener("abort", () => {
       if (!broken.aborted) tell(signal.reason);

@@ -43,10 +43,15 @@ export interface Host {
 }
 
 interface Due {
-  readonly at: number;
+  at: number;
+  readonly delayMs: number;
   readonly order: number;
-  readonly run: () => void;
+  /** Undefined once the timer is cancelled. */
+  run: (() => void) | undefined;
 }
+
+/** Shorter timers stand still during a `skip`. */
+const slowTimerMs = 30_000;
 
 /** Many nodes, one virtual clock and a network that loses, delays and cuts. All random choices come from one seed. */
 export class World {
@@ -182,21 +187,35 @@ export class World {
     if (next === undefined || next.at > end) return false;
     this.#pop();
     this.now = Math.max(this.now, next.at);
-    next.run();
+    next.run?.();
     return true;
   }
 
   /** Runs a function of the caller at its time. */
   after(delayMs: number, run: () => void): Disposable {
-    let isDisposed = false;
-    this.#after(delayMs, () => {
-      if (!isDisposed) run();
-    });
+    const due = this.#after(delayMs, run);
     return {
       [Symbol.dispose]() {
-        isDisposed = true;
+        due.run = undefined;
       },
     };
+  }
+
+  /**
+   * Moves the clock without running anything. Slow timers that become due run late, with the next event. Fast timers and
+   * packets keep the time that they had left, so heartbeats and probes are neither sent nor missed.
+   */
+  skip(ms: number): void {
+    this.now += ms;
+    for (const due of this.#due) if (due.delayMs < slowTimerMs) due.at += ms;
+    for (const host of this.hosts) host.tickAt += ms;
+    // A sorted array is a heap.
+    this.#due = this.#due.filter(({ run }) => run !== undefined).sort((a, b) => (isBefore(a, b) ? -1 : 1));
+  }
+
+  /** The number of timers and of packets in transit. */
+  get timers(): number {
+    return this.#due.filter(({ run }) => run !== undefined).length;
   }
 
   isCut(addressA: string, addressB: string): boolean {
@@ -351,17 +370,17 @@ export class World {
   #plan(host: Host): void {
     const at = Math.max(this.now, machine.nextDeadline(host.node));
     if (host.tickAt <= at && host.tickAt > this.now) return;
-    host.tickAt = at;
-    this.#after(at - this.now, () => {
+    const due = this.#after(at - this.now, () => {
       // A later plan with an earlier time has replaced this one.
-      if (!host.isRunning || host.tickAt !== at) return;
+      if (!host.isRunning || host.tickAt !== due.at) return;
       host.tickAt = Number.POSITIVE_INFINITY;
       this.feed(host, { kind: "tick" });
     });
+    host.tickAt = due.at;
   }
 
-  #after(delayMs: number, run: () => void): void {
-    const due = { at: this.now + delayMs, order: this.#order++, run };
+  #after(delayMs: number, run: () => void): Due {
+    const due = { at: this.now + delayMs, delayMs, order: this.#order++, run };
     const heap = this.#due;
     let i = heap.push(due) - 1;
     while (i > 0) {
@@ -370,6 +389,7 @@ export class World {
       [heap[i], heap[parent]] = [heap[parent] as Due, heap[i] as Due];
       i = parent;
     }
+    return due;
   }
 
   #pop(): void {

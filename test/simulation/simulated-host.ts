@@ -4,6 +4,7 @@ import { type IpAddress, parseIp } from "../../src/base/ip.ts";
 import { type Log, silentLog } from "../../src/base/log.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
 import { Scope } from "../../src/base/scope.ts";
+import { Secret } from "../../src/base/secret.ts";
 import { type FakeKernel, openFakeKernel } from "../../src/kernel/mod.ts";
 import { LeaderClient } from "../../src/manager/quorum/leader-client.ts";
 import type { NameView } from "../../src/network/dns/dns.ts";
@@ -20,15 +21,18 @@ import type { ActiveNode } from "../../src/node/active-node.ts";
 import { Agent } from "../../src/node/agent/agent.ts";
 import { Worker } from "../../src/node/agent/worker.ts";
 import { openPeerTable } from "../../src/node/peers/peer-table.ts";
+import type { Renewal } from "../../src/node/renewal.ts";
 import { ClusterNetworks } from "../../src/node/swarm-networks.ts";
 import { openServiceTasks, type TaskEngine, TaskLogs, taskNodeOf } from "../../src/node/tasks/mod.ts";
 import { aesSeal, type MemoryStore } from "../../src/store/mod.ts";
-import { gossipSubsystem } from "../../src/swarm/key-subsystems.ts";
+import type { NodeCredentials } from "../../src/swarm/ca/model.ts";
+import { gossipSubsystem, ipsecSubsystem } from "../../src/swarm/key-subsystems.ts";
 import { Remotes } from "../../src/swarm/remotes.ts";
 import type { AssignmentsMessage, SessionMessage } from "../../src/wire/gen/swarm_dispatcher_pb.ts";
 import { NodeDescriptionSchema, type TaskStatus } from "../../src/wire/gen/swarm_types_pb.ts";
 import { dial, managerPort, openManager, type SimulatedManager } from "./control-plane.ts";
-import type { World } from "./gossip-world.ts";
+import type { Host, World } from "./gossip-world.ts";
+import type { SimulatedCertificates } from "./simulated-certificates.ts";
 import { plainSandbox, SimulatedEngine } from "./simulated-engine.ts";
 import { SimulatedGossip } from "./simulated-gossip.ts";
 import { WeftProcess } from "./weft-process.ts";
@@ -50,6 +54,8 @@ export interface HostOptions {
   readonly execRoot: string;
   /** The store with the manager's objects from the start. */
   readonly store: MemoryStore;
+  /** With them the node renews its certificate and applies new network keys, and a manager rotates these. */
+  readonly certificates: SimulatedCertificates | undefined;
   readonly log?: Log;
 }
 
@@ -59,6 +65,8 @@ interface Life {
   readonly room: NetworkModule;
   readonly swarm: ClusterNetworks;
   readonly manager: SimulatedManager | undefined;
+  readonly agent: Agent;
+  readonly renewal: Renewal | undefined;
   /** Gives the engine to the tasks of services. They wait for it until the containers are recovered. */
   readonly openEngine: () => void;
   gossip: SimulatedGossip | undefined;
@@ -121,6 +129,18 @@ export class SimulatedHost {
     const process = this.#life?.process ?? this.#starting;
     if (process === undefined) throw new Error(`${this.name} is down`);
     return process;
+  }
+
+  get hasSession(): boolean {
+    return this.#alive().agent.lastError === undefined && this.#alive().gossip !== undefined;
+  }
+
+  get credentials(): NodeCredentials | undefined {
+    return this.#alive().renewal?.credentials;
+  }
+
+  get gossip(): Host | undefined {
+    return this.#life?.gossip?.host;
   }
 
   get gossipName(): string | undefined {
@@ -245,13 +265,23 @@ export class SimulatedHost {
   }
 
   async #open(process: WeftProcess): Promise<Life> {
-    const { world, nodeId, isManager, hasServices, log = silentLog } = this.#options;
+    const { world, nodeId, isManager, hasServices, certificates, log = silentLog } = this.#options;
     const { clock } = process;
     const random = this.#random;
     const store = process.store(this.store);
+    const hasRotations = certificates !== undefined;
     const manager = isManager
-      ? await openManager({ store, process, random, nodeId, address: this.address, hasServices })
+      ? await openManager({ store, process, random, nodeId, address: this.address, hasServices, hasRotations })
       : undefined;
+    const connect = () =>
+      dial({
+        world,
+        from: { address: this.address, nodeId, process },
+        manager: () => this.#options.manager().manager ?? (isManager ? manager : undefined),
+      });
+    const onChange = () => agent.reconnect();
+    const renewal =
+      certificates && (await certificates.openRenewal({ nodeId, manager }, { connect, onChange, clock, random, log }));
     const life: { gossip: SimulatedGossip | undefined } = { gossip: undefined };
     const gossipReady = Promise.withResolvers<void>();
     const table = openPeerTable({ gossip: () => life.gossip, clock, log });
@@ -321,6 +351,11 @@ export class SimulatedHost {
       const keys = message.networkBootstrapKeys
         .filter(({ subsystem }) => subsystem === gossipSubsystem)
         .map(({ key, lamportTime }) => ({ key, lamportTime }));
+      if (hasRotations) {
+        life.gossip?.setKeys(keys);
+        const ipsec = message.networkBootstrapKeys.filter(({ subsystem }) => subsystem === ipsecSubsystem);
+        room.node.setEncryptionKeys(ipsec.map(({ key, lamportTime }) => ({ key: new Secret(key), lamportTime })));
+      }
       if (life.gossip !== undefined || !process.isRunning) return;
       const gossip = new SimulatedGossip(world, this.address, keys);
       life.gossip = gossip;
@@ -332,12 +367,7 @@ export class SimulatedHost {
     };
     const agent: Agent = new Agent({
       remotes: new Remotes([peer]),
-      connect: () =>
-        dial({
-          world,
-          from: { address: this.address, nodeId, process },
-          manager: () => this.#options.manager().manager ?? (isManager ? manager : undefined),
-        }),
+      connect,
       describe: () => create(NodeDescriptionSchema, { hostname: this.name }),
       advertiseAddress: this.address,
       listener: { onSession, onSessionEnd: () => {}, onAssignments },
@@ -354,13 +384,15 @@ export class SimulatedHost {
       dataPathAddress: this.address,
       dataPathPort: tunnelPort,
     };
-    for (const loop of [agent.run(never), worker.runTasks(never), worker.runIngress(never), worker.claims.run(never)]) {
+    const loops = [agent.run(never), worker.runTasks(never), worker.runIngress(never), worker.claims.run(never)];
+    if (renewal !== undefined) loops.push(renewal.run(never));
+    for (const loop of loops) {
       // If the process lives, the error fails the test, like an unhandled rejection.
       loop.catch((error: unknown) => {
         if (process.isRunning) throw error;
       });
     }
-    return Object.assign(life, { process, room, swarm, manager, openEngine });
+    return Object.assign(life, { process, room, swarm, manager, agent, renewal, openEngine });
   }
 
   /** Recovers like the engine: takes over living containers, then removes what belongs to nobody. */

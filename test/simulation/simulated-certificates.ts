@@ -1,0 +1,65 @@
+import { webcrypto } from "node:crypto";
+import { create } from "@bufbuild/protobuf";
+import { loadCredentials, loadManagerCredentials } from "../../src/node/credentials.ts";
+import { Renewal, type RenewalOptions } from "../../src/node/renewal.ts";
+import { aesSeal } from "../../src/store/mod.ts";
+import { CertificateStore } from "../../src/swarm/ca/certificate-store.ts";
+import type { NodeCredentials } from "../../src/swarm/ca/model.ts";
+import { createCertificateRequest } from "../../src/swarm/ca/request.ts";
+import { IssueNodeCertificateRequestSchema } from "../../src/wire/gen/swarm_ca_pb.ts";
+import type { SimulatedManager } from "./control-plane.ts";
+
+const never = new AbortController().signal;
+
+/** Cryptography and disk writes in Node's thread pool. The virtual clock must not move before they end. */
+export const realWork = new Set<Promise<unknown>>();
+
+function track<T>(work: Promise<T>): Promise<T> {
+  const done = () => realWork.delete(work);
+  realWork.add(work);
+  work.then(done, done);
+  return work;
+}
+
+for (const name of ["digest", "exportKey", "generateKey", "importKey", "sign", "verify"] as const) {
+  const { subtle } = webcrypto;
+  const real = subtle[name];
+  Object.assign(subtle, { [name]: (...given: unknown[]) => track(Reflect.apply(real, subtle, given)) });
+}
+
+/** A host's real certificate files. */
+export class SimulatedCertificates extends CertificateStore {
+  constructor(directory: string) {
+    super({ directory, seal: aesSeal(new Uint8Array(32)) });
+  }
+
+  override save(credentials: NodeCredentials): Promise<void> {
+    return track(super.save(credentials));
+  }
+
+  /** Gets the first certificate with the worker token. Returns the new node's id. */
+  async join({ objects, lead }: SimulatedManager): Promise<string> {
+    const { caCert: rootPem = new Uint8Array(), joinTokens } = objects.cluster().rootCa ?? {};
+    const { csrPem, keyPem } = await createCertificateRequest();
+    const request = create(IssueNodeCertificateRequestSchema, { csr: csrPem, token: joinTokens?.worker ?? "" });
+    const caller = { identity: undefined, address: "", isOurs: true };
+    const { nodeId = "" } = (await lead.here?.certificates.issue(request, caller, never)) ?? {};
+    const chainPem = objects.get("node", nodeId)?.certificate?.certificate ?? new Uint8Array();
+    await this.save({ keyPem, chainPem, rootPem });
+    return nodeId;
+  }
+
+  /** Loads the certificate as a starting weftd does. @throws {EngineError} if a worker's has expired. */
+  async openRenewal(
+    node: { readonly nodeId: string; readonly manager: SimulatedManager | undefined },
+    deps: Omit<RenewalOptions, "credentials" | "certificates">,
+  ): Promise<Renewal> {
+    const { nodeId, manager } = node;
+    const options = { ...deps, certificates: this };
+    const credentials =
+      manager === undefined
+        ? await loadCredentials(options)
+        : await loadManagerCredentials(options, { nodeId, objects: manager.objects }, never);
+    return new Renewal({ ...options, credentials });
+  }
+}
