@@ -1,23 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { type Clock, systemClock } from "../base/clock.ts";
+import { manualTimers } from "../base/testing-clock.ts";
 import { ManagerWatch } from "./manager-watch.ts";
 
 const host = "192.0.2.1";
 
 function watched() {
-  let now = 0;
-  const timers = new Set<{ readonly at: number; readonly run: () => void }>();
-  const clock: Clock = {
-    ...systemClock,
-    now: () => now,
-    after(delayMs, run) {
-      const timer = { at: now + delayMs, run };
-      timers.add(timer);
-      return { [Symbol.dispose]: () => timers.delete(timer) };
-    },
-  };
+  const { clock, timers, advanceInTurns: advance, block } = manualTimers();
   const log: string[] = [];
   const state = { answers: true, probes: 0 };
   const watch = new ManagerWatch({
@@ -25,24 +15,12 @@ function watched() {
     probe: async () => {
       state.probes++;
       // An unanswered probe takes this long.
-      if (!state.answers) now += 500;
+      if (!state.answers) block(500);
       return state.answers;
     },
-    onGone: () => log.push(`gone ${now}`),
-    onBack: () => log.push(`back ${now}`),
+    onGone: () => log.push(`gone ${clock.now()}`),
+    onBack: () => log.push(`back ${clock.now()}`),
   });
-  const advance = async (ms: number) => {
-    const end = now + ms;
-    for (;;) {
-      const next = [...timers].sort((a, b) => a.at - b.at)[0];
-      if (next === undefined || next.at > end) break;
-      timers.delete(next);
-      now = Math.max(now, next.at);
-      next.run();
-      await nextTurn();
-    }
-    now = Math.max(now, end);
-  };
   return { watch, advance, state, log, timers };
 }
 

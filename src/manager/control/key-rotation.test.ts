@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
-import { type Clock, systemClock } from "../../base/clock.ts";
+import type { Clock } from "../../base/clock.ts";
 import { hasCode } from "../../base/errors.ts";
 import { silentLog } from "../../base/log.ts";
 import { seededRandom } from "../../base/random.ts";
+import { manualTimers } from "../../base/testing-clock.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { ObjectStore } from "../../swarm/state/objects.ts";
 import { ClusterSchema, NodeSchema } from "../../wire/gen/swarm_objects_pb.ts";
@@ -21,30 +21,12 @@ const hourMs = 3_600_000;
  * timers noticing.
  */
 async function setUp() {
-  let [nowMs, asleepMs] = [0, 0];
-  const timers = new Set<{ readonly at: number; readonly run: () => void }>();
+  let asleepMs = 0;
+  const { clock: manual, advanceInTurns: advance } = manualTimers();
   const clock: Clock = {
-    ...systemClock,
-    now: () => nowMs,
-    wall: () => new Date(Date.UTC(2030, 0, 1) + nowMs + asleepMs),
-    after(delayMs, run) {
-      const timer = { at: nowMs + delayMs, run };
-      timers.add(timer);
-      return { [Symbol.dispose]: () => timers.delete(timer) };
-    },
-    sleep: (delayMs) => new Promise((resolve) => void clock.after(delayMs, resolve)),
-  };
-  const advance = async (ms: number) => {
-    const end = nowMs + ms;
-    for (;;) {
-      for (let i = 0; i < 10; i++) await nextTurn();
-      const next = [...timers].sort((a, b) => a.at - b.at)[0];
-      if (next === undefined || next.at > end) break;
-      timers.delete(next);
-      nowMs = Math.max(nowMs, next.at);
-      next.run();
-    }
-    nowMs = end;
+    ...manual,
+    wall: () => new Date(Date.UTC(2030, 0, 1) + manual.now() + asleepMs),
+    sleep: (delayMs) => new Promise((resolve) => void manual.after(delayMs, resolve)),
   };
   const stored = { store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)), clock };
   const objects = await ObjectStore.load(stored);

@@ -2,10 +2,9 @@
 import assert from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../base/clock.ts";
-import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { seededRandom } from "../../base/random.ts";
+import { manualTimers } from "../../base/testing-clock.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { ObjectStore } from "../../swarm/state/objects.ts";
 import { SessionRequestSchema } from "../../wire/gen/swarm_dispatcher_pb.ts";
@@ -13,39 +12,8 @@ import { ClusterSchema, NodeSchema, TaskSchema } from "../../wire/gen/swarm_obje
 import { NodeStatus_State, PeerSchema, TaskState, WeightedPeerSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { Dispatcher } from "./dispatcher.ts";
 
-/** A clock whose timers fire on demand. */
-function manualClock() {
-  let now = 0;
-  const timers = new Set<{ readonly at: number; readonly run: () => void }>();
-  const clock: Clock = {
-    ...systemClock,
-    now: () => now,
-    after(delayMs, run) {
-      const timer = { at: now + delayMs, run };
-      timers.add(timer);
-      return { [Symbol.dispose]: () => timers.delete(timer) };
-    },
-  };
-  const advance = (ms: number) => {
-    const end = now + ms;
-    for (;;) {
-      const next = [...timers].sort((a, b) => a.at - b.at)[0];
-      if (next === undefined || next.at > end) break;
-      timers.delete(next);
-      now = Math.max(now, next.at);
-      next.run();
-    }
-    now = end;
-  };
-  /** Blocks the event loop: nothing runs for a while, then everything is late. */
-  const block = (ms: number) => {
-    now += ms;
-  };
-  return { clock, advance, block };
-}
-
 export async function setUp(options: { readonly nodes?: readonly string[]; readonly periodMs?: number } = {}) {
-  const { clock, advance, block } = manualClock();
+  const { clock, advance, block } = manualTimers();
   const store = new MemoryStore();
   const objects = await ObjectStore.load({ store, seal: aesSeal(new Uint8Array(32)), clock });
   await objects.write((draft) => {
