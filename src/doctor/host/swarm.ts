@@ -82,7 +82,7 @@ function leaderless({ nodes, silent }: SwarmReadings): Cause {
       ...(away.length === 0 ? [] : [`not reached: ${away.join(", ")}`]),
     ],
     remedy:
-      "start the other managers, and allow TCP 2377 between all of them; if their hosts are lost for good: docker swarm init --force-new-cluster (docs/managers.md)",
+      "start the other managers, and allow TCP 2377 between all of them; if their hosts are lost permanently: docker swarm init --force-new-cluster (docs/managers.md)",
   });
 }
 

@@ -272,7 +272,7 @@ export class Orchestrator implements Disposable {
       recheckMs = plan.recheckMs;
       if (plan.steps.length === 0) break;
       if (pass === maxPasses) {
-        this.#options.log.error("a service does not come to rest", { service: id });
+        this.#options.log.error("a service does not converge", { service: id });
         recheckMs = this.#nowMs() + retryMs;
         break;
       }

@@ -117,8 +117,8 @@ export class EpochMonitor implements AsyncDisposable {
     const reason = silent.map(({ manager, problem }) => `${manager.address} ${problem}`).join(", ");
     const what = `This manager may be alone: it cannot tell whether the swarm continues without it, because ${reason}. It finds out by itself when they answer`;
     return isLeaderless
-      ? `${what}. If the swarm continues elsewhere, run "docker swarm leave --force" here and join again. If the others are lost for good, run "docker swarm init --force-new-cluster"`
-      : `${what}. If they are lost for good, remove them with "docker node demote"`;
+      ? `${what}. If the swarm continues elsewhere, run "docker swarm leave --force" here and join again. If the others are lost permanently, run "docker swarm init --force-new-cluster"`
+      : `${what}. If they are lost permanently, remove them with "docker node demote"`;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
