@@ -13,6 +13,9 @@ export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-1048576}"
 # The main thread collects those areas and frees their buffers by itself. On a busy host it would wait for its helpers,
 # and buffers that they have not freed yet make V8 look through the whole heap.
 node_flags='--max-semi-space-size=2 --no-parallel-scavenge --no-concurrent-array-buffer-sweeping --expose-gc'
+# One large netlink dump outlives such an area. V8 would then put everything that the decoder allocates among the old
+# objects, where it piles up until a full collection.
+node_flags="$node_flags --no-allocation-site-pretenuring"
 # A start needs two seconds of processor time, and on a busy host it could take half a minute to get them. So weftd has
 # a higher priority than other processes until it answers (src/base/priority.ts). If the kernel groups processes by
 # session, the priority of the group counts.
