@@ -76,6 +76,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   conformance: ["api", "node", "manager", "swarm", "engine", "network", "gossip", "kernel", "store", "daemon", "lab"],
   installed: ["host"],
   "installed/first-install": ["daemon", "engine/builds", "engine/runtime-spec"],
+  "installed/first-steps": ["deploy", "cli"],
   "installed/database": ["manager/volumes", "manager/volume-moves", "swarm/volumes"],
   "installed/deploy": ["deploy", "node/images", "node/volumes", "manager/volume-moves", "api/routes/remote-tasks"],
   "installed/docker-host": ["daemon", "cli"],

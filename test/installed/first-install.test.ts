@@ -1,16 +1,9 @@
 // Installs Weft on a fresh Debian 13 by the README's commands, and does what a new user does first.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { home } from "../../src/base/installation.ts";
 import { BootedHosts } from "../support/booted-host.ts";
+import { mirrorOn, publish, readmeCommands, startMirror, useMirror } from "./manual.ts";
 import { copyPackages, currentFolder, importToolbox } from "./weft-package.ts";
-
-/** The README's commands for each host. The tests are root already. */
-function readmeCommands(): readonly string[] {
-  const [, block = ""] = /run there:\n\n```sh\n(.*?)\n```/s.exec(readFileSync(`${home}/README.md`, "utf8")) ?? [];
-  return block.split("\n").map((line) => line.replace(/^sudo /, ""));
-}
 
 test("a fresh Debian 13 runs, builds and composes after the README's commands", async (t) => {
   await using hosts = await BootedHosts.open("first");
@@ -18,20 +11,14 @@ test("a fresh Debian 13 runs, builds and composes after the README's commands", 
   const [installs = "", runsHello = ""] = readmeCommands();
   copyPackages(host, folder);
   await host.prefetch("install ./dist/*.deb");
-  // A mirror on the host itself stands in for Docker Hub.
-  host.write("/etc/docker/daemon.json", JSON.stringify({ "registry-mirrors": ["http://127.0.0.1:5000"] }));
+  useMirror(host, mirrorOn(host));
   assert.match(await host.ok(installs), /^Use it with: {2}docker ps$.*( is healthy: |\[WEFT\d+\])/ms);
   assert.match(await host.ok("weft version"), /^weft [\d.]+ \(commit [0-9a-f]{8,}\)$/);
 
   await t.test("docker run pulls and runs an image, with crun", async () => {
-    const registry = host.copyIn(`${home}/.weft/tools/registry/usr/bin/docker-registry`);
-    host.write("/opt/registry.yml", 'version: 0.1\nstorage: {inmemory: {}}\nhttp: {addr: "127.0.0.1:5000"}\n');
-    await host.ok(`systemd-run ${registry} serve /opt/registry.yml`);
+    await startMirror(host);
     await importToolbox(host);
-    const name = "127.0.0.1:5000/library/hello-world";
-    await host.ok(`docker commit -c 'CMD ["echo", "Hello"]' $(docker create toolbox) ${name}`);
-    await host.until(`docker push ${name}`, /digest: /);
-    await host.ok(`docker rmi ${name}`);
+    await publish(host, "library/hello-world", 'FROM toolbox\nCMD ["echo", "Hello"]');
     assert.equal(await host.ok(runsHello), "Hello");
     const id = await host.ok("docker run -d toolbox");
     assert.equal(await host.ok("docker info -f '{{.CgroupDriver}} {{.DefaultRuntime}}'"), "systemd crun");
