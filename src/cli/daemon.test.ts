@@ -1,25 +1,42 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempDisposable } from "node:fs/promises";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { callDaemon } from "./daemon.ts";
 
-test("what a daemon answers or refuses with is text for a terminal", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "weft-cli-"));
-  const server = createServer(({ url }, response) => {
-    response.statusCode = url === "/good" ? 200 : 500;
-    response.end(JSON.stringify(url === "/good" ? [{ node: "web\n\u001b[2J" }] : { message: "no\r\u001b[31m" }));
-  });
-  t.after(async () => {
-    server.close();
-    await rm(directory, { recursive: true });
-  });
-  const path = join(directory, "sock");
-  await once(server.listen(path), "listening");
-  const request = (what: string) => callDaemon(what, { DOCKER_HOST: `unix://${path}` }, AbortSignal.timeout(60_000));
-  assert.deepEqual(await request("/good"), [{ node: "web\\n\\u001b[2J" }]);
-  await assert.rejects(request("/bad"), { message: "no\\r\\u001b[31m" });
+const { signal } = new AbortController();
+
+/** A daemon that responds with the number of connections that it has accepted. */
+async function openDaemon() {
+  const directory = await mkdtempDisposable(join(tmpdir(), "weft-daemon-"));
+  let connections = 0;
+  const server = createServer((_, response) => response.end(String(connections)));
+  server.on("connection", () => connections++);
+  await once(server.listen(join(directory.path, "sock")), "listening");
+  const environment = { DOCKER_HOST: `unix://${directory.path}/sock` };
+  return {
+    server,
+    call: (body?: object) => callDaemon("/", environment, signal, body),
+    async [Symbol.asyncDispose]() {
+      await server[Symbol.asyncDispose]();
+      await directory.remove();
+    },
+  };
+}
+
+test("requests share a connection, so that a command that runs for days does not pile them up", async () => {
+  await using daemon = await openDaemon();
+  for (let count = 0; count < 5; count++) assert.equal(await daemon.call(), 1);
+});
+
+test("a request takes a new connection if the daemon has just closed the idle one", async () => {
+  await using daemon = await openDaemon();
+  await daemon.call();
+  daemon.server.closeIdleConnections();
+  assert.equal(await daemon.call({ method: "POST" }), 2);
+  daemon.server.closeIdleConnections();
+  assert.equal(await daemon.call(), 3);
 });

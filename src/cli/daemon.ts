@@ -180,7 +180,12 @@ function send(endpoint: Endpoint, wanted: DaemonRequest, signal: AbortSignal): P
   return new Promise((resolve, reject) => {
     const requesting = endpoint.request({ path, method, headers, signal, timeout: timeoutMs }, resolve);
     requesting.on("timeout", () => requesting.destroy(new Error(`no answer in ${timeoutMs / 1000} s`)));
-    requesting.on("error", reject);
+    requesting.on("error", (error: NodeJS.ErrnoException) => {
+      // The daemon may have closed an idle connection just now, as in a restart. Only a GET may run twice.
+      const isRepeatable = error.code === "EPIPE" || (error.code === "ECONNRESET" && method === "GET");
+      if (requesting.reusedSocket && isRepeatable && body === undefined) resolve(send(endpoint, wanted, signal));
+      else reject(error);
+    });
     if (body === undefined) requesting.end(json === undefined ? undefined : JSON.stringify(json));
     // The error is delayed, because a refusal may arrive before the body was sent. That is more useful than the broken
     // pipe.

@@ -22,6 +22,9 @@ export interface Endpoint {
 
 const dockerSocket = process.platform === "win32" ? "//./pipe/docker_engine" : "/var/run/docker.sock";
 
+/** All requests share these. An agent of its own would leave an idle connection open for each. */
+const [plainAgent, tlsAgent] = [new http.Agent({ keepAlive: true }), new https.Agent({ keepAlive: true })];
+
 /**
  * Finds the daemon that the docker command would call. But on a host with a weftd it is that one, whatever the current
  * context is. The client package always follows the context, because Docker Desktop has a local socket too.
@@ -64,10 +67,9 @@ function endpointAt({ address, source, tls }: DaemonAddress): Endpoint {
   const name = `${url.hostname}:${port}`;
   if (tls === undefined) return plain(name, { host, port });
   const secure = { ...filesIn(tls), rejectUnauthorized: tls.isVerified };
-  const agent = new https.Agent({ keepAlive: true });
   return {
     name,
-    request: (options, onResponse) => https.request({ ...options, host, port, ...secure, agent }, onResponse),
+    request: (options, onResponse) => https.request({ ...options, host, port, ...secure, agent: tlsAgent }, onResponse),
   };
 }
 
@@ -110,8 +112,10 @@ function decoded(part: string): string {
 const socketAt = (socketPath: string) => ({ ...plain(socketPath, { socketPath }), socketPath });
 
 function plain(name: string, address: RequestOptions): Endpoint {
-  const agent = new http.Agent({ keepAlive: true });
-  return { name, request: (options, onResponse) => http.request({ ...options, ...address, agent }, onResponse) };
+  return {
+    name,
+    request: (options, onResponse) => http.request({ ...options, ...address, agent: plainAgent }, onResponse),
+  };
 }
 
 /**
