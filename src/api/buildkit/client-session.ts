@@ -23,6 +23,9 @@ interface WantedFiles {
   readonly excluded?: readonly string[];
 }
 
+/** The library closes a connection after 15 idle minutes. A step may take longer, and there is no second connection. */
+const keepOpen = { idleConnectionTimeoutMs: Number.POSITIVE_INFINITY };
+
 /**
  * The client's side of a build with buildx. The client keeps a connection open on which it serves its files, logins,
  * secrets and SSH agents, so weftd is the one who sends requests there.
@@ -44,7 +47,9 @@ export class ClientSession implements BuildClient, Disposable {
       return stream;
     };
     const settings = { initialWindowSize: windowBytes };
-    this.#connection = new Http2SessionManager(baseUrl, {}, { createConnection, settings });
+    this.#connection = new Http2SessionManager(baseUrl, keepOpen, { createConnection, settings });
+    // The end of a connection is only noticed while it is read. A failure shows in the first request.
+    void this.#connection.connect();
     this.#transport = createGrpcTransport({ baseUrl, sessionManager: this.#connection });
   }
 

@@ -13,7 +13,7 @@ export const buildkitRoutes: readonly Route[] = [
 
 async function control(call: Call, modules: ApiModules, accept: (tty: boolean) => Hijacked): Promise<undefined> {
   refusePlain(call);
-  await serveControl(accept(true), modules, call.signal);
+  await serveControl(forHttp2(accept(true)), modules, call.signal);
 }
 
 async function session(call: Call, modules: ApiModules, accept: (tty: boolean) => Hijacked): Promise<undefined> {
@@ -21,7 +21,13 @@ async function session(call: Call, modules: ApiModules, accept: (tty: boolean) =
   const id = call.headers["x-docker-expose-session-uuid"];
   if (typeof id !== "string" || id === "") throw invalid("a session needs its name in X-Docker-Expose-Session-Uuid");
   const sharedKey = call.headers["x-docker-expose-session-sharedkey"];
-  await modules.buildClients.serve(id, accept(true), typeof sharedKey === "string" ? sharedKey : undefined);
+  await modules.buildClients.serve(id, forHttp2(accept(true)), typeof sharedKey === "string" ? sharedKey : undefined);
+}
+
+/** A hijacked connection stays open when its client has ended its side. For HTTP/2 that is the end. */
+function forHttp2(connection: Hijacked): Hijacked {
+  connection.stream.once("end", connection.end);
+  return connection;
 }
 
 function refusePlain({ headers }: Call): void {
