@@ -24,7 +24,7 @@ import { warningsOf } from "./log-warnings.ts";
 import { LongFlows } from "./long-flows.ts";
 import { Monitoring, metricsFlag } from "./monitoring.ts";
 import { describeFault, injectFaults, planFaults, planOverload } from "./plan.ts";
-import { UsageLog } from "./usage.ts";
+import { minSamples, UsageLog } from "./usage.ts";
 import { type Check, findViolations } from "./violations.ts";
 import { openSites, requestSites, siteNames } from "./visitors.ts";
 import { removeAll, work } from "./work.ts";
@@ -174,10 +174,9 @@ async function play(lab: TestLab): Promise<void> {
   const growth = usage.growth();
   for (const { text } of growth) print(`      # ${text}`);
   if (isSoak) print(`      # the curves are in ${await usage.draw()}`);
-  tell(
-    "memory, descriptors, kernel objects and the data root level off",
-    growth.flatMap(({ text, isFlat }) => (isFlat ? [] : text)),
-  );
+  const growing = growth.flatMap(({ text, isFlat }) => (isFlat ? [] : text));
+  if (growth.length === 0) print(`      # growth is not checked in fewer than ${minSamples} rounds`);
+  else tell("memory, descriptors, kernel objects and the data root level off", growing);
   await removeAll(ledger, lab.hosts, lab.host(1));
   tell("everything can be removed", (await recover(lab, checks)).broken);
   if (isSoak) tell("weftd has logged no warning, error or repair", lab.hosts.flatMap(warningsOf));

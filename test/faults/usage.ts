@@ -20,6 +20,9 @@ type Measure = keyof typeof allowedGrowth;
 type Usage = Readonly<Record<Measure, number>>;
 const measures = Object.keys(allowedGrowth) as readonly Measure[];
 
+/** With fewer than three samples in a quarter, even the lowest may be mostly garbage. */
+export const minSamples = 12;
+
 const linesOf = (text: string) => text.split("\n").filter((line) => line !== "");
 
 /** The memory that the kernel cannot drop; 0 if the process has ended. */
@@ -92,7 +95,7 @@ export class UsageLog {
   growth(): readonly { readonly text: string; readonly isFlat: boolean }[] {
     return measures.flatMap((name) =>
       [...this.#samples].flatMap(([{ hostname }, samples]) => {
-        if (samples.length < 4) return [];
+        if (samples.length < minSamples) return [];
         const quarters = Map.groupBy(samples, (_, at) => Math.floor((4 * at) / samples.length));
         const lowest = [...quarters.values()].map((part) => Math.min(...part.map((usage) => usage[name])));
         const [, second = 0, , last = 0] = lowest;
