@@ -242,16 +242,16 @@ class Line {
    */
   #closing(signal: AbortSignal): AbortSignal {
     const { from, to, closed, broken } = this.#ends;
-    const heard = new AbortController();
+    const noticed = new AbortController();
     const tell = (reason: unknown) => {
-      if (!this.#world.isCut(from, to)) heard.abort(reason);
+      if (!this.#world.isCut(from, to)) noticed.abort(reason);
     };
-    closed.addEventListener("abort", () => tell(closed.reason), { signal: heard.signal });
+    closed.addEventListener("abort", () => tell(closed.reason), { signal: noticed.signal });
     // A machine without power cannot give up a call any more.
     signal.addEventListener("abort", () => {
       if (!broken.aborted) tell(signal.reason);
     });
-    return heard.signal;
+    return noticed.signal;
   }
 
   async #cross(limitMs: number): Promise<void> {
