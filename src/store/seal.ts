@@ -1,4 +1,4 @@
-import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { createCipheriv, createDecipheriv, createSecretKey, randomBytes } from "node:crypto";
 import { DecodeError } from "../base/errors.ts";
 
 /**
@@ -15,8 +15,10 @@ export interface Seal {
 const version = 1;
 const headerBytes = 1 + 12 + 16;
 
-/** Encrypts with AES-256-GCM. `key` has 32 bytes. */
-export function aesSeal(key: Uint8Array): Seal {
+/** Encrypts with AES-256-GCM. The key has 32 bytes. */
+export function aesSeal(keyBytes: Uint8Array): Seal {
+  // With plain bytes, Node takes longer to examine the key than to encrypt a record.
+  const key = createSecretKey(keyBytes);
   return {
     seal(plain, context) {
       const nonce = randomBytes(12);
