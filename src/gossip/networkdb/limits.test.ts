@@ -68,4 +68,16 @@ test("names that come and go are not all remembered", () => {
   step(db, { kind: "tick" }, 10_000);
   assert.ok(db.nodes.size <= limits.nodes, `${db.nodes.size} nodes`);
   assert.ok(db.nodes.has("a") && db.nodes.has("b"), "those that are there stay");
+  assert.equal(db.byEndpoint.size, db.nodes.size);
+});
+
+test("a member joins without a search through all others, and still replaces the one at its address", (t) => {
+  const db = newDb();
+  const search = t.mock.method(db.nodes, "values");
+  step(db, { kind: "member-joined", name: "a again", ...at(2) }, 0);
+  assert.equal(search.mock.callCount(), 0);
+  assert.deepEqual(
+    ["a", "b", "a again"].map((name) => db.nodes.get(name)?.state.kind),
+    ["left", "active", "active"],
+  );
 });

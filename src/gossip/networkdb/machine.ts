@@ -1,7 +1,7 @@
 import type { Instant } from "../../base/clock.ts";
 import { assertNever, DecodeError } from "../../base/errors.ts";
 import { limits } from "../limits.ts";
-import { type Endpoint, isSameEndpoint } from "../swim/model.ts";
+import { type Endpoint, formatEndpoint, isSameEndpoint } from "../swim/model.ts";
 import { announceSelf, networkEventKey } from "./announce.ts";
 import { announceAllTo, announceTo, flush, gossipTables } from "./broadcast.ts";
 import { catchUp, noteMissed, probeAmbiguousAddresses } from "./catch-up.ts";
@@ -22,6 +22,7 @@ import {
   type DbOutput,
   dbTiming,
   eventOf,
+  forgetNode,
   isActive,
   isJoined,
   type MemberJoined,
@@ -219,10 +220,7 @@ function reap(turn: Turn): void {
     const isCrowded = db.nodes.size > limits.nodes && !node.isMember;
     const isForgotten = node.state.kind === "failed" && now - node.state.since > dbTiming.tombstoneMs;
     if ((isForgotten || isCrowded) && node.networks.size > 0) dropState(turn, node);
-    if (isCrowded || (now - node.state.since > dbTiming.forgetNodeMs && !node.isMember)) {
-      db.nodes.delete(node.name);
-      db.failed.delete(node.name);
-    }
+    if (isCrowded || (now - node.state.since > dbTiming.forgetNodeMs && !node.isMember)) forgetNode(db, node);
   }
 }
 
@@ -265,9 +263,8 @@ function memberJoined(turn: Turn, member: MemberJoined): void {
  * is obsolete.
  */
 function replaceOthersAt(turn: Turn, member: Endpoint & { readonly name: string }): void {
-  for (const node of turn.db.nodes.values()) {
-    if (node.name === member.name || node.state.kind === "left" || !isSameEndpoint(node, member)) continue;
-    retire(turn, node, true);
+  for (const node of turn.db.byEndpoint.get(formatEndpoint(member)) ?? []) {
+    if (node.name !== member.name) retire(turn, node, true);
   }
 }
 

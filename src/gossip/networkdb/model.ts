@@ -3,7 +3,7 @@ import { Pool } from "../../base/pool.ts";
 import type { Random } from "../../base/random.ts";
 import { BroadcastQueue } from "../broadcast-queue.ts";
 import type { TableEvent } from "../gossip.ts";
-import type { Endpoint } from "../swim/model.ts";
+import { type Endpoint, formatEndpoint } from "../swim/model.ts";
 import type { TableMessage } from "./codec.ts";
 import { LamportClock } from "./lamport.ts";
 import { type Entry, Tables } from "./tables.ts";
@@ -101,6 +101,8 @@ export interface NetworkDb {
   /** Other active nodes, by the networks that they are on. */
   readonly peers: Map<string, Pool<RemoteNode>>;
   readonly failed: Pool<RemoteNode>;
+  /** The nodes that have not left, by their address and port. */
+  readonly byEndpoint: Map<string, Set<RemoteNode>>;
   /** The names of active nodes without Weft's extensions. */
   readonly gossipOnly: Set<string>;
   readonly deliveries: Deliveries;
@@ -195,6 +197,7 @@ export function createNetworkDb(config: NetworkDbConfig, now: Instant): NetworkD
     nodes: new Map(),
     peers: new Map(),
     failed: new Pool(),
+    byEndpoint: new Map(),
     gossipOnly: new Set(),
     deliveries: { outboxes: new Map(), sequence: 0n, sendAt: now, pausedUntil: now },
     own: new Map(),
@@ -254,6 +257,7 @@ export function notePeer(db: NetworkDb, node: RemoteNode, networkIds: Iterable<s
   else db.failed.delete(node.name);
   if (isActive(node) && !node.hasExtensions) db.gossipOnly.add(node.name);
   else db.gossipOnly.delete(node.name);
+  indexEndpoint(db, node, node.state.kind !== "left");
   for (const networkId of networkIds) {
     const peers = peersOf(db, networkId);
     if (isAttached(node, networkId)) peers.put(node);
@@ -261,6 +265,22 @@ export function notePeer(db: NetworkDb, node: RemoteNode, networkIds: Iterable<s
     if (peers.size > 0) db.peers.set(networkId, peers);
     else db.peers.delete(networkId);
   }
+}
+
+/** Removes a node that has failed or left. */
+export function forgetNode(db: NetworkDb, node: RemoteNode): void {
+  db.nodes.delete(node.name);
+  db.failed.delete(node.name);
+  indexEndpoint(db, node, false);
+}
+
+function indexEndpoint({ byEndpoint }: NetworkDb, node: RemoteNode, isThere: boolean): void {
+  const endpoint = formatEndpoint(node);
+  const nodes = byEndpoint.get(endpoint) ?? new Set();
+  if (isThere) nodes.add(node);
+  else nodes.delete(node);
+  if (nodes.size > 0) byEndpoint.set(endpoint, nodes);
+  else byEndpoint.delete(endpoint);
 }
 
 export function isJoined(db: NetworkDb, networkId: string): boolean {
