@@ -107,6 +107,7 @@ test("one container's flood leaves others their answers, and weftd its memory", 
   };
 
   const before = process.memoryUsage().rss;
+  const floodedAt = performance.now();
   const child = spawn(process.execPath, ["-e", flood, String(flooded.udpPort), String(maxFloodMs)], {
     stdio: ["ignore", "pipe", "inherit"],
   });
@@ -142,7 +143,11 @@ test("one container's flood leaves others their answers, and weftd its memory", 
   assert.ok(cpuMsPerAnswer <= maxCpuMsPerAnswer, `${cpuMsPerAnswer} ms of CPU for each answer to others`);
   assert.ok(max < 400 << 20, `memory grew by ${max >> 20} MiB`);
   assert.ok(sockets < 1500, `${sockets} descriptors`);
-  assert.ok(warnings.length > 0 && warnings.length < 10, `${warnings.length} warnings`);
+  // A warning is repeated every ten seconds at most, and the flood lasts longer on a busy machine.
+  const maxRepeats = Math.ceil((performance.now() - floodedAt) / 10_000);
+  const repeats = Map.groupBy(warnings, String);
+  assert.ok(repeats.size > 0 && repeats.size < 10, `${repeats.size} different warnings`);
+  for (const [message, { length }] of repeats) assert.ok(length <= maxRepeats, `${length} times: ${message}`);
   // The container that flooded is answered again when its own queries have timed out.
   const deadline = AbortSignal.timeout(60_000);
   while ((await exchange(flooded, "example.net")) !== "192.0.2.9") await sleep(100, undefined, { signal: deadline });

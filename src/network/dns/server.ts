@@ -1,10 +1,11 @@
 import { createServer, type Server } from "node:net";
-import type { Clock, Instant } from "../../base/clock.ts";
+import type { Clock } from "../../base/clock.ts";
 import { DecodeError } from "../../base/errors.ts";
 import { parseIp } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
+import { rateLimitedWarn } from "../../base/rate-limited-warn.ts";
 import {
   type DatagramServer,
   type Kernel,
@@ -44,7 +45,6 @@ export interface DnsServerDeps {
 export const resolverAddress = parseIp("127.0.0.11");
 /** Largest payload of a UDP datagram over IPv4. */
 const maxUdpPayload = 65507;
-const busyLogIntervalMs = 2000;
 /**
  * The most queries of one container that are forwarded or wait for it. A container that asks without end would fill the
  * memory.
@@ -71,6 +71,7 @@ export async function openDnsServer(
 
 class Resolver implements DnsServer {
   readonly #deps: DnsServerDeps;
+  readonly #warn: Log["warn"];
   readonly #options: DnsServerOptions;
   readonly #forwarder: Forwarder;
   /** One controller for each query that is forwarded or waits for it. `AbortSignal.any` would cost more than the query. */
@@ -79,11 +80,11 @@ class Resolver implements DnsServer {
   readonly #clients: StreamClients;
   readonly #tcp: Server;
   #kept: StoredSockets | undefined;
-  #busyLoggedAt: Instant | undefined;
   #isStopped = false;
 
   constructor(deps: DnsServerDeps, options: DnsServerOptions) {
     this.#deps = deps;
+    this.#warn = rateLimitedWarn(deps.log, deps.clock);
     this.#options = options;
     this.#forwarder = new Forwarder(deps.clock, (query, upstream, transport, signal) =>
       transport === "udp" ? queryOverUdp(deps, query, upstream, signal) : queryOverTcp(deps, query, upstream, signal),
@@ -241,11 +242,7 @@ class Resolver implements DnsServer {
   }
 
   #refuseBusy(query: Query): Uint8Array {
-    const now = this.#deps.clock.now();
-    if (this.#busyLoggedAt === undefined || now - this.#busyLoggedAt >= busyLogIntervalMs) {
-      this.#busyLoggedAt = now;
-      this.#deps.log.warn("too many forwarded queries under way, refusing more");
-    }
+    this.#warn("too many forwarded queries under way, refusing more");
     return encodeEmpty(query, rcode.refused);
   }
 }
