@@ -193,8 +193,12 @@ setup_first_tests() {
 # Installs what the tests on booted hosts use: they make Debian systems and the package, and pull from a registry.
 setup_installed_tests() {
   need_packages mmdebstrap help2man dpkg-dev
-  setup_postgres
   unpack_packages here registry docker-registry
+}
+
+# Unpacks the programs that tests beyond the first tier run on booted hosts.
+setup_installed_apps() {
+  setup_postgres
   # Debian 11 is the last release with cAdvisor.
   unpack_packages bullseye cadvisor cadvisor
 }

@@ -34,7 +34,7 @@ export interface Selection {
 
 const pathOf = (name: string) => `test/${name}.test.ts`;
 
-/** The folders with the files of each part. The parts run in this order. */
+/** The folders with the files of each part. runParts in main.ts decides their order. */
 const folders: Readonly<Record<PartName, readonly string[]>> = {
   check: [],
   unit: ["src/**/*.test.ts", "tools/**/*.test.ts", "test/{connectivity,faults,fuzz}/*.test.ts"],
@@ -214,11 +214,13 @@ function needsOf(parts: readonly Part[]): readonly string[] {
   if (parts.every((part) => part.name === "check")) return [];
   const isFirst = files.every((file) => firstFiles.includes(file));
   const isMachine = parts.some(({ name }) => name === "full-kernel" || name === "machines");
+  const hasHosts = parts.some(({ name }) => name === "installed");
   const hasPages = files.some((file) => inBrowser.includes(nameOf(file)));
   return [
     "first_tests",
     ...(isFirst ? [] : ["all_tests"]),
-    ...(parts.some(({ name }) => name === "installed") ? ["installed_tests"] : []),
+    ...(hasHosts ? ["installed_tests"] : []),
+    ...(hasHosts && !isFirst ? ["installed_apps"] : []),
     ...(hasPages ? ["browser"] : []),
     ...(isMachine ? ["full_kernel"] : []),
   ];
