@@ -127,24 +127,13 @@ const checks: readonly Check[] = [
   },
 ];
 
-/**
- * Runs all checks.
- * @returns how many passed and failed.
- */
-export function runChecks(print: (line: string) => void): { passed: number; failed: number } {
-  let passed = 0;
-  let failed = 0;
-  for (const check of checks) {
-    const problems = check.run();
-    if (problems.length === 0) passed += 1;
-    else failed += 1;
-    print(`${problems.length === 0 ? "ok     " : "not-ok "} ${check.name}`);
-    for (const problem of problems.slice(0, 60)) print(`      | ${problem}`);
-  }
-  return { passed, failed };
+const print = (line: string) => process.stdout.write(`${line}\n`);
+let failed = 0;
+for (const check of checks) {
+  const problems = check.run();
+  if (problems.length > 0) failed += 1;
+  print(`${problems.length === 0 ? "ok     " : "not-ok "} ${check.name}`);
+  for (const problem of problems.slice(0, 60)) print(`      | ${problem}`);
 }
-
-if (import.meta.main) {
-  const { failed } = runChecks((line) => process.stdout.write(`${line}\n`));
-  process.exitCode = failed === 0 ? 0 : 1;
-}
+print(`checks: ${checks.length - failed} passed, ${failed} failed, 0 skipped`);
+process.exitCode = failed === 0 ? 0 : 1;

@@ -4,26 +4,26 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
 export interface Lanes {
-  /** This many files always run. */
+  /** This many jobs always run. */
   readonly least: number;
   readonly most: number;
   /** Watches the machine for a moment, and reports whether it had time to spare. */
   readonly hasRoom: () => Promise<boolean>;
 }
 
-/** Starts the files in their order, and resolves when all have ended. */
-export async function runInLanes(
-  files: readonly string[],
+/** Starts the jobs in their order, and resolves when all have ended. */
+export async function runInLanes<Job>(
+  jobs: readonly Job[],
   { least, most, hasRoom }: Lanes,
-  runFile: (file: string) => Promise<void>,
+  runJob: (job: Job) => Promise<void>,
 ): Promise<void> {
   const running = new Set<Promise<void>>();
-  for (const file of files) {
+  for (const job of jobs) {
     while (running.size >= least) {
       const answer = await Promise.race([...running, ...(running.size < most ? [hasRoom()] : [])]);
       if (answer === true) break;
     }
-    const one: Promise<void> = runFile(file).finally(() => running.delete(one));
+    const one: Promise<void> = runJob(job).finally(() => running.delete(one));
     running.add(one);
   }
   await Promise.all(running);

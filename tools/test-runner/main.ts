@@ -1,18 +1,19 @@
 // Runs checks and tests. The last line is "N passed, N failed, N skipped", and above it all failures are repeated and
 // the slowest files are listed. The arguments choose the tests (tools/test-runner/choose.ts); without any it is the first tier
 // (test/files.ts).
+import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { run } from "node:test";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "../../src/base/errors.ts";
 import { keepImages } from "../../test/support/lab-images.ts";
-import { runChecks } from "../check.ts";
 import { chooseTests, type Part, type PartName } from "./choose.ts";
 import { failedAfter, readFailedFiles, saveFailedFiles } from "./failed-files.ts";
 import { Failures } from "./failures.ts";
 import { hasIdleProcessors, type Lanes, runInLanes } from "./lanes.ts";
 import { runMachine, setClock } from "./machine.ts";
-import { reportTests, type Totals } from "./report.ts";
+import { groupByProcess } from "./processes.ts";
+import { runFiles, type Totals } from "./report.ts";
+import { runScript } from "./script.ts";
 import { Timings } from "./timings.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
@@ -30,20 +31,22 @@ function print(line: string): void {
 
 async function runPart(part: Part): Promise<Totals> {
   const { name, files, testName } = part;
-  if (name === "check") return { ...runChecks(print), skipped: 0 };
+  if (name === "check")
+    return runScript({ name, command: [process.execPath, "tools/check.ts"], directory: home }, print);
   if (name === "full-kernel" && !isInMachine) return runMachine(home, part, print, time);
   // Tests that run in a machine of their own (test/support/network-world.ts) are started again inside it, and read
   // the name there.
   if (testName !== undefined) process.env["WEFT_TEST_NAME"] = testName;
   const total = { passed: 0, failed: 0, skipped: 0 };
   const lanes = lanesOf(name);
-  await runInLanes(lanes.most === 1 ? files : timings.sort(files), lanes, async (file) => {
-    const events = run({
-      files: [`${home}${file}`],
-      timeout: 1_800_000,
-      ...(testName !== undefined && { testNamePatterns: [literally(testName), /in a machine of its own$/] }),
-    });
-    add(total, await reportTests(events, print, time));
+  const sorted = lanes.most === 1 ? files : timings.sort(files);
+  const processes =
+    name === "unit" && testName === undefined
+      ? groupByProcess(sorted, (file) => readFileSync(`${home}${file}`, "utf8"))
+      : sorted.map((file) => [file]);
+  const filter = testName !== undefined && { testNamePatterns: [literally(testName), /in a machine of its own$/] };
+  await runInLanes(processes, lanes, async (files) => {
+    add(total, await runFiles({ home, files, ...filter }, print, time));
   });
   return total;
 }
@@ -52,7 +55,7 @@ function lanesOf(part: PartName): Lanes {
   const hasRoom = hasIdleProcessors;
   if (part === "alone" || part === "machines" || isInMachine) return { least: 1, most: 1, hasRoom };
   const processors = availableParallelism();
-  return { least: processors, most: processors * (part === "integration" ? 3 : 1), hasRoom };
+  return { least: processors, most: processors * (part === "integration" || part === "unit" ? 3 : 1), hasRoom };
 }
 
 function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: Totals): void {
@@ -67,16 +70,17 @@ const literally = (text: string) => new RegExp(RegExp.escape(text));
 const processorsForBoth = 6;
 
 /**
- * Runs the parts in their order. Emulated machines run beside the integration tests only if there is space for both.
+ * Runs the parts in their order. Booted hosts often wait for downloads and for systemd, so they run beside the parts that
+ * mostly compute. Emulated machines run beside the integration tests only if there are enough processors for both.
  */
 async function runParts(parts: readonly Part[], runOne: (part: Part) => Promise<void>): Promise<void> {
   const inTurn = async (...names: readonly PartName[]) => {
     for (const part of parts) if (names.includes(part.name)) await runOne(part);
   };
-  await inTurn("check", "unit", "simulation");
+  await Promise.all([inTurn("check", "unit", "simulation"), inTurn("installed")]);
   const isBeside = availableParallelism() >= processorsForBoth;
   await Promise.all([inTurn("integration"), isBeside && inTurn("full-kernel", "machines")]);
-  await inTurn("installed", "alone");
+  await inTurn("alone");
   if (!isBeside) await inTurn("full-kernel", "machines");
 }
 
