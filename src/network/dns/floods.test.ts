@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import dnsPacket, { type DecodedPacket } from "dns-packet";
 import { systemClock } from "../../base/clock.ts";
@@ -56,6 +56,26 @@ socket.connect(port, "127.0.0.11", () => {
 
 const skip = process.getuid?.() === 0 ? false : "needs root";
 
+/** Opens a name server that answers all queries but those of the flood. */
+async function openUpstream(t: TestContext): Promise<Upstream> {
+  const socket = createSocket({ type: "udp4", recvBufferSize: 1 << 20 });
+  t.after(() => socket.close());
+  await new Promise<void>((done) => socket.bind(0, "127.0.0.1", done));
+  socket.on("message", (bytes, from) => {
+    const { id, questions } = dnsPacket.decode(bytes);
+    const [question] = questions ?? [];
+    if (question === undefined || /^\d{8}\./.test(question.name)) return;
+    const answer = { type: "A", name: question.name, data: "192.0.2.9", ttl: 1 } as const;
+    const reply = dnsPacket.encode({ type: "response", id: id ?? 0, questions: [question], answers: [answer] });
+    socket.send(reply, from.port, from.address);
+  });
+  return {
+    address: parseIp("127.0.0.1"),
+    portHostOrder: socket.address().port,
+    from: "host",
+  };
+}
+
 test("one container's flood leaves others their answers, and weftd its memory", { skip }, async (t) => {
   await using kernel = await openKernel({ log: silentLog }, signal);
   const names = openNameTable();
@@ -63,24 +83,8 @@ test("one container's flood leaves others their answers, and weftd its memory", 
   const warnings: string[] = [];
   const log: Log = { ...silentLog, warn: (message) => void warnings.push(message) };
 
-  // This upstream does not answer the flood, but all others.
-  const upstreamSocket = createSocket({ type: "udp4", recvBufferSize: 1 << 20 });
-  t.after(() => upstreamSocket.close());
-  await new Promise<void>((done) => upstreamSocket.bind(0, "127.0.0.1", done));
-  upstreamSocket.on("message", (bytes, from) => {
-    const { id, questions } = dnsPacket.decode(bytes);
-    const [question] = questions ?? [];
-    if (question === undefined || /^\d{8}\./.test(question.name)) return;
-    const answer = { type: "A", name: question.name, data: "192.0.2.9", ttl: 1 } as const;
-    const reply = dnsPacket.encode({ type: "response", id: id ?? 0, questions: [question], answers: [answer] });
-    upstreamSocket.send(reply, from.port, from.address);
-  });
-  const upstream: Upstream = {
-    address: parseIp("127.0.0.1"),
-    portHostOrder: upstreamSocket.address().port,
-    from: "host",
-  };
-  const open = () =>
+  // The upstreams share this thread. A single one would read the flood too slowly to answer others in time.
+  const open = (upstream: Upstream) =>
     openDnsServer(
       { kernel, clock: systemClock, random: systemRandom, log },
       {
@@ -91,8 +95,8 @@ test("one container's flood leaves others their answers, and weftd its memory", 
       },
       signal,
     );
-  await using flooded = await open();
-  await using calm = await open();
+  await using flooded = await open(await openUpstream(t));
+  await using calm = await open(await openUpstream(t));
 
   const exchange = async (server: DnsServer, name: string): Promise<string> => {
     const query = dnsPacket.encode({ type: "query", id: 7, flags: 256, questions: [{ name, type: "A" }] });
