@@ -26,6 +26,7 @@ import { type EncryptionKey, IssuanceStatus_State } from "../wire/gen/swarm_type
 import type { UnderlayDirectory } from "../wire/gen/underlay_pb.ts";
 import { Agent } from "./agent/agent.ts";
 import { CallServer } from "./agent/call-server.ts";
+import { checkDemotion } from "./agent/demotion.ts";
 import { describeNode, type EngineFacts } from "./agent/description.ts";
 import { EncryptionSupport } from "./agent/encryption-support.ts";
 import { refusedPromotion } from "./agent/foreign-managers.ts";
@@ -207,6 +208,7 @@ export class ActiveNode implements AsyncDisposable {
       logs: new TaskLogs({ ...options, nodeId: this.nodeId }),
       managerHosts: { probe: probeHost, onChange: (gone) => this.#unreachable.set("probe", gone) },
       advertiseAddress: start.advertiseAddress,
+      checkSession: ({ node }, peer) => checkDemotion(start.manager?.objects.get("node", this.nodeId), node, peer),
       listener: {
         onSession: (message) => this.#onSession(message),
         onSessionEnd: () => {

@@ -62,6 +62,8 @@ export interface AgentOptions {
   /** The address that this node advertises to other nodes. */
   readonly advertiseAddress: IpAddress;
   readonly listener: AgentListener;
+  /** Throws if the node must not act on a message of this manager. The session then ends. */
+  readonly checkSession?: (message: SessionMessage, peer: ManagerPeer) => void;
   /** The output of tasks on this node. */
   readonly logs: Pick<TaskLogs, "serve">;
   /** Without it managers cannot call this node. */
@@ -261,7 +263,8 @@ export class Agent {
       const messages = client.session({ description, sessionId: this.#sessionId }, { signal: until, headers });
       const streaming = (async () => {
         for await (const message of messages) {
-          // This comes first, because the weight in the managers' list depends on who has answered.
+          this.#options.checkSession?.(message, peer);
+          // This comes before the listener, because the weight in the managers' list depends on who has answered.
           if (!isRegistered()) remotes.observe(peer, "good");
           listener.onSession(message);
           if (isRegistered()) continue;

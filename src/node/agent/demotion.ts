@@ -1,0 +1,18 @@
+import { EngineError } from "../../base/errors.ts";
+import type { ManagerPeer } from "../../swarm/remotes.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
+
+/**
+ * Checks whether a manager may accept its role from another one. That one may have been made to go on alone by mistake,
+ * and a demoted manager erases its records. A manager that missed a real demotion learns of it from its EpochMonitor.
+ *
+ * @param stored this node in its own manager's records; undefined on a worker.
+ * @param reported this node in a session with `peer`.
+ * @throws {EngineError} `unavailable` if the session must end.
+ */
+export function checkDemotion(stored: Node | undefined, reported: Node | undefined, peer: ManagerPeer): void {
+  const isManager = stored?.spec?.desiredRole === NodeRole.MANAGER && stored.role === NodeRole.MANAGER;
+  if (!isManager || reported?.role !== NodeRole.WORKER || peer.nodeId === stored.id) return;
+  throw new EngineError("unavailable", `${peer.address} calls this manager a worker, but its own records do not`);
+}
