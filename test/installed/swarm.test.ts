@@ -27,7 +27,7 @@ test("a swarm of installed hosts", async (t) => {
   };
 
   for (const release of releases) {
-    await t.test(`an upgrade from ${release} fails no request and replaces no task`, async () => {
+    await t.test(`an upgrade from ${release} fails no request and replaces no task`, async (upgrade) => {
       const released = await releasedPackage(release);
       for (const host of hosts) {
         if (release !== releases[0]) await host.ok("apt-get -y purge weft");
@@ -35,9 +35,14 @@ test("a swarm of installed hosts", async (t) => {
         await importToolbox(host, old);
       }
       await formSwarm();
+      upgrade.after(async () => {
+        await third.ok("docker rm -f client");
+        await manager.ok("docker service rm web");
+        for (const host of hosts.toReversed()) await host.ok("docker swarm leave --force; docker network prune -f");
+      });
       const options = "--no-resolve-image --name web --mode global --init -p 8080:80";
       await manager.ok(`${old} service create -q ${options} toolbox httpd -f -h /etc`);
-      const request = (address: string) => `curl -sf -m 30 -o /dev/null http://${address}:8080/passwd`;
+      const request = (address: string) => `curl -sSf -m 30 -o /dev/null http://${address}:8080/passwd`;
       const round = hosts
         .map(({ address }) => `${request(address)} && echo answered || echo failed ${address}`)
         .join("; ");
@@ -47,10 +52,10 @@ test("a swarm of installed hosts", async (t) => {
       for (const host of hosts) assert.match(await install(host, current), /weftd has restarted/);
       await manager.until("docker node ls --format '{{.Status}}' | uniq", "Ready");
       assert.equal(await manager.ok(tasks), before);
-      t.diagnostic(`requests: ${await third.ok("docker logs client | wc -l")}`);
-      assert.equal(await third.ok("docker logs client | sort -u; docker rm -f client >/dev/null"), "answered");
-      await manager.ok("docker service rm web");
-      for (const host of hosts.toReversed()) await host.ok("docker swarm leave --force; docker network prune -f");
+      t.diagnostic(`requests: ${await third.ok("docker logs client | grep -c answered")}`);
+      const failed = await third.ok("docker logs -t client 2>&1 | sed '/ answered$/d'");
+      const logs = await Promise.all(hosts.map((host) => host.ok("journalctl -t weftd -o cat -n 15")));
+      assert.equal(failed, "", [failed, ...logs].join("\n\n"));
     });
   }
 
