@@ -7,15 +7,15 @@
  * tier. The longest files come first.
  */
 export const firstTier: readonly string[] = [
-  "installed/first-install",
+  "integration/store/old-data",
   "conformance/walkthrough",
+  "installed/first-install",
   "integration/network/connectivity-sample",
   "integration/daemon/live-restore",
+  "integration/engine/lifecycle/reboot",
   "integration/node/dockerd-joins",
   "integration/network/portmapping/published-ports",
   "integration/network/ingress/published-ports",
-  "integration/engine/lifecycle/reboot",
-  "integration/store/old-data",
   "integration/manager/quorum/three-managers",
   "integration/network/drivers/bridge/connectivity",
   "integration/network/drivers/overlay/encryption/fails-closed",

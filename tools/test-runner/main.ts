@@ -70,14 +70,14 @@ const literally = (text: string) => new RegExp(RegExp.escape(text));
 const processorsForBoth = 6;
 
 /**
- * Runs the parts in their order. Booted hosts often wait for downloads and for systemd, so they run beside the parts that
- * mostly compute. Emulated machines run beside the integration tests only if there are enough processors for both.
+ * Runs the parts in their order. Booted hosts and unit tests often wait, so the first four parts run in two sequences
+ * side by side. Emulated machines run beside the integration tests only if there are enough processors for both.
  */
 async function runParts(parts: readonly Part[], runOne: (part: Part) => Promise<void>): Promise<void> {
   const inTurn = async (...names: readonly PartName[]) => {
     for (const part of parts) if (names.includes(part.name)) await runOne(part);
   };
-  await Promise.all([inTurn("check", "unit", "simulation"), inTurn("installed")]);
+  await Promise.all([inTurn("check", "unit"), inTurn("installed", "simulation")]);
   const isBeside = availableParallelism() >= processorsForBoth;
   await Promise.all([inTurn("integration"), isBeside && inTurn("full-kernel", "machines")]);
   await inTurn("alone");
