@@ -6,11 +6,11 @@ import { runInLanes } from "./lanes.ts";
 test("more than the least number of files start only while there is space, and never more than the most", async () => {
   const ends = new Map<string, () => void>();
   let module = Promise.withResolvers<boolean>();
-  const hasRoom = () => {
+  const hasCapacity = () => {
     module = Promise.withResolvers();
     return module.promise;
   };
-  const done = runInLanes([..."abcde"], { least: 2, most: 3, hasRoom }, (file) => {
+  const done = runInLanes([..."abcde"], { least: 2, most: 3, hasCapacity }, (file) => {
     return new Promise((resolve) => ends.set(file, resolve));
   });
   const startedAfter = async (act: () => void) => {

@@ -8,19 +8,19 @@ export interface Lanes {
   readonly least: number;
   readonly most: number;
   /** Watches the machine for a moment, and reports whether it had time to spare. */
-  readonly hasRoom: () => Promise<boolean>;
+  readonly hasCapacity: () => Promise<boolean>;
 }
 
 /** Starts the jobs in their order, and resolves when all have ended. */
 export async function runInLanes<Job>(
   jobs: readonly Job[],
-  { least, most, hasRoom }: Lanes,
+  { least, most, hasCapacity }: Lanes,
   runJob: (job: Job) => Promise<void>,
 ): Promise<void> {
   const running = new Set<Promise<void>>();
   for (const job of jobs) {
     while (running.size >= least) {
-      const answer = await Promise.race([...running, ...(running.size < most ? [hasRoom()] : [])]);
+      const answer = await Promise.race([...running, ...(running.size < most ? [hasCapacity()] : [])]);
       if (answer === true) break;
     }
     const one: Promise<void> = runJob(job).finally(() => running.delete(one));

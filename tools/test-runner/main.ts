@@ -52,10 +52,10 @@ async function runPart(part: Part): Promise<Totals> {
 }
 
 function lanesOf(part: PartName): Lanes {
-  const hasRoom = hasIdleProcessors;
-  if (part === "alone" || part === "machines" || isInMachine) return { least: 1, most: 1, hasRoom };
+  const hasCapacity = hasIdleProcessors;
+  if (part === "alone" || part === "machines" || isInMachine) return { least: 1, most: 1, hasCapacity };
   const processors = availableParallelism();
-  return { least: processors, most: processors * (part === "integration" || part === "unit" ? 3 : 1), hasRoom };
+  return { least: processors, most: processors * (part === "integration" || part === "unit" ? 3 : 1), hasCapacity };
 }
 
 function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: Totals): void {
