@@ -53,8 +53,11 @@ export interface Gossip extends AsyncDisposable {
   /** Synchronises with each `host:port` until one answers; continues in the background if none does. */
   join(addresses: readonly string[]): Promise<void>;
   setKeys(keys: readonly GossipKey[]): void;
-  /** Joins a network and exchanges its entries with all nodes on it. */
-  joinNetwork(networkId: string): Promise<void>;
+  /**
+   * Joins a network and exchanges its entries with some nodes on it. Resolves with the names of those that answered.
+   * Their own entries are complete then, whereas those of other nodes may still be arriving.
+   */
+  joinNetwork(networkId: string): Promise<readonly string[]>;
   leaveNetwork(networkId: string): void;
   /**
    * Writes an entry. If its value changes, other engines see its end and a new beginning. Writing the same value again

@@ -81,7 +81,7 @@ class GossipEngine implements Gossip {
   readonly #log: Log;
   readonly #node: machine.GossipNode;
   readonly #changes = new Hub<TableEvent>();
-  readonly #syncs = new Map<string, (() => void)[]>();
+  readonly #syncs = new Map<string, ((answered: readonly string[]) => void)[]>();
   readonly #problems: ProblemLog;
   readonly #onCutOff: NonNullable<GossipOptions["onCutOff"]>;
   #keyring: Keyring;
@@ -143,9 +143,9 @@ class GossipEngine implements Gossip {
     this.#keyring = keyringOf(keys);
   }
 
-  async joinNetwork(networkId: string): Promise<void> {
+  async joinNetwork(networkId: string): Promise<readonly string[]> {
     this.#assertOpen();
-    const { promise, resolve } = Promise.withResolvers<void>();
+    const { promise, resolve } = Promise.withResolvers<readonly string[]>();
     const waiting = this.#syncs.get(networkId) ?? [];
     this.#syncs.set(networkId, [...waiting, resolve]);
     try {
@@ -155,7 +155,7 @@ class GossipEngine implements Gossip {
       else this.#syncs.delete(networkId);
       throw error;
     }
-    await promise;
+    return await promise;
   }
 
   leaveNetwork(networkId: string): void {
@@ -225,7 +225,7 @@ class GossipEngine implements Gossip {
     this.#closing.abort();
     this.#timer?.[Symbol.dispose]();
     this.#joinRound?.done();
-    for (const waiting of this.#syncs.values()) for (const done of waiting) done();
+    for (const waiting of this.#syncs.values()) for (const done of waiting) done([]);
     this.#syncs.clear();
     await this.#transport?.[Symbol.asyncDispose]();
   }
@@ -293,7 +293,7 @@ class GossipEngine implements Gossip {
       case "synced": {
         const waiting = this.#syncs.get(output.networkId) ?? [];
         this.#syncs.delete(output.networkId);
-        for (const done of waiting) done();
+        for (const done of waiting) done(output.answered);
         return;
       }
       case "note":

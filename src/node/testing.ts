@@ -257,7 +257,7 @@ function recordedGossip(joins: string[]): Gossip {
       joins.push(...addresses);
     },
     setKeys: nothing,
-    joinNetwork: async () => {},
+    joinNetwork: async () => [],
     leaveNetwork: nothing,
     put: nothing,
     amend: nothing,

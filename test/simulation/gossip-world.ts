@@ -19,6 +19,8 @@ export interface WorldOptions {
   readonly seed: number;
   /** The share of datagrams that is lost, 0 to 100. */
   readonly lossPercent?: number;
+  /** The longest time that a packet takes. The default is that of idle hosts. */
+  readonly maxLatencyMs?: number;
   readonly keys?: readonly GossipKey[];
   /** Whether to count `tableEventsReceived`, for which all messages are decoded twice. */
   readonly countsEvents?: boolean;
@@ -62,6 +64,7 @@ export class World {
   packets = 0;
   /** How many table events have reached a host in any way, news or not. */
   tableEventsReceived = 0;
+  readonly #maxLatencyMs: number;
   readonly #countsEvents: boolean;
   readonly #keys: readonly GossipKey[];
   readonly #atAddress = new Map<string, readonly Host[]>();
@@ -72,6 +75,7 @@ export class World {
   constructor(options: WorldOptions) {
     this.random = seededRandom(options.seed);
     this.lossPercent = options.lossPercent ?? 0;
+    this.#maxLatencyMs = options.maxLatencyMs ?? 2;
     this.#countsEvents = options.countsEvents === true;
     this.#keys = options.keys ?? [1, 2, 3].map((n) => key(n));
   }
@@ -364,7 +368,7 @@ export class World {
   }
 
   #latencyMs(): number {
-    return 0.2 + this.random.below(1000) / 500;
+    return 0.2 + (this.random.below(1000) * this.#maxLatencyMs) / 1000;
   }
 
   #plan(host: Host): void {

@@ -14,7 +14,7 @@ export class SimulatedGossip implements Gossip {
   readonly host: Host;
   readonly #world: World;
   readonly #changes = new Hub<TableEvent>();
-  readonly #syncs = new Map<string, (() => void)[]>();
+  readonly #syncs = new Map<string, ((answered: readonly string[]) => void)[]>();
 
   constructor(world: World, address: string, keys: readonly GossipKey[]) {
     this.#world = world;
@@ -22,7 +22,7 @@ export class SimulatedGossip implements Gossip {
     this.host.keyring = keyringOf(keys);
     this.host.listener = (output) => {
       if (output.kind === "change") this.#changes.emit(output.event);
-      else this.#synced(output.networkId);
+      else this.#synced(output.networkId, output.answered);
     };
   }
 
@@ -39,7 +39,7 @@ export class SimulatedGossip implements Gossip {
     this.host.keyring = keyringOf(keys);
   }
 
-  joinNetwork(networkId: string): Promise<void> {
+  joinNetwork(networkId: string): Promise<readonly string[]> {
     return new Promise((resolve) => {
       this.#syncs.set(networkId, [...(this.#syncs.get(networkId) ?? []), resolve]);
       this.#feed({ kind: "join-network", networkId });
@@ -108,9 +108,9 @@ export class SimulatedGossip implements Gossip {
     else this.host.asleep?.push(() => this.#feed(input));
   }
 
-  #synced(networkId: string): void {
+  #synced(networkId: string, answered: readonly string[]): void {
     const waiting = this.#syncs.get(networkId) ?? [];
     this.#syncs.delete(networkId);
-    for (const done of waiting) done();
+    for (const done of waiting) done(answered);
   }
 }

@@ -164,7 +164,7 @@ test("T12, T22: a bulk sync request is answered with a later time, attachments f
   assert.deepEqual(changes(outputs), ["put of-b of b"], "an attachment inside a bulk sync counts at once");
   const [answer] = sentTo(outputs, "a");
   assert.ok(answer?.kind === "bulk-sync" && !answer.isRequest && answer.time > 500n);
-  assert.deepEqual(answer.networkIds, ["n"]);
+  assert.deepEqual(answer.networkIds, ["n", "other"]);
   const inside = answer.messages.map((bytes) => {
     const m = decodeDbMessage(bytes);
     return m.kind === "table"
@@ -309,11 +309,27 @@ test("joinNetwork is synced when every asked peer has answered, at the latest af
     messages: [],
   });
   assert.equal(receive(db, answer("a"), 200).length, 0);
-  assert.deepEqual(receive(db, answer("b"), 300), [{ kind: "synced", networkId: "m" }]);
+  assert.deepEqual(receive(db, answer("b"), 300), [{ kind: "synced", networkId: "m", answered: ["a", "b"] }]);
   step(db, { kind: "leave-network", networkId: "m" }, 400);
   step(db, { kind: "join-network", networkId: "m" }, 500);
   const late = step(db, { kind: "tick" }, 5_500);
   assert.ok(late.some((o) => o.kind === "synced" && o.networkId === "m"));
+});
+
+test("a response ends the wait for the networks that it names, and counts if its entries were accepted", () => {
+  const db = newDb();
+  for (const networkId of ["x", "y", "z"]) {
+    receive(db, { kind: "network", change: "join", time: 7n, node: "a", networkId });
+    step(db, { kind: "join-network", networkId }, 100);
+  }
+  const answer = (networkId: string) =>
+    receive(db, { kind: "bulk-sync", time: 99n, isRequest: false, node: "a", networkIds: [networkId], messages: [] });
+  assert.deepEqual(answer("x"), [{ kind: "synced", networkId: "x", answered: ["a"] }]);
+  step(db, { kind: "member-gone", name: "a" }, 200);
+  assert.deepEqual(answer("y"), [{ kind: "synced", networkId: "y", answered: [] }]);
+  assert.deepEqual(step(db, { kind: "stream-failed", to: "a" }, 300), [
+    { kind: "synced", networkId: "z", answered: [] },
+  ]);
 });
 
 function byText(a: string, b: string): number {

@@ -37,7 +37,16 @@ import {
 import { joinNetwork, leaveNetwork, rebroadcastChanges, writeEntry } from "./own-networks.ts";
 import { defended, nextConflictDeadline, resolveConflicts } from "./ownership-conflicts.ts";
 import { reannounce, refuteLeave } from "./refute.ts";
-import { peerSynced, periodicSync, requestSync, respondToSync, synced, syncSoon, syncWithNewNode } from "./sync.ts";
+import {
+  peerAnswered,
+  peerUnreachable,
+  periodicSync,
+  requestSync,
+  respondToSync,
+  synced,
+  syncSoon,
+  syncWithNewNode,
+} from "./sync.ts";
 import { tableEvent } from "./table-event.ts";
 import { entryId } from "./tables.ts";
 import { witness } from "./witness.ts";
@@ -111,7 +120,7 @@ export function step(db: NetworkDb, input: DbInput, now: Instant): DbOutput[] {
       announceSelf(turn, "join");
       break;
     case "stream-failed":
-      peerSynced(turn, input.to);
+      peerUnreachable(turn, input.to);
       break;
     case "join-network":
       joinNetwork(turn, input.networkId);
@@ -437,5 +446,5 @@ function bulkSync(turn: Turn, message: BulkSync): void {
   // own, and then waits 30 s.
   if (commonNetworks(db, node).every((id) => message.networkIds.includes(id))) db.syncSoon.delete(node.name);
   respondToSync(turn, node, message);
-  if (!message.isRequest) peerSynced(turn, node.name);
+  if (!message.isRequest) peerAnswered(turn, node, message.networkIds);
 }

@@ -79,6 +79,8 @@ export interface OwnNetwork {
   /** Peers that still have to answer after the join; `undefined` when synced. */
   awaiting: Set<string> | undefined;
   awaitUntil: Instant;
+  /** The peers that have answered while `awaiting` was set. */
+  readonly answered: string[];
   /** Our own events. They are sent before relayed ones, as in engines since version 29. */
   readonly own: BroadcastQueue;
   readonly relayed: BroadcastQueue;
@@ -181,7 +183,7 @@ export type DbOutput =
   | { readonly kind: "exchange"; readonly endpoint: Endpoint }
   | { readonly kind: "change"; readonly event: TableEvent }
   /** The exchange after joining a network is finished. */
-  | { readonly kind: "synced"; readonly networkId: string }
+  | { readonly kind: "synced"; readonly networkId: string; readonly answered: readonly string[] }
   | {
       readonly kind: "note";
       readonly level: "debug" | "info" | "warn";

@@ -5,6 +5,7 @@ import {
   type DbOutput,
   dbTiming,
   isActive,
+  isAttached,
   isJoined,
   type NetworkDb,
   ownNetwork,
@@ -41,11 +42,13 @@ export function respondToSync(
   if (!isRequest && digests === undefined) return;
   const { db } = turn;
   const theirs = new Map(digests?.map(({ networkId, hashes }) => [networkId, new Set(hashes)]));
-  const networkIds = [...new Set(isRequest ? requested : theirs.keys())].filter((id) => isJoined(db, id));
+  const named = [...new Set(isRequest ? requested : theirs.keys())];
+  const networkIds = named.filter((id) => isJoined(db, id));
   const messages = networkIds.flatMap((id) => contents(turn, to, id, theirs.get(id)));
   const isMissing = ({ networkId, hashes }: Digest) => theirs.get(networkId)?.isSubsetOf(new Set(hashes)) === false;
   const ours = isRequest && digests !== undefined ? networkIds.map((id) => digestOf(db, id)).filter(isMissing) : [];
-  send(turn, to, { isRequest: false, networkIds, messages, digests: ours });
+  // Like dockerd's, the response also names networks that we have left, so that the peer does not wait for them.
+  send(turn, to, { isRequest: false, networkIds: named, messages, digests: ours });
 }
 
 function digestOf(db: NetworkDb, networkId: string): Digest {
@@ -130,16 +133,27 @@ export function periodicSync(turn: Turn): void {
   }
 }
 
-/** Called when a peer has answered or cannot be reached, so that nothing more is expected from it. */
-export function peerSynced({ db, out }: Turn, name: string): void {
+/** Called with a peer's response. Each network has a request of its own, so the others still wait. */
+export function peerAnswered({ db, out }: Turn, peer: RemoteNode, networkIds: readonly string[]): void {
+  for (const networkId of networkIds) {
+    const network = db.own.get(networkId);
+    if (network?.awaiting?.delete(peer.name) !== true) continue;
+    // Otherwise its entries were refused, for example while its former name counted as the newer one.
+    if (isAttached(peer, networkId)) network.answered.push(peer.name);
+    if (network.awaiting.size === 0) synced(db, out, networkId);
+  }
+}
+
+/** Called when a peer cannot be reached, so that nothing more is expected from it. */
+export function peerUnreachable({ db, out }: Turn, name: string): void {
   for (const [networkId, network] of db.own) {
     if (network.awaiting?.delete(name) && network.awaiting.size === 0) synced(db, out, networkId);
   }
 }
 
-/** Reports that what we know of a network is complete. */
+/** Reports that the wait for a network's first sync is over. */
 export function synced(db: NetworkDb, out: DbOutput[], networkId: string): void {
   const network = db.own.get(networkId);
   if (network !== undefined) network.awaiting = undefined;
-  out.push({ kind: "synced", networkId });
+  out.push({ kind: "synced", networkId, answered: network?.answered ?? [] });
 }

@@ -15,8 +15,11 @@ const checkIntervalMs = 1000;
 const missesForSilence = 3;
 /** Without a manager's verdict, a host is given up after this much silence. */
 export const silentHostGraceMs = 40_000;
-/** Checks in a row that must find the host in gossip again. It has repeated its records by then. */
-const checksAfterReturn = 5;
+/**
+ * Checks in a row that must find the host in gossip again before the records that it has not repeated are hidden, and
+ * before they go. A stalled daemon repeats nothing, and remains a member for a minute.
+ */
+const checksAfterReturn = { hide: 5, release: 70 } as const;
 /** A host that is down is given up after this time although it answers. Gossip forgets its entries then too. */
 const maxDownMs = 1_800_000;
 
@@ -44,7 +47,7 @@ export async function* watchAbsentHost(
   };
   for (let memberChecks = 0; ; await clock.sleep(checkIntervalMs, signal)) {
     memberChecks = isMember(host) ? memberChecks + 1 : 0;
-    if (memberChecks > checksAfterReturn) return;
+    if (memberChecks > checksAfterReturn.release) return;
     const isRunning = memberChecks > 0 || (await answers());
     signal.throwIfAborted();
     const now = clock.now();
@@ -52,6 +55,6 @@ export async function* watchAbsentHost(
     const isGivenUp = isDown(host, now - absentSince);
     if (isGivenUp && (!isRunning || now - absentSince >= maxDownMs)) return;
     if (now - answeredAt >= silentHostGraceMs) return;
-    if (isGivenUp || !isRunning) yield "hide";
+    if (isGivenUp || !isRunning || memberChecks > checksAfterReturn.hide) yield "hide";
   }
 }

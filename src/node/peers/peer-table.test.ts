@@ -54,7 +54,10 @@ describe("PeerTable", () => {
     const calls: string[] = [];
     const watchers: { table: string; listener: (event: TableEvent) => void }[] = [];
     const gossip = {
-      joinNetwork: async (id: string) => void calls.push(`join ${id}`),
+      joinNetwork: async (id: string) => {
+        calls.push(`join ${id}`);
+        return [];
+      },
       leaveNetwork: (id: string) => void calls.push(`leave ${id}`),
       put: (table: string, id: string, key: string) => void calls.push(`put ${table} ${id} ${key}`),
       remove: (table: string, id: string, key: string) => void calls.push(`remove ${table} ${id} ${key}`),
@@ -201,7 +204,7 @@ describe("PeerTable", () => {
     const joins: (() => void)[] = [];
     const open = () =>
       ({
-        joinNetwork: () => new Promise<void>((resolve) => joins.push(resolve)),
+        joinNetwork: () => new Promise((resolve) => joins.push(() => resolve([]))),
         leaveNetwork: () => {},
       }) as unknown as Gossip;
     let current: Gossip | undefined;
@@ -231,7 +234,7 @@ describe("PeerTable", () => {
 
   it("keeps what an earlier gossip delivered until the next one has synced with the others, and not longer", async () => {
     const open = (keys: readonly string[]) => {
-      const joined = Promise.withResolvers<void>();
+      const joined = Promise.withResolvers<readonly string[]>();
       const gossip = {
         joinNetwork: () => joined.promise,
         watch: (table: string, networkId: string, listener: (event: TableEvent) => void) => {
@@ -260,7 +263,7 @@ describe("PeerTable", () => {
     current = next.gossip;
     table.reopened();
     assert.deepEqual([...seen], ["stays", "gone"]);
-    next.sync();
+    next.sync(["b"]);
     await new Promise(setImmediate);
     assert.deepEqual([...seen], ["stays"]);
   });

@@ -268,10 +268,10 @@ class GossipPeerTable implements NodePeerTable {
   #joinIn(gossip: Gossip, networkId: string): Promise<void> {
     const known = this.#joining.get(networkId);
     if (known?.gossip === gossip) return known.done;
-    const done: Promise<void> = gossip.joinNetwork(networkId).then(() => {
+    const done: Promise<void> = gossip.joinNetwork(networkId).then((answered) => {
       // Closing the gossip and leaving the network also end the wait.
       if (this.#options.gossip() === gossip && this.#joining.get(networkId)?.done === done)
-        this.#retention.synced(networkId);
+        this.#retention.synced(networkId, answered);
     });
     this.#joining.set(networkId, { gossip, done });
     try {

@@ -118,12 +118,19 @@ export class RemoteRecords {
     for (const { live } of this.#tables()) for (const record of [...live.values()]) this.#retain(record);
   }
 
-  /** Called after a sync of the network: hosts whose records came with it have no others. */
-  synced(networkId: string): void {
+  /**
+   * Called after a sync of the network. A node that answered has sent all its records, so the rest of its host's go.
+   * Those of another host may have come only in part, so its remaining names are just hidden.
+   */
+  synced(networkId: string, answered: readonly string[]): void {
+    if (answered.length === 0) return;
     const tables = [...(this.#networks.get(networkId)?.values() ?? [])];
-    const present = new Set(tables.flatMap(({ live }) => [...live.values()].map(({ host }) => host)));
-    for (const { retained } of tables) {
-      for (const one of [...retained.values()]) if (present.has(one.host)) this.#drop(one);
+    const records = tables.flatMap(({ live }) => [...live.values()]);
+    const present = new Set(records.map(({ host }) => host));
+    const complete = new Set(records.filter(({ owner }) => answered.includes(owner)).map(({ host }) => host));
+    for (const one of tables.flatMap(({ retained }) => [...retained.values()])) {
+      if (complete.has(one.host)) this.#drop(one);
+      else if (present.has(one.host)) this.#hide(one);
     }
   }
 

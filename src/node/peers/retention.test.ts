@@ -107,25 +107,38 @@ test("a record is abandoned if its host is back without it, and not if its owner
   assert.deepEqual(abandoned, ["names b"]);
 });
 
-test("inherited records stay without gossip, and go when a sync has their host's others", async () => {
-  const { world, records, retention, pass, visible } = open({ records: [{ ...entry("names", "a"), host }] });
+const inherited = () => ({ records: ["names", "peers"].map((table) => ({ ...entry(table, "a"), host })) });
+
+test("inherited records stay without gossip, and go when their host answers a sync without them", async () => {
+  const { world, records, retention, pass, visible, abandoned } = open(inherited());
   world.answers = false;
   await pass(600_000);
-  retention.synced("n");
-  assert.deepEqual(visible(), ["names a"], "the host was not in the sync");
+  retention.synced("n", ["other"]);
+  assert.deepEqual(visible(), both, "the host was not in the sync");
   records.apply({ ...entry("peers", "b", 6), kind: "put" }, host);
-  retention.synced("n");
-  assert.deepEqual(visible(), ["peers b"]);
+  retention.synced("n", []);
+  assert.deepEqual(visible(), ["names a", "peers b", "peers a"], "nobody answered");
+  retention.synced("n", ["other"]);
+  assert.deepEqual([visible(), abandoned], [["peers b", "peers a"], []], "another node may know only a part");
+  retention.synced("n", ["first"]);
+  assert.deepEqual([visible(), abandoned], [["peers b"], both]);
 });
 
-test("inherited records go when their host is back in gossip and does not repeat them", async () => {
-  const { world, retention, pass, visible } = open({ records: [{ ...entry("names", "a"), host }] });
+test("a member that does not repeat inherited records loses the names, and the peers only after the longest stall", async () => {
+  const { world, retention, pass, visible, abandoned } = open(inherited());
+  const passSeconds = async (seconds: number) => {
+    for (let second = 0; second < seconds; second++) await pass(1000);
+  };
   world.isMember = true;
   retention.setWatching(true);
-  await pass(1000);
-  assert.deepEqual(visible(), ["names a"]);
-  for (let second = 0; second < 5; second++) await pass(1000);
-  assert.deepEqual(visible(), []);
+  await passSeconds(1);
+  assert.deepEqual(visible(), both);
+  await passSeconds(5);
+  assert.deepEqual(visible(), ["peers a"]);
+  await passSeconds(55);
+  assert.deepEqual([visible(), abandoned], [["peers a"], []]);
+  await passSeconds(10);
+  assert.deepEqual([visible(), abandoned], [[], both]);
 });
 
 test("a process that has never synced leaves no snapshot", () => {
@@ -135,7 +148,7 @@ test("a process that has never synced leaves no snapshot", () => {
   first.retention[Symbol.dispose]();
   const second = open(saved);
   assert.equal(second.retention.hasSnapshot, false);
-  second.retention.synced("n");
+  second.retention.synced("n", []);
   second.retention[Symbol.dispose]();
   assert.equal(open(saved).retention.hasSnapshot, true);
 });

@@ -44,10 +44,10 @@ export class Retention implements Disposable {
     for (const host of this.#records.absentHosts()) this.#setWatched(host, true);
   }
 
-  /** Called after a sync of the network. */
-  synced(networkId: string): void {
+  /** Called after a sync of the network, with the gossip names of the nodes that answered. */
+  synced(networkId: string, answered: readonly string[]): void {
     this.#isInformed = true;
-    this.#records.synced(networkId);
+    this.#records.synced(networkId, answered);
     this.#saveSoon();
   }
 
