@@ -13,10 +13,14 @@ const isInside = process.env["UNDER_SYSTEMD"] !== undefined;
 test("systemd makes containers' cgroups by default", isInside ? upgradeToSystemd : bootSystemd);
 
 async function bootSystemd(): Promise<void> {
-  const boot = ["--fork", "--pid", "--mount-proc", "--kill-child", "env", "container=weft"];
-  const started = spawn("unshare", [...boot, "/lib/systemd/systemd", "--unit=sysinit.target"], { stdio: "ignore" });
+  // Files left in /run/systemd would make the dockerd of later tests choose systemd's driver.
+  const boot = `mkdir -p /run/systemd && mount -t tmpfs none /run/systemd &&
+    container=weft exec /lib/systemd/systemd --unit=sysinit.target`;
+  const namespaces = ["--fork", "--pid", "--mount-proc", "--kill-child"];
+  const started = spawn("unshare", [...namespaces, "sh", "-c", boot], { stdio: "ignore" });
   try {
-    await eventually("systemd answers", scaledTimeout(30_000), async () => existsSync("/run/systemd/private"));
+    const socket = `/proc/${started.pid}/root/run/systemd/private`;
+    await eventually("systemd answers", scaledTimeout(30_000), async () => existsSync(socket));
     const pid = (await command(["pgrep", "-P", String(started.pid)])).stdout.trim();
     const inside = [
       "nsenter",
@@ -33,6 +37,7 @@ async function bootSystemd(): Promise<void> {
     ];
     const { code, output } = await command(inside);
     assert.equal(code, 0, output);
+    assert.equal(existsSync("/run/systemd/system"), false);
   } finally {
     started.kill("SIGKILL");
   }
