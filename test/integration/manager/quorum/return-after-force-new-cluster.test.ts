@@ -212,7 +212,7 @@ test("a removed manager that is made to go on alone takes nobody along", async (
   await removed.swarm.init({ ...initRequest(removed.ip), forceNewCluster: true }, signal);
   isChosen.resolve();
   await later;
-  await eventually("they lead again", async () => (await first.swarm.nodes()).length === 2);
+  await eventually("they lead again", () => [first, second].every(({ swarm }) => !swarm.info().isLeaderless));
   // There is no event for something that does not happen. The manager asks them every two seconds, so they would have
   // followed it by then.
   await sleep(7000);
