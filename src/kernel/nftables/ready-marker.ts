@@ -15,10 +15,13 @@ import { tableId, tableIdOf } from "./script.ts";
 /** It is a map, because the elements of maps also vanish for a packet that is inside a table when it is deleted. */
 export const readyMap = "ready";
 
+/** The statement that leaves a chain unless its table is changing. */
+export const returnIfReady = `meta protocol vmap @${readyMap}`;
+
 /** The declarations for the body of a table with `readyAfter`. */
 export const readyMarker = nftLines([
   `map ${readyMap} { type ether_type : verdict; }`,
-  chain("dropUnlessReady", [`meta protocol vmap @${readyMap}`, "drop"]),
+  chain("dropUnlessReady", [returnIfReady, "drop"]),
 ]);
 
 /** The statement that drops a packet while its table changes. The sender's next attempt sees the whole change. */

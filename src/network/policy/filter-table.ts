@@ -23,6 +23,7 @@ import {
   type NftTable,
   nftTables,
   readyMarker,
+  returnIfReady,
 } from "../../kernel/mod.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import { firstEphemeralPort } from "../flows/open-connections.ts";
@@ -64,6 +65,7 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
   return [
     ...sets(kind),
     readyMarker,
+    chain("clearUnlessReady", [returnIfReady, "meta priority set none"]),
     ...tuples.map(portsChain),
     ...[...usedSides, "multicast" as const].flatMap((side) => verdictChains(kind, side)),
     ...families.flatMap((family) => [
@@ -218,22 +220,25 @@ function portsChain(tuple: Tuple): string {
   );
 }
 
-/** `deny` expects the subject's number in the register. */
+/**
+ * `deny` expects the subject's number in the register. While the table changes, an allowed packet can get there too, so
+ * nothing is reported then.
+ */
 function verdictChains(kind: TableKind, side: Check): readonly string[] {
   const clear = `meta priority set none${kind === "overlay" ? " meta mark set 0" : ""}`;
   const reject = [
     // The record of the other end may be on its way. A retransmission then passes, whereas a reset would be final.
     kind === "overlay" && "meta mark 0 drop",
-    dropUnlessReady,
     clear,
     "meta l4proto tcp reject with tcp reset",
     "reject with icmpx type admin-prohibited",
   ];
   return [
     chain(`allow_${side}`, [`jump report_allowed_${side}`, clear]),
-    chain(`audit_${side}`, [`jump report_audited_${side}`, clear]),
+    chain(`audit_${side}`, ["jump clearUnlessReady", `meta priority != none jump report_audited_${side}`, clear]),
     chain(`deny_${side}`, [
       `meta priority @audited goto audit_${side}`,
+      dropUnlessReady,
       `jump report_refused_${side}`,
       ...(side === "multicast" ? ["drop"] : reject),
     ]),

@@ -47,19 +47,26 @@ async function flushRules(): Promise<void> {
 }
 
 inOwnMachine(import.meta.filename, () => {
-  for (const driver of ["bridge", "overlay"] as const) {
-    test(`on a ${driver} network, a connection outlives changes of the rules that allow it`, async () => {
+  for (const [driver, mode] of [
+    ["bridge", "enforce"],
+    ["overlay", "enforce"],
+    ["overlay", "audit"],
+  ] as const) {
+    test(`${driver}, ${mode}: a connection stays open and allowed while its rules change`, async () => {
       await using world = await openPolicyWorld();
       await world.network(driver, "net", 1);
-      await world.setServices({ api: {}, db: { "weft.allow.from": "api:80" } });
+      await world.setServices({ api: {}, db: { "weft.allow.from": "api:80", "weft.policy": mode } });
       const [api, db] = [await world.task("api", "net"), await world.task("db", "net")];
       using _server = await serve(world.kernel, db, { ports: [80] });
       using sender = await startSender(api, streamTo(db.ip));
       for (let round = 0; round < rounds; round++) {
         for (const rule of ["10.1.0.0/24:80", "10.1.0.0/25:70-90", "api:80-81", "api:80"])
-          await world.setServices({ db: { "weft.allow.from": rule } });
+          await world.setServices({ db: { "weft.allow.from": rule, "weft.policy": mode } });
       }
       assert.equal(await sender.stop(), "");
+      const verdicts = () => new Set(world.flows.flatMap((event) => ("verdict" in event ? event.verdict : [])));
+      await eventually("the connection is logged", 30_000, () => verdicts().has("allowed"));
+      assert.deepEqual([...verdicts()], ["allowed"]);
     });
   }
 
