@@ -11,7 +11,7 @@ import { command, succeeds, takeTurn } from "../support/lab.ts";
 
 export const architecture = process.arch === "x64" ? "amd64" : "arm64";
 /** The commits of the releases that upgrades are tested from, oldest first. */
-export const releases = ["4e93dbd8", "23c88544"] as const;
+export const releases = ["4e93dbd8", "23c88544", "ea60346b"] as const;
 
 /** Runs a command that may use npm, whose own Node does not know the host's certificate authorities. */
 export function runWithNpm(...words: readonly string[]): Promise<string> {
